@@ -6,11 +6,14 @@ plane, because tests kill its servers.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from e2e.controlplane.build import DEFAULT_MINOR
 from testkit.live.deployed import Deployed
+from testkit.live.pod_groups import BuiltInGroups
 from testkit.live.priorities import create_priority_classes, delete_priority_classes
 from testkit.live.scene import Scene
 from testkit.servers.audit_log import Audit
@@ -103,3 +106,25 @@ def deployed(real_cluster: RealCluster, tmp_path_factory: pytest.TempPathFactory
     deployed.create_scraper()
     yield deployed
     deployed.kubectl("delete")
+
+
+@pytest.fixture(scope="session")
+def built_in() -> BuiltInGroups:
+    return BuiltInGroups(os.environ.get("K8S") or DEFAULT_MINOR)
+
+
+@pytest.fixture(scope="session")
+def group_cluster(envtest_assets: Path, built_in: BuiltInGroups) -> Iterator[RealCluster]:
+    """A real API server with the built-in group APIs. The other tests run without them, like most clusters."""
+    with ControlPlane(envtest_assets, apiserver_flags=[STORED_AS_JSON, *built_in.apiserver_flags()]) as plane:
+        yield RealCluster(plane)
+
+
+@pytest.fixture
+def group_scene(group_cluster: RealCluster, built_in: BuiltInGroups, tmp_path: Path) -> Iterator[Scene]:
+    """A scene on `group_cluster`. Start its scheduler with `built_in.gates_flag()`."""
+    scene = Scene(group_cluster, tmp_path)
+    yield scene
+    scene.close()
+    scene.api.wipe()
+    scene.api.wipe([built_in.path])

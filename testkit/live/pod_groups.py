@@ -1,0 +1,85 @@
+"""Pod groups as JSON in both forms, and the flags that turn the built-in API on."""
+
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+from testkit.live.manifests import a_pod
+
+from berth.api.json_objects import JsonObject
+
+GROUP_LABEL = "scheduling.x-k8s.io/pod-group"
+_VERSIONS = {"1.36": ("v1alpha2",), "1.37": ("v1beta1", "v1alpha3")}
+_GATES = {"1.36": ("GenericWorkload", "GangScheduling", "WorkloadAwarePreemption"), "1.37": ("GenericWorkload",)}
+_OPTIONAL_IN_ALL = ("TopologyAwareWorkloadScheduling", "DRAWorkloadResourceClaims")
+_OPTIONAL = {"1.36": _OPTIONAL_IN_ALL, "1.37": (*_OPTIONAL_IN_ALL, "PodGroupPreemptionPolicy", "CompositePodGroup")}
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class BuiltInGroups:
+    """The PodGroups of `scheduling.k8s.io` in one Kubernetes minor."""
+
+    minor: str = "1.37"
+
+    @property
+    def api_version(self) -> str:
+        return f"scheduling.k8s.io/{_VERSIONS[self.minor][0]}"
+
+    @property
+    def path(self) -> str:
+        return f"/apis/{self.api_version}/namespaces/default/podgroups"
+
+    @property
+    def condition_type(self) -> str:
+        return "PodGroupScheduled" if self.minor == "1.36" else "PodGroupInitiallyScheduled"
+
+    def gates_flag(self, *more: str) -> str:
+        """The flag that turns gangs and their preemption on, and the gates *more*."""
+        return "--feature-gates=" + ",".join(f"{gate}=true" for gate in (*_GATES[self.minor], *more))
+
+    def apiserver_flags(self) -> list[str]:
+        """The flags with which the API server serves every version and every field."""
+        served = ",".join(f"scheduling.k8s.io/{version}=true" for version in _VERSIONS[self.minor])
+        return [f"--runtime-config={served}", self.gates_flag(*_OPTIONAL[self.minor])]
+
+    def group(
+        self, name: str, min_count: int | None, *, topology_key: str = "", disrupt_all: bool = False, **spec: Any
+    ) -> JsonObject:
+        """A gang. If *min_count* is None, the policy is `basic`."""
+        spec["schedulingPolicy"] = {"basic": {}} if min_count is None else {"gang": {"minCount": min_count}}
+        if topology_key:
+            spec["schedulingConstraints"] = {"topology": [{"key": topology_key}]}
+        if disrupt_all:
+            spec["disruptionMode"] = "PodGroup" if self.minor == "1.36" else {"all": {}}
+        return _pod_group(self.api_version, name, spec)
+
+    def join(self, pod: JsonObject, group: str) -> JsonObject:
+        return {**pod, "spec": {**pod["spec"], "schedulingGroup": {"podGroupName": group}}}
+
+
+class CustomGroups:
+    """The PodGroups of the plugin Coscheduling. Their CRD has to be installed."""
+
+    api_version = "scheduling.x-k8s.io/v1alpha1"
+    path = f"/apis/{api_version}/namespaces/default/podgroups"
+
+    def group(self, name: str, min_count: int, **spec: Any) -> JsonObject:
+        return _pod_group(self.api_version, name, {"minMember": min_count, **spec})
+
+    def join(self, pod: JsonObject, group: str) -> JsonObject:
+        labels = {**pod["metadata"].get("labels", {}), GROUP_LABEL: group}
+        return {**pod, "metadata": {**pod["metadata"], "labels": labels}}
+
+
+GroupForm = BuiltInGroups | CustomGroups
+
+
+def members(form: GroupForm, group: str, count: int, **fields: Any) -> list[JsonObject]:
+    """The pods GROUP-0, GROUP-1 and so on. *fields* go to `a_pod`."""
+    return [form.join(a_pod(f"{group}-{number}", **fields), group) for number in range(count)]
+
+
+def _pod_group(api_version: str, name: str, spec: JsonObject) -> JsonObject:
+    metadata = {"name": name, "namespace": "default"}
+    return {"apiVersion": api_version, "kind": "PodGroup", "metadata": metadata, "spec": spec}
