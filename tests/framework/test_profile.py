@@ -109,6 +109,46 @@ def test_a_plugin_disabled_at_one_point_is_absent_from_that_point_only() -> None
     assert profile.normalizers == {}
 
 
+class ForGroups:
+    """The profile reads only the names of these methods."""
+
+    generate_placements = score_placements = placement_feasible = pod_group_post_filter = None
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+
+def test_the_points_for_groups_are_configured_like_the_others() -> None:
+    sets = {
+        MULTI_POINT: on(PluginEntry("A", 2), PluginEntry("B", 3)),
+        "placementGenerate": off("A"),
+        "placementScore": on(PluginEntry("B", 7)),
+        "podGroupPostFilter": off("B"),
+    }
+    profile = built(sets, ForGroups("A"), ForGroups("B"))
+    points = (
+        profile.placement_generate,
+        profile.placement_score,
+        profile.pod_group_post_filter,
+        profile.placement_feasible,
+    )
+    assert ["".join(plugin.name for plugin in plugins) for plugins in points] == ["B", "BA", "A", "AB"]
+    assert (profile.placement_weights, profile.weights) == ({"A": 2, "B": 7}, {})
+
+
+@pytest.mark.parametrize(
+    ("sets", "message"),
+    [
+        ({MULTI_POINT: on("A", "B")}, 'at most one placement generate plugin .* "mine"; disable all but one of A, B'),
+        ({"placementScore": on("Sort")}, 'plugin "Sort" does not extend PlacementScorePlugin plugin'),
+        ({"placementScore": on(PluginEntry("A", MAX_TOTAL_SCORE))}, "placement score plugins: total score"),
+    ],
+)
+def test_bad_lists_for_groups_are_refused(sets: Mapping[str, PluginSet], message: str) -> None:
+    with pytest.raises(ProfileError, match=message):
+        built(sets, ForGroups("A"), ForGroups("B"))
+
+
 def test_plugins_stand_only_where_they_can_take_part() -> None:
     profile = built({MULTI_POINT: on("F", "S")}, Filter("F", CLUSTER), Score("S", CLUSTER, {}))
     found = {point: names_at(profile, point) for point in ATTRIBUTES if names_at(profile, point)}

@@ -7,7 +7,7 @@ Source: k8s pkg/scheduler/framework/runtime/framework.go, ``NewFramework``.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -33,6 +33,9 @@ from berth.framework.interface import (
     SignPlugin,
 )
 
+if TYPE_CHECKING:
+    from berth.framework import group_interface
+
 PluginFactory = Callable[[Any, Handle], Plugin]
 """Builds a plugin from its decoded arguments, or from None. Raises ValueError for bad arguments."""
 PluginRegistry = Mapping[str, PluginFactory]
@@ -56,6 +59,12 @@ POINTS: Final[Mapping[str, type]] = {
     "preEnqueue": PreEnqueuePlugin,
     "queueSort": QueueSortPlugin,
 }
+# These points are known by their methods, so that their protocols need no import at the start.
+GROUP_POINTS: Final = {
+    "placementGenerate": "generate_placements",
+    "placementScore": "score_placements",
+    "podGroupPostFilter": "pod_group_post_filter",
+}
 
 
 class ProfileError(ValueError):
@@ -70,6 +79,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
         percentage_of_nodes_to_score: overrides the global value, unless it is None.
         plugins: every plugin by name, in the order of configuration.
         weights: score plugin -> weight.
+        placement_weights: placement score plugin -> weight.
         normalizers: score plugin -> itself, for those that rescale their raw scores.
         absent: plugins of upstream that the configuration names and Berth does not have.
     """
@@ -78,6 +88,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     percentage_of_nodes_to_score: int | None
     plugins: Mapping[str, Plugin]
     weights: Mapping[str, int]
+    placement_weights: Mapping[str, int]
     normalizers: Mapping[str, ScoreNormalizer]
     absent: tuple[str, ...]
     queue_sort: QueueSortPlugin
@@ -92,6 +103,10 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     pre_bind: tuple[PreBindPlugin, ...]
     bind: tuple[BindPlugin, ...]
     post_bind: tuple[PostBindPlugin, ...]
+    placement_generate: "tuple[group_interface.PlacementGeneratePlugin, ...]"
+    placement_feasible: "tuple[group_interface.PlacementFeasiblePlugin, ...]"
+    placement_score: "tuple[group_interface.PlacementScorePlugin, ...]"
+    pod_group_post_filter: "tuple[group_interface.PodGroupPostFilterPlugin, ...]"
 
     def signers(self) -> tuple[SignPlugin, ...] | None:
         """The plugins that make up a signature: all whose results are cached. None if one of them cannot sign."""
@@ -118,13 +133,15 @@ def build_profile(
     for point, each in config.plugins.items():
         sets[point] = PluginSet(tuple(entry for entry in each.enabled if entry.name not in absent), each.disabled)
     plugins = _instantiate(sets.values(), config.args_by_plugin(), registry, handle)
-    at = {point: _expand(point, sets[point], sets[MULTI_POINT], plugins, handle) for point in POINTS}
-    _check_queue_sort_and_bind(config.scheduler_name, at)
+    at = {point: _expand(point, sets[point], sets[MULTI_POINT], plugins, handle) for point in (*POINTS, *GROUP_POINTS)}
+    at["placementFeasible"] = tuple(plugin for plugin in plugins.values() if hasattr(plugin, "placement_feasible"))
+    _check_counts(config.scheduler_name, at)
     return Profile(
         scheduler_name=config.scheduler_name,
         percentage_of_nodes_to_score=config.percentage_of_nodes_to_score,
         plugins=plugins,
-        weights=_weights((*sets["score"].enabled, *sets[MULTI_POINT].enabled), plugins, at["score"]),
+        weights=_weights("score", sets, plugins, at["score"]),
+        placement_weights=_weights("placementScore", sets, plugins, at["placementScore"]),
         normalizers={p.name: p for p in at["score"] if isinstance(p, ScoreNormalizer)},
         absent=absent,
         queue_sort=at["queueSort"][0],
@@ -139,6 +156,10 @@ def build_profile(
         pre_bind=at["preBind"],
         bind=at["bind"],
         post_bind=at["postBind"],
+        placement_generate=at["placementGenerate"],
+        placement_feasible=at["placementFeasible"],
+        placement_score=at["placementScore"],
+        pod_group_post_filter=at["podGroupPostFilter"],
     )
 
 
@@ -185,7 +206,8 @@ def _expand(
 
 def _extends(plugin: Plugin, point: str) -> bool:
     """The adapter of a user's plugin has all methods, and lists its `points`."""
-    return isinstance(plugin, POINTS[point]) and point in getattr(plugin, "points", POINTS)
+    has_methods = isinstance(plugin, POINTS[point]) if point in POINTS else hasattr(plugin, GROUP_POINTS[point])
+    return has_methods and point in getattr(plugin, "points", (point,))
 
 
 def _existing(entry: PluginEntry, plugins: Mapping[str, Plugin], point: str) -> Plugin:
@@ -200,7 +222,7 @@ def _add_once(to: dict[str, Plugin], name: str, plugin: Plugin, point: str) -> N
     to[name] = plugin
 
 
-def _check_queue_sort_and_bind(scheduler_name: str, at: Mapping[str, tuple[Plugin, ...]]) -> None:
+def _check_counts(scheduler_name: str, at: Mapping[str, tuple[Plugin, ...]]) -> None:
     sorters = len(at["queueSort"])
     if sorters != 1:
         raise ProfileError(
@@ -208,16 +230,22 @@ def _check_queue_sort_and_bind(scheduler_name: str, at: Mapping[str, tuple[Plugi
         )
     if not at["bind"]:
         raise ProfileError(f'at least one bind plugin is needed for profile with scheduler name "{scheduler_name}"')
+    if len(at["placementGenerate"]) > 1:
+        raise ProfileError(
+            f'at most one placement generate plugin is allowed for profile with scheduler name "{scheduler_name}"; '
+            f"disable all but one of {', '.join(plugin.name for plugin in at['placementGenerate'])}"
+        )
 
 
 def _weights(
-    entries: Iterable[PluginEntry], plugins: Mapping[str, Plugin], scorers: tuple[Plugin, ...]
+    point: str, sets: Mapping[str, PluginSet], plugins: Mapping[str, Plugin], scorers: tuple[Plugin, ...]
 ) -> dict[str, int]:
-    """Score plugin -> weight; plugins that are disabled at Score count towards the limit, as upstream."""
+    """Plugin -> weight; plugins that are disabled at *point* count towards the limit, as upstream."""
+    kind = "score" if point == "score" else "placement score"
     weights: dict[str, int] = {}
     total = 0
-    for entry in entries:
-        if entry.name in weights or not _extends(plugins[entry.name], "score"):
+    for entry in (*sets[point].enabled, *sets[MULTI_POINT].enabled):
+        if entry.name in weights or not _extends(plugins[entry.name], point):
             continue
         weights[entry.name] = entry.weight or 1
         room = MAX_TOTAL_SCORE - total
@@ -225,11 +253,11 @@ def _weights(
         if weights[entry.name] * MAX_SCORE > (room if total >= 0 else room - 2**64):
             culprit = min(weights, key=weights.__getitem__) if total < 0 else entry.name
             raise ProfileError(
-                "score plugins: total score of Score plugins could overflow; "
+                f"{kind} plugins: total score of Score plugins could overflow; "
                 f"{culprit} has the weight {weights[culprit]}"
             )
         total += weights[entry.name] * MAX_SCORE
     for plugin in scorers:
         if plugin.name not in weights:
-            raise ProfileError(f'score plugin "{plugin.name}" is not configured with weight')
+            raise ProfileError(f'{kind} plugin "{plugin.name}" is not configured with weight')
     return weights
