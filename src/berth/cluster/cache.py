@@ -6,6 +6,8 @@ assumed pod never expires.
 Source: k8s pkg/scheduler/backend/cache/cache.go.
 """
 
+from typing import TYPE_CHECKING
+
 import msgspec
 
 from berth.api.meta import NodeName, PodKey, PodUid
@@ -24,6 +26,9 @@ from berth.cluster.objects import Objects
 from berth.cluster.pods import DEFAULT_RULES, PodInfo
 from berth.cluster.preemption_backoff import PreemptionBackoff
 from berth.cluster.preemptions import Preemptions
+
+if TYPE_CHECKING:
+    from berth.cluster.groups import Group, Groups
 
 
 class CacheError(Exception):
@@ -54,6 +59,7 @@ class Cluster:
         nominations: the nominated node of each pending pod.
         preemptions: the preemptions under way.
         preemption_backoff: pods that must not preempt for a while.
+        groups: the pod groups. None until a form of groups is switched on.
         rules: how the requests of placed pods are added up.
     """
 
@@ -74,6 +80,7 @@ class Cluster:
         self.nominations = Nominations()
         self.preemptions = Preemptions()
         self.preemption_backoff = PreemptionBackoff()
+        self.groups: Groups | None = None
         self.rules = rules
         self._placed: dict[PodUid, PlacedPod] = {}
         self._assumed: set[PodUid] = set()
@@ -97,12 +104,19 @@ class Cluster:
         placed = self._placed.get(pod.uid)
         return self.pending(pod) if placed is None or placed.assumed else placed.info.pod
 
+    def group_of(self, pod: Pod) -> "Group | None":
+        return None if self.groups is None else self.groups.of(pod)
+
     def show_pending(self, pod: Pod) -> None:
+        if self.groups is not None:
+            self.groups.pending_changed(self.unscheduled.get(pod.key), pod)
         self.unscheduled[pod.key] = pod
 
     def remove_pending(self, pod: Pod) -> None:
         if self.pending(pod) is not None:
-            del self.unscheduled[pod.key]
+            old = self.unscheduled.pop(pod.key)
+            if self.groups is not None:
+                self.groups.pending_changed(old, None)
 
     def node(self, name: str) -> Node | None:
         row = self.table.row_of(name)
@@ -203,6 +217,8 @@ class Cluster:
                 f"pod {_named(self.info(pod))} is not found in scheduler cache, so cannot be removed from it"
             )
         self._displace(placed)
+        if self.groups is not None:
+            self.groups.member_gone(placed)
 
     def validate(self) -> None:
         """Check that the columns are the sums of the pods. Property tests call this after each step.
@@ -233,12 +249,16 @@ class Cluster:
         self._placed[info.uid] = PlacedPod(info, NodeName(node_name), assumed)
         if assumed:
             self._assumed.add(info.uid)
+        if self.groups is not None:
+            self.groups.placed_changed(None, self._placed[info.uid])
 
     def _replace(self, placed: PlacedPod, info: PodInfo, node_name: str) -> None:
         info.prepare_counting()
         if placed.node_name == node_name and self.table.swap_pod(info, node_name):
             self._placed[info.uid] = PlacedPod(info, placed.node_name, assumed=False)
             self._assumed.discard(info.uid)
+            if self.groups is not None:
+                self.groups.placed_changed(placed, self._placed[info.uid])
             return
         self._displace(placed)
         self._place(info, node_name, assumed=False)
@@ -247,6 +267,8 @@ class Cluster:
         self.table.remove_pod(placed.info.uid, placed.node_name)
         del self._placed[placed.info.uid]
         self._assumed.discard(placed.info.uid)
+        if self.groups is not None:
+            self.groups.placed_changed(placed, None)
 
 
 def _named(info: PodInfo) -> str:

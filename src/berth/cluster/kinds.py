@@ -22,7 +22,7 @@ from berth.api.storage import (
 from berth.api.workloads import Namespace, ReplicaSet, ReplicationController, Service, StatefulSet
 from berth.cluster.objects import Kind
 
-POD: Final = Kind("Pod", Pod, "v1", "pods")
+POD: Final = Kind("Pod", Pod, "v1", "pods", field_selector="status.phase!=Succeeded,status.phase!=Failed")
 NODE: Final = Kind("Node", Node, "v1", "nodes")
 
 NAMESPACE: Final = Kind("Namespace", Namespace, "v1", "namespaces")

@@ -33,6 +33,8 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
         group_version: such as ``v1`` or ``apps/v1``.
         plural: the name of the resource in paths.
         event_resource: its name in cluster events. Empty if plugins cannot register for it.
+        field_selector: limits the watched objects.
+        may_come_later: True if discovery is repeated while the API server does not serve it.
     """
 
     name: str
@@ -40,6 +42,8 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
     group_version: str
     plural: str
     event_resource: str = ""
+    field_selector: str = ""
+    may_come_later: bool = False
 
     @property
     def path(self) -> str:

@@ -100,6 +100,12 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     preemption_success_message: bool = True
     """A successful preemption says where, and how many victims it takes."""
 
+    # Pod groups
+    pod_group_version: str = "scheduling.k8s.io/v1beta1"
+    """The API version of PodGroups."""
+    pod_group_condition: str = "PodGroupInitiallyScheduled"
+    """The type of the condition that the scheduler writes on a PodGroup."""
+
 
 class Features(msgspec.Struct, frozen=True, kw_only=True):
     """Gates and behaviours together."""

@@ -137,6 +137,8 @@ _BEHAVIOURS_1_36 = Behaviours(
     dra_detailed_allocator_errors=False,
     dra_post_filter_always_explains=True,
     preemption_success_message=False,
+    pod_group_version="scheduling.k8s.io/v1alpha2",
+    pod_group_condition="PodGroupScheduled",
 )
 
 _METRICS_1_36 = MetricForms(

@@ -9,14 +9,16 @@ Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodInfo``.
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from hashlib import blake2b
-from typing import Final
+from typing import ClassVar, Final
 
 import msgspec
 
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.cluster.pods import PodInfo
+from berth.framework.events import Registration
 
 NO_BACKOFF: Final = -math.inf
 
@@ -42,6 +44,8 @@ class QueueEntry(msgspec.Struct, eq=False):
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
     """
+
+    is_group: ClassVar[bool] = False
 
     key: PodKey
     members: tuple[PodInfo, ...]
@@ -89,6 +93,11 @@ class QueueEntry(msgspec.Struct, eq=False):
         """Replace the member of the same name."""
         self.members = tuple(new if member.key == new.key else member for member in self.members)
         self.clear_hint_keys()
+
+    def distinct_for(self, registration: Registration) -> Sequence[PodInfo]:
+        """The members for which a hint may give different answers."""
+        del registration
+        return self.members
 
     def compute_hint_keys(self) -> None:
         if not self.template_key:

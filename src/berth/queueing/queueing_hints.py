@@ -147,7 +147,7 @@ class QueueingHints:
             return _AFTER_BACKOFF
         strategy = _SKIP
         for plugin, registration in registrations:
-            for pod in entry.members if plugin in unschedulable or plugin in pending else ():
+            for pod in entry.distinct_for(registration) if plugin in unschedulable or plugin in pending else ():
                 if self._ask(plugin, registration.hint, pod, hints.label, old, new) is _QUEUE:
                     if plugin in pending:
                         return _IMMEDIATELY

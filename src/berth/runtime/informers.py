@@ -27,7 +27,6 @@ from berth.scheduling.scheduler import Scheduler
 _LOG = logging.getLogger(__name__)
 
 LIST_TIMEOUT_S: Final = 30.0  # for the kinds that a reload adds
-_UNFINISHED: Final = "status.phase!=Succeeded,status.phase!=Failed"
 _DISCOVERY_FIRST_S: Final = 0.4
 _DISCOVERY_CAP_S: Final = 2.0  # short, because scheduling waits for discovery
 _STARTING_S: Final = 60.0  # longest wait for a starting API server; then its incomplete discovery has to do
@@ -58,7 +57,7 @@ class Informers:
         self._tasks: dict[Kind[Any], asyncio.Task[None]] = {}
         self._unserved: set[Kind[Any]] = set()
         self._problem = ""  # the last failed request
-        self._nodes, self.pods = self._add(NODE), self._add(POD, _UNFINISHED)
+        self._nodes, self.pods = self._add(NODE), self._add(POD)
         self.synced = self._keeps_raw_json = False
         self._choose_decoders(raw_json=scheduler.needs_raw_json)
 
@@ -137,10 +136,10 @@ class Informers:
         for reflector in [self._reflectors[kind] for kind in kinds]:
             await reflector.wait_synced()
 
-    def _add(self, kind: Kind[Any], field_selector: str = "") -> Reflector[Any]:
+    def _add(self, kind: Kind[Any]) -> Reflector[Any]:
         self._reflectors[kind] = Reflector(
             self._session,
-            ListWatch(path=kind.path, kind=kind.type, field_selector=field_selector),
+            ListWatch(path=kind.path, kind=kind.type, field_selector=kind.field_selector),
             _Handler(kind, self._take),
             clock=self._clock,
             on_left_out=self._left_out,

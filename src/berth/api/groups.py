@@ -1,0 +1,112 @@
+"""The APIs of pod groups: ``scheduling.k8s.io`` in all served versions, and the custom resource of Coscheduling.
+
+The scheduler does not read Workloads: a PodGroup has a copy of its template.
+
+Source: k8s staging/src/k8s.io/api/scheduling; kubernetes-sigs/scheduler-plugins apis/scheduling/v1alpha1.
+"""
+
+from typing import Final
+
+import msgspec
+
+from berth.api.meta import ApiStruct, Condition, ObjectMeta
+from berth.api.pod import PodResourceClaim, PodResourceClaimStatus, PodSchedulingGroup
+
+GROUP_LABEL: Final = "scheduling.x-k8s.io/pod-group"
+
+
+class GangPolicy(ApiStruct, frozen=True):
+    min_count: int = 0
+    min_group_count: int = 0  # of a CompositePodGroup
+
+
+class SchedulingPolicy(ApiStruct, frozen=True):
+    """Without ``gang``, the policy is ``basic``."""
+
+    gang: GangPolicy | None = None
+
+
+class TopologyConstraint(ApiStruct, frozen=True):
+    key: str = ""
+
+
+class SchedulingConstraints(ApiStruct, frozen=True):
+    topology: tuple[TopologyConstraint, ...] = ()
+
+
+class DisruptionMode(ApiStruct, frozen=True):
+    """Without ``all``, the mode is ``single``."""
+
+    all: ApiStruct | None = None
+
+
+class WorkloadReference(ApiStruct, frozen=True):
+    workload_name: str = ""
+
+
+class PodGroupSpec(ApiStruct, frozen=True):
+    parent_composite_pod_group_name: str | None = None
+    workload_ref: WorkloadReference | None = None
+    scheduling_policy: SchedulingPolicy = SchedulingPolicy()
+    scheduling_constraints: SchedulingConstraints | None = None
+    resource_claims: tuple[PodResourceClaim, ...] = ()
+    disruption_mode: DisruptionMode | str | None = None  # in v1alpha2, "Pod" or "PodGroup"
+    priority: int | None = None
+    preemption_policy: str | None = None
+
+
+class PodGroupStatus(ApiStruct, frozen=True):
+    conditions: tuple[Condition, ...] = ()
+    resource_claim_statuses: tuple[PodResourceClaimStatus, ...] = ()
+
+
+class PodGroup(ApiStruct, frozen=True):
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
+    spec: PodGroupSpec = PodGroupSpec()
+    status: PodGroupStatus = PodGroupStatus()
+
+
+class CompositePodGroup(PodGroup, frozen=True):
+    """A group of groups. It has no claims."""
+
+
+class CustomPodGroupSpec(ApiStruct, frozen=True):
+    min_member: int = 0
+    min_resources: dict[str, str | int] = {}
+    schedule_timeout_seconds: int | None = None
+
+
+class CustomPodGroupStatus(ApiStruct, frozen=True):
+    phase: str = ""
+    conditions: tuple[Condition, ...] = ()
+
+
+class CustomPodGroup(ApiStruct, frozen=True):
+    """A PodGroup of ``scheduling.x-k8s.io``."""
+
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
+    spec: CustomPodGroupSpec = msgspec.field(default_factory=CustomPodGroupSpec)
+    status: CustomPodGroupStatus = CustomPodGroupStatus()
+
+
+class _GroupLabel(ApiStruct, frozen=True):
+    group: str = msgspec.field(default="", name="scheduling.x-k8s.io/pod-group")
+
+
+class _SucceededMeta(ApiStruct, frozen=True):
+    name: str = ""
+    namespace: str = ""
+    uid: str = ""
+    resource_version: str = ""
+    labels: _GroupLabel = _GroupLabel()
+
+
+class _SucceededSpec(ApiStruct, frozen=True):
+    scheduling_group: PodSchedulingGroup | None = None
+
+
+class SucceededPod(ApiStruct, frozen=True):
+    """Only the name and the group of a pod, because a cluster may keep very many finished pods."""
+
+    metadata: _SucceededMeta = _SucceededMeta()
+    spec: _SucceededSpec = _SucceededSpec()
