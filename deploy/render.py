@@ -16,6 +16,11 @@ NAMESPACE = "kube-system"
 RELEASES = {
     "second-scheduler/berth.yaml": ("berth",),
     "replacement/berth.yaml": ("berth", "--set=mode=replacement"),
+    "podgroups-crd.yaml": (
+        "berth",
+        "--set=podGroups.coscheduling=true,crds.keep=false",
+        "--show-only=templates/crd.yaml",
+    ),
 }
 _OF_HELM = re.compile(r"^(# Source: .*| *(helm\.sh/chart|app\.kubernetes\.io/managed-by): .*)\n", re.MULTILINE)
 _BETWEEN = re.compile(r"\n+---\n")

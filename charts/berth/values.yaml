@@ -26,6 +26,26 @@ plugins:
   files: {}  # Python code by file name, such as fast_disk.py; it reaches Berth together with config
   configMap: ""  # the name of an existing ConfigMap with more such files
 
+# Pods that are scheduled all together or not at all. Both forms can be on.
+podGroups:
+  builtIn: false  # PodGroups of scheduling.k8s.io: sets the feature gates. The API server must serve them.
+  coscheduling: false  # PodGroups of scheduling.x-k8s.io: adds the plugin Coscheduling to all profiles, unless one enables it
+
+# With podGroups.coscheduling: the CustomResourceDefinition. If the cluster has it from elsewhere, it is left alone.
+crds:
+  enabled: true  # helm template and Argo CD cannot see an existing one: set false there
+  keep: true  # false: uninstalling deletes it, and all PodGroups with it
+
+# With podGroups.coscheduling: a Deployment that writes phase and counts of these PodGroups. Scheduling does not need it.
+operator:
+  enabled: true  # set false if the controller of scheduler-plugins runs
+  resources:
+    requests:
+      cpu: 10m
+      memory: 96Mi
+    limits:
+      memory: 1Gi
+
 # 5000 nodes with 100 000 pods take 0.95 GiB. There is no CPU limit: a scheduler that is throttled may lose its lease.
 resources:
   requests:

@@ -24,7 +24,7 @@ from testkit.servers.scheduler import SchedulerProcess
 from berth.api.json_objects import JsonObject
 
 FOLDER = Path(__file__).parents[2] / "deploy" / "second-scheduler"
-(ACCOUNT,) = RECORDED
+ACCOUNT, OPERATOR_ACCOUNT = RECORDED
 GROUPS = ["system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated"]
 SLOW = {"qps": 5, "burst": 5}  # so that bindings wait for their turn
 _REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
@@ -110,19 +110,19 @@ class Deployed:
             }
         )
 
-    def kubeconfig(self) -> Path:
-        """Write a kubeconfig for the service account."""
+    def kubeconfig(self, account: str = "berth") -> Path:
+        """Write a kubeconfig for a service account of kube-system."""
         plane = self._cluster.plane
         authority = base64.b64encode(plane.ca_file.read_bytes()).decode()
         content = {
             "apiVersion": "v1",
             "kind": "Config",
             "clusters": [{"name": "c", "cluster": {"server": plane.server, "certificate-authority-data": authority}}],
-            "users": [{"name": "u", "user": {"token": self.token()}}],
+            "users": [{"name": "u", "user": {"token": self.token(account)}}],
             "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
             "current-context": "c",
         }
-        path = self._folder / "account.kubeconfig"
+        path = self._folder / f"{account}.kubeconfig"
         path.write_text(yaml.safe_dump(content), encoding="utf-8")
         return path
 

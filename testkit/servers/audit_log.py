@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-RECORDED = ("system:serviceaccount:kube-system:berth",)
+RECORDED = ("system:serviceaccount:kube-system:berth", "system:serviceaccount:kube-system:berth-operator")
 _POLICY = {
     "apiVersion": "audit.k8s.io/v1",
     "kind": "Policy",

@@ -25,6 +25,7 @@ ALL_ON: dict[str, Any] = {
         "scraper": {"namespace": "monitoring", "serviceAccount": "prometheus"},
     },
     "priorityQuota": {"create": True},
+    "podGroups": {"builtIn": True, "coscheduling": True},
 }
 """Values that enable everything, so that each value appears in some object."""
 OTHER: dict[str, Any] = {
@@ -106,6 +107,12 @@ def test_plugins_are_mounted_unchanged_beside_the_configuration(render: Any) -> 
     assert [source["configMap"]["name"] for source in volume["projected"]["sources"]] == ["more", "berth"]
 
 
+def test_the_schedulers_selector_does_not_match_the_operator(render: Any) -> None:
+    found = objects(render(ALL_ON))
+    labels = found["Deployment", "berth-operator"]["spec"]["template"]["metadata"]["labels"]
+    assert not found["Service", "berth"]["spec"]["selector"].items() <= labels.items()
+
+
 CHANGES: dict[str, Any] = {
     "leaderElection": {"leaseDuration": "20s"},
     "clientConnection": {"kubeconfig": "/other"},
@@ -156,7 +163,7 @@ def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: A
         {(*key, each["metadata"].get("namespace")) for key, each in objects(render(ALL_ON, *release)).items()}
         for release in releases
     )
-    assert not first & second
+    assert {each[0] for each in first & second} == {"CustomResourceDefinition"}  # an installation skips an existing one
     assert all(len(name) <= 63 for kind, name, _ in first | second if kind in ("Deployment", "Service"))
 
 

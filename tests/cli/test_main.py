@@ -83,7 +83,7 @@ def test_an_unknown_command_is_refused(
     assert ran == []
     assert capsys.readouterr() == (
         "",
-        f"Error: unknown command {word!r}; there are: run, config, doctor, plugin, demo, sandbox, version\n",
+        f"Error: unknown command {word!r}; there are: run, config, doctor, plugin, operator, demo, sandbox, version\n",
     )
 
 

@@ -44,7 +44,7 @@ FLAGS: dict[str, tuple[list[str], list[str]]] = {
     ),
     "an unknown command": (
         ["schedule"],
-        ["Error: unknown command 'schedule'; there are: run, config, doctor, plugin, demo, sandbox, version"],
+        ["Error: unknown command 'schedule'; there are: run, config, doctor, plugin, operator, demo, sandbox, version"],
     ),
     "a kubeconfig that does not exist": (
         ["--kubeconfig=/no/such/file"],

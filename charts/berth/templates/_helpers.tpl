@@ -51,6 +51,34 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if $image.digest -}}{{ $name }}@{{ $image.digest }}{{- else -}}{{ $name }}:{{ default .Chart.AppVersion $image.tag }}{{- end -}}
 {{- end -}}
 
+{{/* The fields that the pods of scheduler and operator share. */}}
+{{- define "berth.podFields" -}}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ . }}
+{{- end }}
+{{- with concat (default list (.Values.global | default dict).imagePullSecrets) .Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* Not empty if a profile of config enables Coscheduling itself. */}}
+{{- define "berth.configHasCoscheduling" -}}
+{{- range .Values.config.profiles }}{{ range .plugins }}{{ range (default dict .).enabled }}
+{{- if eq .name "Coscheduling" }}true{{ end }}
+{{- end }}{{ end }}{{ end -}}
+{{- end -}}
+
 {{/* The KubeSchedulerConfiguration: config with the defaults that depend on mode and release. */}}
 {{- define "berth.config" -}}
 {{- $replaces := eq .Values.mode "replacement" -}}
@@ -62,6 +90,15 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $_ := set $config "leaderElection" $election -}}
 {{- if not $config.profiles -}}
 {{- $_ := set $config "profiles" (list (dict "schedulerName" ($replaces | ternary "default-scheduler" $full))) -}}
+{{- end -}}
+{{- if and .Values.podGroups.coscheduling (not (include "berth.configHasCoscheduling" .)) -}}
+{{- range $config.profiles -}}
+{{- /* A profile can have only one plugin that sorts the queue. It keeps its own. */ -}}
+{{- $plugin := dict "name" "Coscheduling" -}}
+{{- $multiPoint := dict "enabled" (append (((.plugins).multiPoint).enabled | default list) $plugin) -}}
+{{- $queueSort := dict "disabled" (append (((.plugins).queueSort).disabled | default list) $plugin) -}}
+{{- $_ := mustMergeOverwrite . (dict "plugins" (dict "multiPoint" $multiPoint "queueSort" $queueSort)) -}}
+{{- end -}}
 {{- end -}}
 {{- $type := dict "apiVersion" "kubescheduler.config.k8s.io/v1" "kind" "KubeSchedulerConfiguration" -}}
 {{- toYaml (merge $config $type) -}}

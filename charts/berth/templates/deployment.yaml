@@ -34,15 +34,7 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ include "berth.serviceAccountName" . }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with concat (default list (.Values.global | default dict).imagePullSecrets) .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "berth.podFields" . | trim | nindent 6 }}
       containers:
         - name: berth
           image: {{ include "berth.image" . | quote }}
@@ -51,6 +43,9 @@ spec:
             - --config=/etc/berth/config.yaml
             {{- if or .Values.plugins.files .Values.plugins.configMap }}
             - --plugin-dir=/etc/berth
+            {{- end }}
+            {{- if .Values.podGroups.builtIn }}
+            - --feature-gates=GenericWorkload=true{{ if semverCompare "<1.37.0-0" .Capabilities.KubeVersion.Version }},GangScheduling=true{{ end }}
             {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
@@ -100,14 +95,6 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
       affinity:
         {{- if .Values.affinity }}
         {{- toYaml .Values.affinity | nindent 8 }}

@@ -62,6 +62,39 @@ rules:
     resources: [resourceclaims]
     verbs: [create, delete]
   {{- end }}
+  {{- $flags := join " " .Values.extraArgs }}
+  {{- $builtIn := or .Values.podGroups.builtIn (contains "GenericWorkload=true" $flags) }}
+  {{- $custom := or .Values.podGroups.coscheduling (include "berth.configHasCoscheduling" .) }}
+  {{- if $builtIn }}
+  # Only with the PodGroups of scheduling.k8s.io: reading them, and writing their conditions.
+  - apiGroups: [scheduling.k8s.io]
+    resources: [podgroups]
+    verbs: [list, watch]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [podgroups/status]
+    verbs: [patch]
+  {{- end }}
+  {{- if contains "CompositePodGroup=true" $flags }}
+  # Only with the gate CompositePodGroup: the same for groups of groups.
+  - apiGroups: [scheduling.k8s.io]
+    resources: [compositepodgroups]
+    verbs: [list, watch]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [compositepodgroups/status]
+    verbs: [patch]
+  {{- end }}
+  {{- if $custom }}
+  # Only with Coscheduling: reading the PodGroups of scheduling.x-k8s.io.
+  - apiGroups: [scheduling.x-k8s.io]
+    resources: [podgroups]
+    verbs: [list, watch]
+  {{- end }}
+  {{- if and (or $builtIn $custom) .Values.rbac.preemption }}
+  # Only with pod groups: evicting a partly bound group, if its PodGroup asks for that.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+  {{- end }}
   # Checking who may read /metrics.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]

@@ -21,6 +21,7 @@ _COMMANDS = {
     "config": "check, show or compare configuration files",
     "doctor": "check that Berth can work in a cluster: rights, API groups, clock, extenders, lease",
     "plugin": "write a new plugin, or list plugins",
+    "operator": "write phase and counts of the PodGroups of scheduling.x-k8s.io",
     "demo": "schedule some pods in a sandbox cluster, and show their nodes",
     "sandbox": "run a sandbox cluster for kubectl",
 }

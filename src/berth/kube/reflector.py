@@ -103,11 +103,13 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         path: of the collection, such as `/api/v1/pods`.
         kind: the msgspec type of one object.
         field_selector: as the API takes it, such as `status.phase!=Succeeded`.
+        label_selector: likewise, such as `app=web`.
     """
 
     path: str
     kind: type[T]
     field_selector: str = ""
+    label_selector: str = ""
 
     def list_path(self, limit: int, token: str) -> str:
         """Path and query of one page; *limit* 0 asks for everything at once."""
@@ -130,7 +132,8 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         return self.path + "?" + urlencode(query, quote_via=quote)
 
     def _selectors(self) -> dict[str, str]:
-        return {"fieldSelector": self.field_selector} if self.field_selector else {}
+        selectors = {"fieldSelector": self.field_selector, "labelSelector": self.label_selector}
+        return {name: text for name, text in selectors.items() if text}
 
 
 LeftOut: TypeAlias = Callable[[str, str, Exception], None]

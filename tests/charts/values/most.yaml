@@ -18,3 +18,4 @@ extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
 podLabels: {tier: "1"}
 podAnnotations: {example.com/scrape: "true"}
 commonLabels: {team: platform}
+podGroups: {builtIn: true, coscheduling: true}

@@ -1,0 +1,31 @@
+"""`berth operator`: writes the status of the PodGroups of scheduling.x-k8s.io."""
+
+import argparse
+import asyncio
+import logging
+import sys
+from collections.abc import Sequence
+
+from berth.config.options import RunOptions
+from berth.kube.credentials import choose_source
+from berth.kube.errors import CredentialsError
+from berth.operator.kopf_operator import operate
+from berth.runtime.logs import configure
+
+
+def operator(arguments: Sequence[str]) -> int:
+    """Returns the exit code."""
+    parser = argparse.ArgumentParser(
+        prog="berth operator", description="Writes phase and counts of the PodGroups of scheduling.x-k8s.io."
+    )
+    parser.add_argument("--kubeconfig", default="", help="default: the service account of the pod")
+    parser.add_argument("-v", "--v", type=int, default=0, help="verbosity; 2 logs each write")
+    options = parser.parse_args(arguments)
+    configure(RunOptions(v=options.v))
+    logging.getLogger("kopf").setLevel(logging.WARNING)  # it logs a line for each event
+    try:
+        asyncio.run(operate(choose_source(options.kubeconfig)))
+    except CredentialsError as error:
+        print(f"Error: {error}", file=sys.stderr)
+        return 1
+    return 0

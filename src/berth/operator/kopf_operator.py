@@ -1,0 +1,107 @@
+"""Runs kopf for the PodGroups, and a `Reflector` for their pods.
+
+Only `kopf.on.event` is used. kopf's other handlers put annotations and finalizers on the objects.
+"""
+
+import asyncio
+import itertools
+import logging
+import os
+from typing import Any, Final
+
+import aiohttp
+import kopf
+import msgspec
+
+from berth.api.groups import GROUP_LABEL
+from berth.kube.clock import Backoff
+from berth.kube.credentials import CredentialKeeper, CredentialSource
+from berth.kube.discovery import discover
+from berth.kube.errors import KubeError
+from berth.kube.proxy import proxy_for
+from berth.kube.reflector import ListWatch, Reflector
+from berth.kube.session import Api, ApiSession
+from berth.operator.phases import MemberPod, ObservedGroup
+from berth.operator.status_writer import GROUP_VERSION, StatusWriter
+from berth.runtime.asyncio_tasks import end
+from berth.runtime.logs import RepeatedWarnings
+
+_LOG = logging.getLogger(__name__)
+
+_RETRY_S: Final = 5.0
+
+
+async def operate(source: CredentialSource) -> None:
+    """Run until SIGTERM or SIGINT, which kopf handles. If the CRD is deleted, kopf raises, and the process must end.
+
+    Raises:
+        CredentialsError: *source* is unusable.
+    """
+    keeper = await CredentialKeeper.open(source)
+    async with ApiSession(keeper) as session, asyncio.TaskGroup() as tasks:
+        renewing = tasks.create_task(keeper.run())
+        await _wait_for_definition(session)
+        writer = StatusWriter(session, tasks)
+        pods = Reflector(session, ListWatch(path="/api/v1/pods", kind=MemberPod, label_selector=GROUP_LABEL), writer)
+        watching = tasks.create_task(pods.run())
+        await pods.wait_synced()  # else a restart would report running groups as Pending
+        _LOG.info("synced: %d pods of groups", len(pods.store))
+        await kopf.operator(registry=_handlers(keeper, writer), settings=_settings(), standalone=True, clusterwide=True)
+        await end(renewing, watching)
+
+
+async def _wait_for_definition(session: Api) -> None:
+    backoff, warnings, is_logged = Backoff(initial_s=0.2, cap_s=_RETRY_S), RepeatedWarnings(_LOG), False
+    while True:
+        try:
+            if (await discover(session, [GROUP_VERSION])).serves(GROUP_VERSION, "podgroups/status"):
+                return
+        except KubeError as error:
+            warnings.failed("discovery", error)
+        else:
+            if not is_logged:
+                _LOG.warning("the API server does not serve podgroups/status of %s: waiting for the CRD", GROUP_VERSION)
+            is_logged = True
+        await backoff.wait()
+
+
+def _settings() -> kopf.OperatorSettings:
+    settings = kopf.OperatorSettings()
+    settings.posting.enabled = False
+    settings.scanning.disabled = True  # it needs the right to read all CRDs
+    settings.networking.error_backoffs = itertools.repeat(_RETRY_S)  # by default, kopf ends after a minute of errors
+    # kopf removes its finalizer if no handler needs it. Under the default name, that would be another operator's.
+    settings.persistence.finalizer = "berth.dev/unused"
+    return settings
+
+
+def _handlers(keeper: CredentialKeeper, writer: StatusWriter) -> kopf.OperatorRegistry:
+    registry, backoff = kopf.OperatorRegistry(), Backoff(initial_s=0.01, cap_s=_RETRY_S)
+
+    @kopf.on.login(registry=registry)
+    async def login(**_: Any) -> kopf.AiohttpSession:
+        await backoff.wait()  # kopf logs in again at once after each 401
+        return kopf.AiohttpSession(server=keeper.current.server, aiohttp_session=_http_session(keeper))
+
+    @kopf.on.event(GROUP_VERSION, "podgroups", registry=registry)
+    async def group_changed(event: kopf.RawEvent, **_: Any) -> None:
+        writer.group_changed(msgspec.convert(event["object"], ObservedGroup), is_deleted=event["type"] == "DELETED")
+
+    return registry
+
+
+def _http_session(keeper: CredentialKeeper) -> aiohttp.ClientSession:
+    """Unlike kopf's own session, this one follows rotated tokens, and writes no keys to files."""
+
+    async def authorize(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+        request.server_hostname = keeper.current.tls_server_name or None
+        if keeper.current.authorization:
+            request.headers["Authorization"] = keeper.current.authorization
+        return await send(request)
+
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(ssl=keeper.current.ssl_context()),
+        headers=keeper.current.impersonation,
+        proxy=keeper.current.proxy or proxy_for(keeper.current.server, os.environ) or None,
+        middlewares=[authorize],
+    )
