@@ -298,7 +298,7 @@ class World:
             )
             if pod.key in place
         ]
-        if pod.uid in self.queue._in_flight:
+        if pod.uid in self.queue.in_flight:
             found.append("F")
         assert len(found) < 2, f"{pod.key} is in {found}"
         return found[0] if found else ""

@@ -268,7 +268,7 @@ class World:
             )
             if pod.key in place
         ]
-        if pod.uid in self.queue._in_flight:
+        if pod.uid in self.queue.in_flight:
             found.append("F")
         placed = self.cluster.placed(pod.uid)
         if placed is not None:

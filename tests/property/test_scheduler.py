@@ -255,7 +255,7 @@ class Scheduling(RuleBasedStateMachine):
         world.cluster.validate()
         waiting = [entry.uid for entry in world.queue.entries()]
         assert len(waiting) == len(set(waiting))
-        assert len(world.queue._in_flight._first_event) == len(world.parts.waiting)
+        assert len(world.queue.in_flight._first_event) == len(world.parts.waiting)
         for pod in world.listed.values():
             placed = world.cluster.placed(pod.uid)
             if pod.spec.node_name:

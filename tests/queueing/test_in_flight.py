@@ -32,7 +32,7 @@ def make_flying() -> World:
 def listing(world: World) -> list[str]:
     return [
         item[0].label if isinstance(item, tuple) else item.removeprefix("uid-")
-        for item in in_flight_listing(world.queue._in_flight)
+        for item in in_flight_listing(world.queue.in_flight)
     ]
 
 

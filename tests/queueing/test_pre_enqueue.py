@@ -221,5 +221,5 @@ def test_a_gating_plugins_events_are_merged_over_all_profiles() -> None:
     world = make_world(profiles={"default-scheduler": one, "two": two})
     world.add(make_pod())
     (entry,) = world.queue.entries()
-    asked = [world.queue._hints.matching(event) for event in (NODE_ADD, other, POD_ADD)]
+    asked = [world.queue.hints.matching(event) for event in (NODE_ADD, other, POD_ADD)]
     assert [world.queue._may_ungate(entry, hints) for hints in asked] == [True, True, False]

@@ -16,7 +16,7 @@ from testkit.builders.queueing import (
     waiter,
 )
 
-from berth.api.pod import Pod, PodSchedulingGroup, PodSpec, PodStatus
+from berth.api.pod import PodStatus
 from berth.cluster.pods import PodInfo
 from berth.config.features import Behaviours
 from berth.framework.events import FORCE_ACTIVATE, Action, ClusterEvent, Hint, Resource
@@ -90,7 +90,7 @@ def test_a_pod_that_is_in_flight_already_is_not_handed_out_twice(caplog: pytest.
     assert world.queue.counts()["active"] == 0
     assert "tracked in multiple places in the scheduler: default/p1" in caplog.text
     world.queue.done(twin.uid)
-    assert len(world.queue._in_flight._first_event) == 1
+    assert len(world.queue.in_flight._first_event) == 1
 
 
 def test_a_pod_is_not_requeued_twice() -> None:
@@ -106,7 +106,7 @@ def test_a_pod_is_not_requeued_twice() -> None:
         with pytest.raises(QueueError) as raised:
             world.fail(entry, "x")
         messages.append(str(raised.value))
-        assert len(world.queue._in_flight._first_event) == 0
+        assert len(world.queue.in_flight._first_event) == 0
         assert world.queue._place_of(entry.key) == prepare
     assert messages == [
         "Pod default/p is already present in unschedulable queue",
@@ -123,13 +123,6 @@ def test_a_failed_pod_that_was_not_in_flight_backs_off(caplog: pytest.LogCapture
     world.fail(entry, "x")
     assert world.place(entry.pod) == "B"
     assert "in flight Pod isn't found in the scheduling queue" in caplog.text
-
-
-@pytest.mark.parametrize(("pod_groups", "place"), [(True, "B"), (False, "U")], ids=["gate on", "gate off"])
-def test_a_rejected_member_of_a_group_backs_off_where_groups_exist(pod_groups: bool, place: str) -> None:
-    world = make_world(waiter("x", NODE_ADD), settings=QueueSettings(pod_groups=pod_groups))
-    pod = Pod(metadata=make_pod().metadata, spec=PodSpec(scheduling_group=PodSchedulingGroup(pod_group_name="g")))
-    assert world.place(world.reject(pod, "x").pod) == place
 
 
 def test_without_backoff_an_error_means_another_try_at_once() -> None:
@@ -247,7 +240,7 @@ def test_activation_of_a_pod_in_flight_is_kept_for_its_return() -> None:
     world.add(make_pod("p"), make_pod("other"))
     entries = {entry.pod.metadata.name: entry for entry in (world.pop(), world.pop())}
     world.queue.activate([make_pod("p"), make_pod("unknown")])
-    assert in_flight_listing(world.queue._in_flight)[2:] == [(FORCE_ACTIVATE, None, make_pod("p"))]
+    assert in_flight_listing(world.queue.in_flight)[2:] == [(FORCE_ACTIVATE, None, make_pod("p"))]
     world.fail(entries["other"], "x")
     world.fail(entries["p"], "x")
     assert world.place(make_pod("other")) == "U"

@@ -234,7 +234,7 @@ class Twins(RuleBasedStateMachine):
                 assert world.place(pod), f"{pod.key} is lost"
             waiting = [entry.uid for entry in world.queue.entries()]
             assert sorted(waiting) == sorted(pod.uid for name, pod in self.pods.items() if self.idle(name))
-            assert set(self.flying) == set(world.queue._in_flight._first_event)
+            assert set(self.flying) == set(world.queue.in_flight._first_event)
 
     @invariant()
     def waiting_pods_are_as_they_were_last_shown(self) -> None:
@@ -253,7 +253,7 @@ class Twins(RuleBasedStateMachine):
             assert +ledger.unschedulable == expected
             assert not -ledger.unschedulable
         recorded = Counter(
-            item[0].label if isinstance(item, tuple) else "PodPopped" for item in in_flight_listing(queue._in_flight)
+            item[0].label if isinstance(item, tuple) else "PodPopped" for item in in_flight_listing(queue.in_flight)
         )
         assert +ledger.in_flight == recorded
 

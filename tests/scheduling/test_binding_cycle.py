@@ -54,7 +54,7 @@ async def test_a_bound_pod_is_in_flight_no_more_and_keeps_its_place() -> None:
     world = LiveWorld(Step())
     await world.attempt_and_finish(a_pod())
     assert world.recorder.heard == [SCHEDULED]
-    assert len(world.queue._in_flight._first_event) == 0
+    assert len(world.queue.in_flight._first_event) == 0
     assert world.cluster.counts()["assumed_pods"] == 1
     assert not world.bindings
 
@@ -124,7 +124,7 @@ def test_a_failed_binding_is_undone_and_reported(expected: Ending) -> None:
         assert failure["conditions"][0]["reason"] == expected.reason
         assert failure["conditions"][0].get("message", "") == expected.message
         assert world.cluster.counts() == {"nodes": 1, "pods": 0, "assumed_pods": 0}
-        assert len(world.queue._in_flight._first_event) == 0
+        assert len(world.queue.in_flight._first_event) == 0
         assert world.queue.counts()["backoff"] == 1
         assert world.notes.ends == ["unschedulable" if expected.reason == "Unschedulable" else "error"]
 
@@ -264,7 +264,7 @@ async def test_a_waiting_pod_is_in_flight_and_pre_bind_runs_only_after_it_is_all
     it = await held(P=30)
     await asyncio.sleep(20)
     assert it.diary == ["Step looks ahead"]
-    assert len(it.world.queue._in_flight._first_event) == 1
+    assert len(it.world.queue.in_flight._first_event) == 1
     assert it.world.parts.waiting.get(a_pod().uid) is it.waiting
     it.allow("P")
     await it.world.finish()
@@ -360,7 +360,7 @@ async def test_a_pod_that_is_deleted_while_it_waits_gives_its_room_back() -> Non
     await it.world.finish()
     assert it.world.last_note == "0/1 nodes are available: 1 removed."
     assert it.world.cluster.counts()["pods"] == 0
-    assert len(it.world.queue._in_flight._first_event) == 0
+    assert len(it.world.queue.in_flight._first_event) == 0
 
 
 # -- what is measured -------------------------------------------------------------------------------------------------

@@ -276,7 +276,7 @@ async def test_a_preemptor_that_is_deleted_during_synchronous_evictions_is_left_
     world.api.answer = None if ok else failing(FORBIDDEN, "DELETE", "")
     await world.finish()
     assert world.notes.evictions == [ok]
-    assert len(world.queue._in_flight._first_event) == 0
+    assert len(world.queue.in_flight._first_event) == 0
     assert not any(world.queue.counts().values())
     assert world.cluster.nominations.pods_on("n1") == []
 

@@ -129,7 +129,7 @@ def test_if_a_binding_failed_and_the_api_server_shows(
     assert world.place(POD) == place
     assert (report is not None) is told
     assert diary[2:] == ["S unreserves on n1", "R unreserves on n1"]
-    assert len(world.queue._in_flight._first_event) == 0
+    assert len(world.queue.in_flight._first_event) == 0
     entry = world.queue.get(POD.key)
     assert (entry.pod if entry else None) == (world.listed[POD.key] if place in ("A", "E") else None)
 

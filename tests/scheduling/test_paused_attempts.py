@@ -56,7 +56,7 @@ class DeviceWorld(ExtenderWorld):
     def pause(self, name: str, *requests: DeviceRequest, namespace: str = "default", **fields: Any) -> Pod:
         self.put(RESOURCE_CLAIM, a_device_claim(name, *requests, namespace=namespace))
         self.add(pod := a_pod_with(name, name=name, namespace=namespace, **fields))
-        self.run(until=lambda: pod.uid in self.queue._in_flight.paused)
+        self.run(until=lambda: pod.uid in self.queue.in_flight.paused)
         assert self.place(pod) == "F"
         return pod
 
@@ -155,7 +155,7 @@ def test_deleted_pods_are_forgotten_before_their_turn() -> None:
         world.delete(world.pause(f"p{i}", *HOPELESS))
     assert world.queue.counts()["active"] < 20
     world.delete(first).run()
-    assert (world.queue.counts()["active"], world.queue._in_flight._first_event, world.patches_sent) == (0, {}, [])
+    assert (world.queue.counts()["active"], world.queue.in_flight._first_event, world.patches_sent) == (0, {}, [])
 
 
 def test_preemption_pauses_and_passes_over_a_node_that_times_out() -> None:

@@ -68,7 +68,7 @@ def test_a_pod_that_is_deleted_during_its_preparation_is_forgotten() -> None:
     world.delete(TALKATIVE)
     world.send(Answered(prepare.id))
     assert world.next() is None
-    assert not len(world.queue._in_flight._first_event)
+    assert not len(world.queue.in_flight._first_event)
 
 
 def test_the_pod_with_the_higher_priority_is_scheduled_first() -> None:

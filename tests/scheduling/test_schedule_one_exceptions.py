@@ -168,7 +168,7 @@ def test_a_pod_that_cannot_be_requeued_affects_no_other(monkeypatch: pytest.Monk
         patched.setattr("berth.scheduling.schedule_one.handle_failure", breaks_off)
         world.add(a_pod("unlucky"))
         assert world.next() == []
-    assert not len(world.queue._in_flight._first_event)
+    assert not len(world.queue.in_flight._first_event)
     assert world.add(a_pod("lucky")).bound().node_name == "n1"
 
 

@@ -99,6 +99,11 @@ class Group(msgspec.Struct, eq=False):
     reached_count: int = 0
 
     @property
+    def age(self) -> tuple[float, int]:
+        """Less for an older group."""
+        return self.spec.created_s, self.arrival
+
+    @property
     def runs(self) -> bool:
         """True from reaching the minimum until all members are gone, or the minimum has succeeded and none is left."""
         return self.reached_count > 0 and (self.bound > 0 or 0 < len(self.succeeded) < self.reached_count)
@@ -178,6 +183,15 @@ class Groups:
     def tree(self, root: Group) -> list[Group]:
         """The group and all below it, each parent before its children."""
         return [root, *(each for child in self.children(root) for each in self.tree(child))]
+
+    def has_more_below(self, group: Group, limit: int) -> bool:
+        """True if more than *limit* groups are below. It looks at no more than these."""
+        found = [group]
+        for each in found:
+            if len(found) + len(each.children) > limit + 1:
+                return True
+            found.extend(self.children(each))
+        return False
 
     def leaves(self, root: Group) -> list[Group]:
         return [group for group in self.tree(root) if group.form is not Form.COMPOSITE]

@@ -187,6 +187,8 @@ def _expand(
     explicit: dict[str, Plugin] = {}
     for entry in own.enabled:
         plugin = _existing(entry, plugins, point)
+        if point in getattr(plugin, "idle_points", ()):  # upstream's plugin extends the point, ours has no need to
+            continue
         if entry.name not in extending:
             raise ProfileError(f'plugin "{entry.name}" does not extend {plugin_type(point)} plugin')
         _add_once(explicit, entry.name, plugin, point)

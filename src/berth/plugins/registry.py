@@ -41,10 +41,17 @@ def _without_arguments(make: Callable[[Handle], Plugin]) -> PluginFactory:
     return factory
 
 
+def _gang_scheduling(_args: Any, _handle: Handle) -> Plugin:
+    from berth.plugins.gang_scheduling import GangScheduling  # noqa: PLC0415 - for a lighter start
+
+    return GangScheduling()
+
+
 IN_TREE: Final[PluginRegistry] = {
     DefaultBinder.name: _without_arguments(DefaultBinder),
     DefaultPreemption.name: DefaultPreemption,
     DynamicResources.name: DynamicResources,
+    "GangScheduling": _gang_scheduling,
     ImageLocality.name: _without_arguments(ImageLocality),
     InterPodAffinity.name: InterPodAffinity,
     NodeAffinity.name: NodeAffinity,

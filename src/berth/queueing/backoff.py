@@ -98,6 +98,9 @@ class BackoffQueue:
     def remove(self, key: PodKey) -> QueueEntry | None:
         return self._rejected.remove(key) or self._failed.remove(key)
 
+    def peek(self) -> QueueEntry | None:
+        return self._rejected.peek()
+
     def pop(self) -> QueueEntry | None:
         """Take the next rejected entry, even during its backoff."""
         return self._rejected.pop()

@@ -4,7 +4,8 @@ Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodGroupInfo``.
 """
 
 import enum
-from collections.abc import Callable, Sequence
+import math
+from collections.abc import Sequence
 from typing import ClassVar
 
 import msgspec
@@ -26,6 +27,22 @@ class Retry(enum.Enum):
     AFTER_ERROR = enum.auto()  # the end of a backoff
 
 
+class Place(enum.Enum):
+    """The state of a group in the queue."""
+
+    GATED = "gated"  # it lacks its object, or members
+    ACTIVE = "active"
+    PACED = "paced"  # it is woken, but has just failed several times
+    BACKOFF = "backoff"
+    UNSCHEDULABLE = "unschedulable"
+    IN_FLIGHT = "pending"
+
+    @property
+    def label(self) -> str:
+        """The queue in metrics."""
+        return "backoff" if self is Place.PACED else self.value
+
+
 class GroupEntry(QueueEntry, eq=False, kw_only=True):
     """Its members are those of the last pop: not gated, not terminating, and in the order in which to place them.
 
@@ -34,8 +51,16 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         by_leaf: the members of each PodGroup.
         needed: for each PodGroup, the number of these members that must be placed together; 0 if it has its minimum.
             For a composite group, the number of children that must have theirs.
-        proof: returns True while the group still cannot fit.
         by_spec, by_template: one member of each spec and of each template, for hints.
+        first: a member with the highest priority. It gives the entry its position.
+        incumbent_age: the `Group.age` of the oldest incumbent in the tree.
+        timer_s: when it leaves its place without an event. If it is gated, when it is reported.
+        pace_s, paced_until_s: each failed attempt moves the second on by the first.
+        patient_until_s: until then, a group that has run waits for further members.
+        has_yielded: since its last attempt, it has waited for a paced group of a better rank.
+        has_advanced: its attempt has placed a member for the first time.
+        last_event: the number of cluster events before its attempt.
+        tried, reported: the state of the tree at the last attempt, and at the last report. They are only compared.
     """
 
     is_group: ClassVar[bool] = True
@@ -43,9 +68,29 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     root: Group
     by_leaf: dict[GroupKey, tuple[PodInfo, ...]] = msgspec.field(default_factory=dict)
     needed: dict[GroupKey, int] = msgspec.field(default_factory=dict)
-    proof: Callable[[], bool] | None = None
     by_spec: tuple[PodInfo, ...] = ()
     by_template: tuple[PodInfo, ...] = ()
+    place: Place = Place.GATED
+    first: PodInfo | None = None
+    incumbent_age: tuple[float, int] | None = None
+    timer_s: float = math.inf
+    pace_s: float = 0.0
+    paced_until_s: float = -math.inf
+    patient_until_s: float = math.inf
+    has_yielded: bool = False
+    has_advanced: bool = False
+    last_event: int = 0
+    tried: object = None
+    reported: object = None
+
+    @property
+    def info(self) -> PodInfo:
+        return self.first or self.members[0]
+
+    @property
+    def rank(self) -> tuple[int, tuple[float, int]]:
+        """The group with the lesser rank has the first claim to free room."""
+        return -self.info.priority, self.incumbent_age or (math.inf, 0)
 
     @property
     def uid(self) -> PodUid:

@@ -1,7 +1,8 @@
 """`SchedulingQueue`: the pending pods of our profiles.
 
 An entry is in exactly one place. It is *active* if it is ready for an attempt, in *backoff* after a failure,
-*unschedulable* while it waits for an event or is gated, and *in flight* during an attempt.
+*unschedulable* while it waits for an event or is gated, and *in flight* during an attempt. The member of a pod group
+is never active: it waits in `GroupQueue` instead.
 
 Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
@@ -9,7 +10,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
@@ -31,6 +32,9 @@ from berth.queueing.queue_settings import QueueSettings
 from berth.queueing.queueing_hints import EventHints, QueueingHints, Strategy, collect_hints
 from berth.queueing.retry_order import RetryOrder
 from berth.queueing.unschedulable import UnschedulableEntries
+
+if TYPE_CHECKING:
+    from berth.queueing.group_queue import GroupQueue
 
 _LOG = logging.getLogger(__name__)
 
@@ -60,8 +64,9 @@ class SchedulingQueue:
         self._active = ActiveQueue(sort_key_of(profiles))
         self._backoff = BackoffQueue(settings, clock, sort_key_of(profiles))
         self._unschedulable = UnschedulableEntries()
-        self._in_flight = InFlight(observer)
+        self.in_flight = InFlight(observer)
         self._retry_order = RetryOrder()
+        self.groups: GroupQueue | None = None
         self._cycle = 0
         self._popped_before_swap: set[PodUid] = set()
         self.is_reconsidering = False  # from `reconfigure` until all entries have been through `reconsider`
@@ -82,9 +87,9 @@ class SchedulingQueue:
     def update(self, old: Pod, new: PodInfo) -> None:
         """Follow an update of a pending pod. The update itself may be the event that the pod waits for."""
         events = detect_pod_changes(old, new.pod, self._behaviours, new.rules, own=True)
-        if new.uid in self._in_flight:
+        if new.uid in self.in_flight:
             for event in events:
-                self._in_flight.record(event, old, new.pod)
+                self.in_flight.record(event, old, new.pod)
             return
         entry = self.get(new.key)
         if entry is None:
@@ -92,9 +97,11 @@ class SchedulingQueue:
             return
         entry.update(new)
         self._nominations.update(old, new)
-        if entry.key in self._unschedulable:
+        if self.groups and self.groups.must_rejoin(old, entry):
+            self.admit_again(entry, self._update_label)
+        elif entry.key in self._unschedulable:
             self._requeue_after_update(entry, events, old, new.pod)
-        else:
+        elif not self._member(entry.key):
             (self._active.add if entry.key in self._active else self._backoff.update)(entry)
             self._retry_order.update(entry)
 
@@ -118,10 +125,12 @@ class SchedulingQueue:
         self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None = None
     ) -> None:
         """Wake the entries that *event* may help and that pass *pre_check*."""
-        hints = self._hints.matching(event)
+        hints = self.hints.matching(event)
         if not (hints.plugins or hints.is_wildcard):
             scheduling_queue.event_ignored(hints.label)
             return
+        if self.groups:
+            self.groups.wake(hints, old, new, pre_check)
         candidates = self._candidates(hints)
         if pre_check is not None:
             candidates = [entry for entry in candidates if pre_check(entry.info)]
@@ -131,32 +140,38 @@ class SchedulingQueue:
 
     def pop(self) -> QueueEntry | None:
         """Take the next entry. It is in flight until `done` or `add_unschedulable_if_not_present`."""
+        if self.groups and self.groups.is_next(self._peek()):
+            return self.groups.pop()
         while (entry := self._pop_next()) is not None:
-            if self.is_reconsidering and not (entry.profile in self._profiles and self._passes_pre_enqueue(entry)):
+            if self.is_reconsidering and not (entry.profile in self.profiles and self.passes_pre_enqueue(entry)):
                 self._move_to_unschedulable(entry, _RECONFIGURED.label)
                 return None  # thousands of such entries may follow
+            if self.groups and self._joins_group(entry):
+                return None
             entry.attempts += 1
             self._cycle += 1
             self._count_rejected(entry, -1)
-            if entry.uid not in self._in_flight:
-                self._in_flight.start(entry.uid)
+            if entry.uid not in self.in_flight:
+                self.in_flight.start(entry.uid)
                 return entry
             _LOG.error("the same pod is tracked in multiple places in the scheduler: %s", entry.key)
         return None
 
     def done(self, uid: PodUid) -> None:
         """Stop recording events for a pod in flight. A second call has no effect."""
-        self._in_flight.done(uid)
+        self.in_flight.done(uid)
+        if self.groups:
+            self.groups.abandon(uid)
 
     def pause(self, uid: PodUid) -> None:
         """Record no events for a pod in flight whose attempt will start anew. Until `resume`, it counts as active."""
-        self._in_flight.done(uid)
-        self._in_flight.paused.add(uid)
+        self.in_flight.done(uid)
+        self.in_flight.paused.add(uid)
 
     def resume(self, uid: PodUid) -> None:
-        if uid in self._in_flight.paused:
-            self._in_flight.paused.remove(uid)
-            self._in_flight.start(uid)
+        if uid in self.in_flight.paused:
+            self.in_flight.paused.remove(uid)
+            self.in_flight.start(uid)
 
     def add_unschedulable_if_not_present(self, entry: QueueEntry) -> None:
         """Take back an entry after a failed attempt. The caller has set its rejecting plugins.
@@ -178,11 +193,18 @@ class SchedulingQueue:
     def activate(self, pods: Iterable[Pod]) -> None:
         """Move pods to the active queue, even during their backoff. A pod in flight is retried if its attempt fails."""
         for pod in pods:
+            if self.groups:
+                self.groups.activate(pod)
             from_backoff = pod.key in self._backoff
             entry = self._backoff.remove(pod.key) or self._unschedulable.get(pod.key)
             is_active = entry and self._move_to_active(entry, FORCE_ACTIVATE.label, from_backoff=from_backoff)
-            if not is_active and pod.uid in self._in_flight:
-                self._in_flight.record(FORCE_ACTIVATE, None, pod)
+            if not is_active and pod.uid in self.in_flight:
+                self.in_flight.record(FORCE_ACTIVATE, None, pod)
+
+    def admit_again(self, entry: QueueEntry, label: str) -> None:
+        """Treat a queued pod like a new one, because its group may have changed."""
+        self._remove(entry.key)
+        self._move_to_active(entry, label)
 
     def end_backoffs(self, event: ClusterEvent) -> None:
         """Move all entries from backoff to active, because *event* has removed the cause of their failure."""
@@ -198,7 +220,7 @@ class SchedulingQueue:
 
     def flush_unschedulable_leftover(self) -> None:
         """Wake the entries that have waited too long for an event."""
-        now_s, longest_s = self._clock(), self._settings.max_in_unschedulable_s
+        now_s, longest_s = self._clock(), self.settings.max_in_unschedulable_s
         due = [
             each for each in self._unschedulable if now_s - max(each.timestamp_s, each.flushed_at_s or 0) > longest_s
         ]
@@ -217,16 +239,20 @@ class SchedulingQueue:
     def reconfigure(self, profiles: Mapping[str, Profile], settings: QueueSettings) -> None:
         """Use other profiles. Entries keep their attempts and backoff; pass each of them to `reconsider` afterwards."""
         self._use(profiles, settings)
-        self.is_reconsidering, self._popped_before_swap = True, set(self._in_flight)
+        self.is_reconsidering, self._popped_before_swap = True, set(self.in_flight)
         self._active.resort(sort_key_of(profiles))
+        if self.groups:
+            self.groups.resort()
         self._backoff.reconfigure(settings, sort_key_of(profiles))
-        self._in_flight.record(_RECONFIGURED, None, None)  # a removed plugin may still reject a pod, and has no hints
+        self.in_flight.record(_RECONFIGURED, None, None)  # a removed plugin may still reject a pod, and has no hints
 
     def reconsider(self, entry: QueueEntry) -> None:
         """Wake an entry that old plugins rejected, and gate an entry that new plugins reject."""
         if entry.key in self._unschedulable:
             self._requeue(entry, Strategy.AFTER_BACKOFF, _RECONFIGURED.label)
-        elif not self._passes_pre_enqueue(entry):
+        elif self._member(entry.key):
+            self.admit_again(entry, _RECONFIGURED.label)
+        elif not self.passes_pre_enqueue(entry):
             self._remove(entry.key)
             self._move_to_unschedulable(entry, _RECONFIGURED.label)
 
@@ -235,10 +261,10 @@ class SchedulingQueue:
         if entry.uid not in self._popped_before_swap:
             return True
         self._popped_before_swap.remove(entry.uid)
-        if entry.profile not in self._profiles:
+        if entry.profile not in self.profiles:
             return False
         entry.unschedulable_plugins, entry.pending_plugins = set(), set()  # the pop has taken them out of the gauge
-        if not self._passes_pre_enqueue(entry):
+        if not self.passes_pre_enqueue(entry):
             self._move_to_unschedulable(entry, _RECONFIGURED.label)
         return not entry.gated
 
@@ -249,7 +275,7 @@ class SchedulingQueue:
             )
             for name, profile in profiles.items()
         }
-        self._profiles, self._settings, self._hints = profiles, settings, QueueingHints(hints, self._observer)
+        self.profiles, self.settings, self.hints = profiles, settings, QueueingHints(hints, self._observer)
         self._listing_plugins = {
             (name, plugin.name): plugin
             for name, profile in profiles.items()
@@ -260,27 +286,35 @@ class SchedulingQueue:
     # -- questions ------------------------------------------------------------------------------------------------
 
     def has_work(self) -> bool:
-        """True if `pop` would return an entry."""
-        return len(self._active) > 0 or (self._settings.pop_from_backoff_q and self._backoff.has_poppable)
+        """True if `pop` has an entry to look at."""
+        if self.groups and self.groups.has_work():
+            return True
+        return len(self._active) > 0 or (self.settings.pop_from_backoff_q and self._backoff.has_poppable)
 
     def counts(self) -> dict[str, int]:
         gated = self._unschedulable.gated_count
         rejected = len(self._unschedulable) - gated
-        active = len(self._active) + len(self._in_flight.paused)
+        active = len(self._active) + len(self.in_flight.paused)
         return {ACTIVE: active, BACKOFF: len(self._backoff), UNSCHEDULABLE: rejected, "gated": gated}
 
     def is_in_flight(self, uid: PodUid) -> bool:
-        return uid in self._in_flight
+        return uid in self.in_flight
 
     def get(self, key: PodKey) -> QueueEntry | None:
         """The queued entry with this key. Entries in flight are not queued."""
-        return self._backoff.get(key) or self._unschedulable.get(key) or self._active.get(key)
+        return self._backoff.get(key) or self._unschedulable.get(key) or self._active.get(key) or self._member(key)
 
     def entries(self) -> Iterator[QueueEntry]:
-        return chain(self._active, self._backoff, self._unschedulable)
+        return chain(self._active, self._backoff, self._unschedulable, self.groups.members if self.groups else ())
+
+    def _member(self, key: PodKey) -> QueueEntry | None:
+        return self.groups.members.get(key) if self.groups else None
+
+    def _peek(self) -> QueueEntry | None:
+        return self._active.peek() or (self._backoff.peek() if self.settings.pop_from_backoff_q else None)
 
     def _place_of(self, key: PodKey) -> str:
-        if key in self._active:
+        if key in self._active or self._member(key):
             return ACTIVE
         return BACKOFF if key in self._backoff else UNSCHEDULABLE if key in self._unschedulable else ""
 
@@ -293,14 +327,14 @@ class SchedulingQueue:
 
     def _wake(self, entries: list[QueueEntry], event: ClusterEvent, old: Any, new: Any) -> None:
         if entries:
-            hints, changed = self._hints.matching(event), new or old
+            hints, changed = self.hints.matching(event), new or old
             subject = self._unschedulable.get(changed.key) if isinstance(changed, Pod) else None
             if self._unschedulable.gated_count:
                 entries = [entry for entry in entries if not entry.gating_plugin or self._may_ungate(entry, hints)]
-            for entry, strategy in self._hints.helped(entries, hints, old, new, subject):
+            for entry, strategy in self.hints.helped(entries, hints, old, new, subject):
                 self._unschedulable.remove(entry.key)
                 self._requeue(entry, strategy, hints.label)
-        self._in_flight.record(event, old, new)
+        self.in_flight.record(event, old, new)
 
     def _may_ungate(self, entry: QueueEntry, hints: EventHints) -> bool:
         is_registered = entry.gating_plugin in hints.plugin_names
@@ -312,11 +346,11 @@ class SchedulingQueue:
     def _requeue_after_update(self, entry: QueueEntry, events: Iterable[ClusterEvent], old: Pod, new: Pod) -> None:
         place = UNSCHEDULABLE
         for event in events:
-            strategy = self._hints.strategy(entry, self._hints.matching(event), old, new)
+            strategy = self.hints.strategy(entry, self.hints.matching(event), old, new)
             if place == BACKOFF and strategy is not Strategy.IMMEDIATELY:
                 continue
             place = self._requeue(entry, strategy, event.label)
-            if place == ACTIVE or (place == BACKOFF and self._settings.pop_from_backoff_q):
+            if place == ACTIVE or (place == BACKOFF and self.settings.pop_from_backoff_q):
                 return
 
     def _note_failure(self, entry: QueueEntry) -> None:
@@ -332,9 +366,9 @@ class SchedulingQueue:
 
     def _strategy_after_attempt(self, entry: QueueEntry) -> Strategy:
         """Ask the hints about the events that the entry missed while it was in flight."""
-        if not entry.rejecting_plugins or (self._settings.pod_groups and entry.pod.spec.scheduling_group is not None):
+        if not entry.rejecting_plugins:
             return Strategy.AFTER_BACKOFF
-        if entry.uid not in self._in_flight:
+        if entry.uid not in self.in_flight:
             _LOG.error(
                 "in flight Pod isn't found in the scheduling queue. "
                 "If you see this error log, it's likely a bug in the scheduler: %s",
@@ -342,11 +376,11 @@ class SchedulingQueue:
             )
             return Strategy.AFTER_BACKOFF
         best, own_pod = Strategy.SKIP, self._behaviours.own_pod_event_resource
-        for event, old, new in self._in_flight.events_since_pop(entry.uid):
+        for event, old, new in self.in_flight.events_since_pop(entry.uid):
             # An update of a pod in flight is recorded as that pod sees it. Other pods know it by another name.
             is_of_another = event.resource == own_pod and not (isinstance(new, Pod) and new.uid == entry.uid)
-            hints = self._hints.matching(ClusterEvent(self._unscheduled_pod, event.action) if is_of_another else event)
-            strategy = self._hints.strategy(entry, hints, old, new)
+            hints = self.hints.matching(ClusterEvent(self._unscheduled_pod, event.action) if is_of_another else event)
+            strategy = self.hints.strategy(entry, hints, old, new)
             if strategy is not Strategy.SKIP:
                 if strategy is Strategy.IMMEDIATELY or not entry.pending_plugins:
                     return strategy
@@ -357,7 +391,7 @@ class SchedulingQueue:
 
     def _pop_next(self) -> QueueEntry | None:
         entry = self._active.pop()
-        if entry is None and self._settings.pop_from_backoff_q and (entry := self._backoff.pop()):
+        if entry is None and self.settings.pop_from_backoff_q and (entry := self._backoff.pop()):
             self._observer.pod_queued(ACTIVE, "PopFromBackoffQ", as_wanted=False)
         if entry is None or not entry.unschedulable_count:
             return entry
@@ -386,13 +420,15 @@ class SchedulingQueue:
         self, entry: QueueEntry, label: str, *, from_backoff: bool = False, as_wanted: bool = False
     ) -> bool:
         """False if the entry is gated. It then becomes unschedulable, unless its key is active or in backoff."""
-        has_passed = from_backoff and self._settings.pop_from_backoff_q  # on its way into the backoff queue
-        if not (has_passed or self._passes_pre_enqueue(entry)):
+        has_passed = from_backoff and self.settings.pop_from_backoff_q  # on its way into the backoff queue
+        if not (has_passed or self.passes_pre_enqueue(entry)):
             if entry.key not in self._active and entry.key not in self._backoff:
                 self._move_to_unschedulable(entry, label)
             return False
         if entry.initial_attempt_timestamp_s is None:
             entry.initial_attempt_timestamp_s = self._clock()
+        if self.groups and self._joins_group(entry):
+            return True
         self._unschedulable.remove(entry.key)
         self._backoff.remove(entry.key)
         self._active.add(entry)
@@ -401,9 +437,18 @@ class SchedulingQueue:
         scheduling_queue.entered(entry, ACTIVE, label)
         return True
 
+    def _joins_group(self, entry: QueueEntry) -> bool:
+        if not self.groups or (group := self.groups.group_for(entry)) is None:
+            return False
+        self._remove(entry.key)
+        self._count_rejected(entry, -1)
+        entry.unschedulable_plugins, entry.pending_plugins = set(), set()
+        self.groups.join(group, entry)
+        return True
+
     def _move_to_backoff(self, entry: QueueEntry, label: str) -> bool:
-        if self._settings.pop_from_backoff_q:
-            if not self._passes_pre_enqueue(entry):
+        if self.settings.pop_from_backoff_q:
+            if not self.passes_pre_enqueue(entry):
                 self._move_to_unschedulable(entry, label)
                 return False
             if entry.rejecting_plugins:
@@ -417,17 +462,19 @@ class SchedulingQueue:
     def _move_to_unschedulable(self, entry: QueueEntry, label: str, *, as_wanted: bool = False) -> None:
         self._retry_order.leave(entry.key)
         is_listed = (entry.profile, entry.gating_plugin) in self._listing_plugins
-        if self._unschedulable.put(entry, has_profile=entry.profile in self._profiles, is_listed=is_listed):
+        if self._unschedulable.put(entry, has_profile=entry.profile in self.profiles, is_listed=is_listed):
             self._observer.pod_queued(UNSCHEDULABLE, label, as_wanted=as_wanted)
             if entry.gated:
                 scheduling_queue.gated(entry, label)
 
     def _remove(self, key: PodKey) -> QueueEntry | None:
+        if self.groups and (member := self.groups.leave(key)):
+            return member
         self._retry_order.leave(key)
         return self._active.remove(key) or self._backoff.remove(key) or self._unschedulable.remove(key)
 
-    def _passes_pre_enqueue(self, entry: QueueEntry) -> bool:
-        profile = self._profiles.get(entry.profile)
+    def passes_pre_enqueue(self, entry: QueueEntry) -> bool:
+        profile = self.profiles.get(entry.profile)
         run_pre_enqueue(profile.pre_enqueue if profile else (), entry, self._observer)
         return not entry.gating_plugin
 

@@ -11,7 +11,7 @@ class QueueSettings(msgspec.Struct, frozen=True, kw_only=True):
         max_backoff_s: the longest backoff; 0 for none.
         max_in_unschedulable_s: after this time, an unschedulable entry is retried without an event.
         pop_from_backoff_q: if the active queue is empty, pop from the backoff queue (gate SchedulerPopFromBackoffQ).
-        pod_groups: members of a pod group always back off after a failure (gate GenericWorkload).
+        pod_groups: PodGroups wake the pods of plugins that register no events (gate GenericWorkload).
         extenders: extenders may reject pods.
     """
 

@@ -82,7 +82,26 @@ def assemble(
         nominations=cluster.nominations,
         observer=observer,
     )
-    return Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer)
+    parts = Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer)
+    switch_groups(parts)
+    return parts
+
+
+def switch_groups(parts: Parts) -> None:
+    """Switch on the forms of pod groups that the gates and the profiles in force ask for."""
+    cluster, queue, features = parts.cluster, parts.queue, parts.features
+    by_label = frozenset(name for name, profile in parts.profiles.by_name.items() if "Coscheduling" in profile.plugins)
+    is_built_in = features.enabled("GenericWorkload")
+    if queue.groups is None and (by_label or is_built_in):
+        from berth.cluster import group_kinds, groups  # noqa: PLC0415 - for a lighter start
+        from berth.queueing.group_queue import GroupQueue  # noqa: PLC0415 - the same
+
+        version, composite = features.behaviours.pod_group_version, features.enabled("CompositePodGroup")
+        kinds = group_kinds.built_in_kinds(version, composite=composite) if is_built_in else ()
+        cluster.groups = groups.Groups(cluster, kinds)
+        queue.groups = GroupQueue(queue, cluster.groups, cluster.nominations, parts.tasks.clock, parts.observer)
+    if cluster.groups is not None:
+        cluster.groups.use_label_for(by_label)
 
 
 def queue_settings(

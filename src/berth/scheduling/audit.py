@@ -111,7 +111,8 @@ class SelfAudit:
             yield from ((POD_GONE, placed.info.pod) for placed in cluster.placed_pods())
             yield from ((POD_NOT_WAITING, entry.pod) for entry in list(self._queue.entries()))
             yield from ((POD_NOT_WAITING, pod) for pod in list(cluster.unscheduled.values()))
-            yield from ((NOMINATION, info.pod) for info in cluster.nominations.pods())
+            # A pod without a scheduler name stands in for the lost member of a group.
+            yield from ((NOMINATION, info.pod) for info in cluster.nominations.pods() if info.pod.spec.scheduler_name)
         else:
             yield from ((OBJECT_GONE, known) for known in list(cluster.objects.list(kind)))
 

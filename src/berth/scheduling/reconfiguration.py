@@ -11,7 +11,7 @@ plugins.
 from collections.abc import Generator
 
 from berth.api.pod import Pod
-from berth.scheduling.assembly import Parts, queue_settings
+from berth.scheduling.assembly import Parts, queue_settings, switch_groups
 from berth.scheduling.binding_cycle import Bindings
 from berth.scheduling.core_events import ConfigEvent, ConfigProposed, ConfigWithdrawn, Reconfigured, ReconfigureStep
 
@@ -54,6 +54,7 @@ class Reconfiguration:
         parts, profiles = self._parts, self._parts.profiles
         profiles.accept()
         parts.queue.reconfigure(profiles.by_name, queue_settings(profiles.config, parts.features, parts.settings))
+        switch_groups(parts)
         self.steps = self._present_pods()
 
     def _present_pods(self) -> Generator[None, None, None]:

@@ -122,6 +122,8 @@ class Scheduler:
         if self._parts.notices:
             self._user_plugins.take_notices()
         wake_for_released(self._parts)
+        if groups := self._parts.queue.groups:
+            groups.settle()
         return self._tasks.take_instructions()
 
     def _handle_rare(self, event: RareEvent) -> None:
@@ -150,7 +152,8 @@ class Scheduler:
     @property
     def wake_at_s(self) -> float:
         """The time of the next `Tick`."""
-        return min(self._flush_at_s, self._tasks.next_timer_s)
+        wake_at_s, groups = min(self._flush_at_s, self._tasks.next_timer_s), self._parts.queue.groups
+        return min(wake_at_s, groups.next_timer_s) if groups else wake_at_s
 
     @property
     def config(self) -> KubeSchedulerConfiguration:
@@ -163,7 +166,8 @@ class Scheduler:
     @property
     def kinds(self) -> tuple[Kind[Any], ...]:
         """The kinds to watch besides pods and nodes, also for proposed plugins and for those of old bindings."""
-        return self._parts.profiles.kinds()
+        groups = self._parts.cluster.groups
+        return tuple(dict.fromkeys((*self._parts.profiles.kinds(), *(groups.kinds if groups else ()))))
 
     @property
     def needs_raw_json(self) -> bool:
@@ -190,6 +194,8 @@ class Scheduler:
     def _tick(self, now_s: float) -> None:
         """Flushes are due at whole multiples of their periods, because backoffs end on whole seconds."""
         self._tasks.fire_timers()
+        if groups := self._parts.queue.groups:
+            _guarded(groups.fire_timers)
         if now_s >= self._flush_at_s:
             self._flush_at_s = (now_s // _FLUSH_S + 1) * _FLUSH_S
             _guarded(self._parts.queue.flush_backoff_completed)

@@ -1,0 +1,33 @@
+"""GangScheduling: the members of a built-in PodGroup are placed only if `minCount` of them fit together.
+
+If a profile has this plugin, the queue holds a gang back until it has enough members. No member waits in Permit,
+because the whole gang is decided in one cycle.
+
+Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go; KEP-4671.
+"""
+
+from berth.cluster.group_waits import GroupWait, WaitReason
+from berth.cluster.groups import Form
+from berth.framework.status import SUCCESS, Code, Status, unschedulable
+
+
+class GangScheduling:
+    """Enforces the minimum of gangs."""
+
+    name = "GangScheduling"
+    idle_points = ("preEnqueue", "permit")
+
+    def waiting_text(self, wait: GroupWait) -> str:
+        if wait.root.form is Form.COMPOSITE:
+            return f'waiting for composite pod group "{wait.root.name}" tree to meet quorum'
+        if wait.reason is WaitReason.NO_OBJECT:
+            return f'waiting for pods\'s pod group "{wait.root.name}" to appear in scheduling queue'
+        return "waiting for minCount pods from a gang to appear in scheduling queue"
+
+    def placement_feasible(self, min_count: int, scheduled: int, remaining: int) -> Status:
+        if scheduled >= min_count:
+            return SUCCESS
+        counts = f"{scheduled} scheduled, {remaining} remaining"
+        if scheduled + remaining < min_count:
+            return unschedulable(f"minCount ({min_count}) cannot be satisfied: {counts}")
+        return Status(Code.WAIT, (f"minCount ({min_count}) is not yet satisfied: {counts}",))

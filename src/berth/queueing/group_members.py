@@ -1,0 +1,53 @@
+"""`GroupMembers`: the queued pods that have passed PreEnqueue, and now wait with their group."""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain, count
+
+from berth.api.meta import PodKey
+from berth.cluster.groups import Group, GroupKey
+from berth.queueing.entries import QueueEntry
+from berth.queueing.heap import KeyedHeap
+
+
+class GroupMembers:
+    """Each member keeps its own entry, and with it the counts for its backoff."""
+
+    def __init__(self) -> None:
+        self._by_group: dict[GroupKey, KeyedHeap[PodKey, QueueEntry]] = {}
+        self._changes = count(1)
+        self.group_of: dict[PodKey, GroupKey] = {}
+        self.versions: dict[GroupKey, int] = {}  # changes if a member comes or goes
+
+    def __iter__(self) -> Iterator[QueueEntry]:
+        return chain.from_iterable(self._by_group.values())
+
+    def get(self, key: PodKey) -> QueueEntry | None:
+        group = self.group_of.get(key)
+        return None if group is None else self._by_group[group].get(key)
+
+    def add(self, group: GroupKey, member: QueueEntry) -> None:
+        self.group_of[member.key], self.versions[group] = group, next(self._changes)
+        order = (-member.info.priority, member.timestamp_s)
+        self._by_group.setdefault(group, KeyedHeap()).put(member.key, member, order)
+
+    def remove(self, key: PodKey) -> QueueEntry | None:
+        group = self.group_of.pop(key)
+        member, self.versions[group] = self._by_group[group].remove(key), next(self._changes)
+        if not self._by_group[group]:
+            del self._by_group[group], self.versions[group]
+        return member
+
+    def counts(self, tree: Iterable[Group]) -> dict[GroupKey, int]:
+        return {group.key: len(self._by_group[group.key]) for group in tree if group.key in self._by_group}
+
+    def first(self, tree: Iterable[Group]) -> QueueEntry | None:
+        """A member with the highest priority."""
+        heads = (self._by_group[group.key].peek() for group in tree if group.key in self._by_group)
+        return min(filter(None, heads), key=_placing_order, default=None)
+
+    def in_order(self, tree: Iterable[Group]) -> list[QueueEntry]:
+        return sorted((each for group in tree for each in self._by_group.get(group.key, ())), key=_placing_order)
+
+
+def _placing_order(member: QueueEntry) -> tuple[int, int, float, str]:
+    return -member.info.priority, -member.attempts, member.timestamp_s, member.key

@@ -1,0 +1,96 @@
+"""Decides if a group has enough members for an attempt, and how many of them must be placed together.
+
+Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go, ``PreEnqueue``.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+import msgspec
+
+from berth.api.pod import Pod
+from berth.cluster.group_waits import GroupWait, WaitReason
+from berth.cluster.groups import Form, Group, GroupKey
+
+PATIENCE_S: Final = 30.0  # a group that has run waits no longer for further members
+
+
+class Quorum(msgspec.Struct, frozen=True):
+    """The counts of one tree of groups.
+
+    Attributes:
+        tree: the groups, each parent before its children.
+        ready: for each group, its queued members that are not gated; or its children that have enough.
+        needed: see `GroupEntry`.
+    """
+
+    tree: Sequence[Group]
+    ready: dict[GroupKey, int]
+    needed: dict[GroupKey, int]
+
+    @property
+    def is_met(self) -> bool:
+        root = self.tree[0]
+        return root.object is not None and self.ready[root.key] >= self.needed[root.key]
+
+    @property
+    def is_binding(self) -> bool:
+        """True while a gang has its minimum only with assumed members. They may be released, so no other may follow."""
+        unsure = (it.scheduled > it.bound < it.spec.min_count and not it.runs for it in self.tree)
+        return any(unsure) and any(group.spec.is_gang for group in self.tree)
+
+
+def count_quorum(tree: Sequence[Group], members: Mapping[GroupKey, int], *, is_patient: bool) -> Quorum:
+    ready, needed = {group.key: members.get(group.key, 0) for group in tree}, {}
+    for group in reversed(tree):
+        needed[group.key] = _needed(group, ready[group.key], is_patient=is_patient)
+        if group.spec.parent in ready and ready[group.key] >= needed[group.key]:
+            ready[group.spec.parent] += 1
+    return Quorum(tree, ready, needed)
+
+
+def _needed(group: Group, ready: int, *, is_patient: bool) -> int:
+    if not (group.spec.is_elastic and group.reached_count and (group.bound or group.succeeded)):
+        return group.missing
+    if group.runs and group.scheduled + len(group.succeeded) < group.reached_count:
+        return 0  # each replacement helps a group that runs
+    # The minimum was raised, or new members follow a whole group that has succeeded.
+    return group.missing if is_patient and ready else min(group.missing, ready)
+
+
+def explain_wait(quorum: Quorum, pods: tuple[Pod, ...], obstacle: Callable[[Pod], str]) -> GroupWait | None:
+    """The reason for an unmet quorum. None if members only back off: their failure has been reported.
+
+    *pods* are the ready members. *obstacle* says what keeps another member out, such as ``is gated by X``.
+    """
+    root = quorum.tree[0]
+    if root.object is None:
+        kind = "CompositePodGroup" if root.form is Form.COMPOSITE else "PodGroup"
+        sentence = f"{kind} {root.namespace}/{root.name} does not exist, {len(pods)} pod(s) wait for it"
+        return GroupWait(root, root, WaitReason.NO_OBJECT, len(pods), pods, sentence)
+    if root.form is not Form.COMPOSITE:
+        return _lack_of_members(root, quorum, pods, obstacle)
+    short = (it for it in quorum.tree if it.form is not Form.COMPOSITE and quorum.ready[it.key] < quorum.needed[it.key])
+    ready, reason = quorum.ready[root.key], WaitReason.QUORUM
+    sentence = f"{ready} of {root.spec.min_count} groups have enough members"
+    if (leaf := next(short, None)) is not None:
+        if (wait := _lack_of_members(leaf, quorum, pods, obstacle)) is None:
+            return None
+        reason, sentence = wait.reason, f"{sentence}, in PodGroup {leaf.name} {wait.message}"
+    return GroupWait(root, root, reason, ready, pods, sentence)
+
+
+def _lack_of_members(
+    group: Group, quorum: Quorum, pods: tuple[Pod, ...], obstacle: Callable[[Pod], str]
+) -> GroupWait | None:
+    wanted = group.spec.min_count
+    waiting = [it for it in group.pending.values() if not (it.uid in group.placed or it.metadata.deletion_timestamp)]
+    existing = wanted - group.missing + len(waiting)
+    if existing < wanted:
+        sentence = f"{existing} of {wanted} members exist" + (f", {group.bound} of them bound" if group.bound else "")
+        return GroupWait(quorum.tree[0], group, WaitReason.QUORUM, existing, pods, sentence)
+    held = [(pod.key, text) for pod in waiting if (text := obstacle(pod))]
+    if existing - len(held) >= wanted:
+        return None
+    sentence = f"{existing - len(held)} of {wanted} members are ready, member {' '.join(min(held))}"
+    return GroupWait(quorum.tree[0], group, WaitReason.GATED_MEMBER, existing, pods, sentence)
