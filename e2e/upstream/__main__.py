@@ -22,7 +22,7 @@ from e2e.gobuild import AssetsError
 from e2e.upstream import build, report
 from e2e.upstream.cluster import SCHEDULERS
 from e2e.upstream.report import Run
-from e2e.upstream.selections import FOCUS, QUICK, SKIP, WIDE, Selection
+from e2e.upstream.selections import FOCUS, QUICK, SKIP, WIDE, Selection, group_specs
 from e2e.upstream.suite import SuiteError, run_suite
 from testkit.servers.controlplane import ControlPlaneError
 
@@ -40,6 +40,7 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     several = parser.add_mutually_exclusive_group()
     several.add_argument("--quick", action="store_true", help="the conformance specs of less than a minute, no others")
     several.add_argument("--wide", action="store_true", help="specs of workloads, devices and volumes instead")
+    several.add_argument("--groups", action="store_true", help="the specs of pod groups, no others")
     parser.add_argument("--folder", type=Path, default=Path("build/e2e-upstream"), help="for results and logs")
     parser.add_argument("--together", action="store_true", help="both schedulers at the same time: sooner, less exact")
     parser.add_argument("--build-only", action="store_true", help="build what is missing and stop")
@@ -66,22 +67,28 @@ def main(words: Sequence[str] | None = None) -> int:
 def _run_all(options: argparse.Namespace, program: Path, assets: Path) -> list[Run]:
     """kube-scheduler runs first, to show that the cluster works. Berth is first in the result."""
     names = SCHEDULERS if options.scheduler == BOTH else (options.scheduler,)
-    selection = selection_of(options)
     folder = options.folder.resolve() / options.k8s
 
     def run(name: str) -> Run:
-        print(f"e2e-upstream: running with {name}; its log is {folder / name / 'e2e.log'}", file=sys.stderr, flush=True)
-        return run_suite(program, assets, name, selection, folder / name)
+        parts = []
+        for selection in selections_of(options):
+            logs = folder / (f"{name}-groups" if selection.groups else name)
+            print(f"e2e-upstream: running with {name}; its log is {logs / 'e2e.log'}", file=sys.stderr, flush=True)
+            parts.append(run_suite(program, assets, name, selection, logs))
+        return report.joined(parts)
 
     with ThreadPoolExecutor(max_workers=len(names) if options.together else 1) as pool:
         done = dict(zip(reversed(names), pool.map(run, reversed(names)), strict=True))
     return [done[name] for name in names]
 
 
-def selection_of(options: argparse.Namespace) -> Selection:
-    if options.quick:
-        return QUICK
-    return WIDE if options.wide else Selection(focus=options.focus, skip=options.skip)
+def selections_of(options: argparse.Namespace) -> list[Selection]:
+    if options.quick or options.wide:
+        return [QUICK if options.quick else WIDE]
+    chosen, groups = Selection(focus=options.focus, skip=options.skip), group_specs(options.k8s)
+    if options.groups:
+        return [groups]
+    return [chosen, groups] if chosen == Selection() else [chosen]
 
 
 def _tell(options: argparse.Namespace, runs: Sequence[Run]) -> int:
@@ -89,7 +96,8 @@ def _tell(options: argparse.Namespace, runs: Sequence[Run]) -> int:
     kubernetes = build.suite(options.k8s).kubernetes
     report.write_json(folder / "results.json", kubernetes, runs)
     report.write_junit(folder / "junit.xml", runs)
-    print(f"Kubernetes {kubernetes}, specs {selection_of(options).focus}\n{report.table(runs)}")
+    focus = " and ".join(selection.focus for selection in selections_of(options))
+    print(f"Kubernetes {kubernetes}, specs {focus}\n{report.table(runs)}")
     missing = report.shortfalls(runs)
     for line in missing:
         print(f"SHORT: {line}")

@@ -21,6 +21,7 @@ import yaml
 from e2e.upstream.disks import Disks
 from e2e.upstream.identity import make_identity
 from e2e.upstream.nodes import NODES, HollowNodes
+from testkit.live.pod_groups import BuiltInGroups
 from testkit.servers.client import ApiError
 from testkit.servers.controlplane import LOOPBACK, ControlPlane, ServerProcess, free_ports
 
@@ -44,10 +45,12 @@ class UpstreamCluster:
         assets: the folder with the servers' binaries.
         scheduler: one of ``SCHEDULERS``.
         folder: for the logs and the scheduler's credentials. It is not deleted.
+        groups: the API of pod groups, if it is to be turned on.
     """
 
-    def __init__(self, assets: Path, scheduler: str, folder: Path) -> None:
+    def __init__(self, assets: Path, scheduler: str, folder: Path, groups: BuiltInGroups | None = None) -> None:
         self._assets, self._scheduler, self._folder = assets, scheduler, folder
+        self._gates = [groups.gates_flag()] if groups else []
         self._identity = make_identity(USER)
         authority = folder / "clients.crt"
         authority.write_bytes(self._identity.authority)
@@ -56,6 +59,8 @@ class UpstreamCluster:
             f"--advertise-address={ADDRESS}",
             "--endpoint-reconciler-type=lease",
             "--allow-privileged",
+            *([f"--runtime-config={groups.api_version}=true"] if groups else []),
+            *self._gates,
         ]
         self.plane = ControlPlane(assets, service_accounts=True, node_taints=True, apiserver_flags=flags)
         self._closing = contextlib.ExitStack()
@@ -67,7 +72,7 @@ class UpstreamCluster:
         with contextlib.ExitStack() as stack:
             stack.enter_context(self.plane)
             stack.callback(self._keep_logs)
-            self.plane.start_controller_manager("--use-service-account-credentials", "--controllers=*")
+            self.plane.start_controller_manager("--use-service-account-credentials", "--controllers=*", *self._gates)
             self._nodes = stack.enter_context(HollowNodes(self.plane))
             self._disks = stack.enter_context(Disks(self.plane.client()))
             self._start_scheduler(stack)
@@ -106,6 +111,7 @@ class UpstreamCluster:
             f"--bind-address={LOOPBACK}",
             f"--secure-port={port}",
             "--v=2",
+            *self._gates,
         ]
         log = self._folder / f"{self._scheduler}.log"
         process = ServerProcess(self._scheduler, command, log, self.plane.process_group)

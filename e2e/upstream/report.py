@@ -52,6 +52,17 @@ class Run:
         return sum(outcome.state == state for outcome in self.outcomes)
 
 
+def joined(parts: Sequence[Run]) -> Run:
+    """Several runs of one scheduler as one. A part without specs counts as trouble."""
+    troubles = [part.trouble or ("" if part.outcomes else "no spec was selected") for part in parts]
+    return Run(
+        scheduler=parts[0].scheduler,
+        outcomes=tuple(outcome for part in parts for outcome in part.outcomes),
+        seconds=sum(part.seconds for part in parts),
+        trouble="\n".join(filter(None, troubles)),
+    )
+
+
 def read_outcomes(text: str) -> tuple[list[Outcome], str]:
     """The specs that were selected, in the order in which they ran, and what failed outside of them.
 
@@ -99,7 +110,7 @@ def shortfalls(runs: Sequence[Run]) -> list[str]:
     all failed specs.
     """
     found = [f"{run.scheduler}: {run.trouble}" for run in runs if run.trouble]
-    found += [f"{run.scheduler}: no spec was selected" for run in runs if not run.outcomes]
+    found += [f"{run.scheduler}: no spec was selected" for run in runs if not (run.outcomes or run.trouble)]
     named = {run.scheduler: run for run in runs}
     baseline, candidate = named.get(BASELINE), named.get(CANDIDATE)
     if baseline is None or candidate is None:

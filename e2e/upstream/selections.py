@@ -4,16 +4,24 @@ from __future__ import annotations
 
 import dataclasses
 
+from testkit.live.pod_groups import BuiltInGroups
+
 FOCUS = r"\[sig-scheduling\]"
 SKIP = "OffByDefault"  # specs that need feature gates that are off by default
 
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)
 class Selection:
-    """Specs that match *focus* and do not match *skip*."""
+    """Specs that match *focus* and do not match *skip*. With *groups*, their cluster has that API turned on."""
 
     focus: str = FOCUS
     skip: str = SKIP
+    groups: BuiltInGroups | None = None
+
+
+def group_specs(minor: str) -> Selection:
+    """The specs of pod groups. They get a cluster of their own, so that the others run with the default gates."""
+    return Selection(focus=rf"{FOCUS}.*\[FeatureGate:GenericWorkload\]", skip="^$", groups=BuiltInGroups(minor))
 
 
 # Every change has to pass these conformance specs. One is left out, because it waits five minutes to check that a pod

@@ -35,7 +35,7 @@ def run_suite(program: Path, assets: Path, scheduler: str, selection: Selection,
     folder.mkdir(parents=True, exist_ok=True)
     report = folder / "ginkgo.json"
     report.unlink(missing_ok=True)
-    with UpstreamCluster(assets, scheduler, folder) as cluster:
+    with UpstreamCluster(assets, scheduler, folder, selection.groups) as cluster:
         command = [
             str(program),
             "--provider=skeleton",

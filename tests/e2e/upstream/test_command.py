@@ -6,10 +6,10 @@ import re
 from collections.abc import Mapping, Sequence
 
 import pytest
-from e2e.upstream.__main__ import parse, selection_of
+from e2e.upstream.__main__ import parse, selections_of
 
 PREEMPTION = "[sig-scheduling] SchedulerPreemption [Serial] validates basic preemption works [Conformance]"
-GANG = "[sig-scheduling] GangScheduling [Alpha] [Feature:OffByDefault] should schedule pods when quorum is reached"
+GANG = "[sig-scheduling] GangScheduling [FeatureGate:GenericWorkload] [Feature:OffByDefault] should schedule pods"
 HOST_PORT = (
     "[sig-scheduling] SchedulerPredicates [Serial] validates that there exists conflict between pods with same "
     "hostPort and protocol but one using 0.0.0.0 hostIP [Conformance]"
@@ -25,7 +25,8 @@ CLASSES = (
 SPECS = (PREEMPTION, GANG, HOST_PORT, AFFINITY, JOB, DAEMONS, ROLLBACK, DEVICES, CLASSES)
 
 SELECTED: Mapping[str, tuple[Sequence[str], set[str]]] = {
-    "all of scheduling that is on by default": ([], {PREEMPTION, HOST_PORT, AFFINITY}),
+    "all of scheduling that is on by default, and pod groups": ([], {PREEMPTION, HOST_PORT, AFFINITY, GANG}),
+    "pod groups": (["--groups"], {GANG}),
     "the short conformance specs": (["--quick"], {PREEMPTION}),
     "what passes on hollow nodes beside": (["--wide"], {DAEMONS, DEVICES, CLASSES}),
     "those of another group": (["--focus", r"\[sig-apps\] Job"], {JOB}),
@@ -35,5 +36,5 @@ SELECTED: Mapping[str, tuple[Sequence[str], set[str]]] = {
 
 @pytest.mark.parametrize(("words", "want"), SELECTED.values(), ids=SELECTED.keys())
 def test_the_command_line_selects(words: Sequence[str], want: set[str]) -> None:
-    chosen = selection_of(parse(words))
-    assert {spec for spec in SPECS if re.search(chosen.focus, spec) and not re.search(chosen.skip, spec)} == want
+    found = [spec for chosen in selections_of(parse(words)) for spec in SPECS if re.search(chosen.focus, spec) and not re.search(chosen.skip, spec)]
+    assert sorted(found) == sorted(want)
