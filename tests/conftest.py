@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 from e2e.controlplane import build
 from hypothesis import HealthCheck, settings
+from testkit.live.pod_groups import BuiltInGroups
 from testkit.servers.client import ApiClient
 from testkit.servers.controlplane import ControlPlane
 
@@ -53,6 +54,11 @@ def control_plane(envtest_assets: Path) -> Iterator[ControlPlane]:
     """One control plane for the whole run; a test that kills or reconfigures servers starts its own."""
     with ControlPlane(envtest_assets) as started:
         yield started
+
+
+@pytest.fixture(scope="session")
+def built_in() -> BuiltInGroups:
+    return BuiltInGroups(os.environ.get("K8S") or build.DEFAULT_MINOR)
 
 
 @pytest.fixture

@@ -3,13 +3,23 @@
 from __future__ import annotations
 
 import dataclasses
-from typing import Any
+from pathlib import Path
+from typing import Any, Self
 
+import yaml
 from testkit.live.manifests import a_pod
+from testkit.servers.client import ApiClient
 
 from berth.api.json_objects import JsonObject
 
 GROUP_LABEL = "scheduling.x-k8s.io/pod-group"
+COSCHEDULING_PROFILE = {
+    "plugins": {
+        "multiPoint": {"enabled": [{"name": "Coscheduling"}]},
+        "queueSort": {"enabled": [{"name": "Coscheduling"}], "disabled": [{"name": "*"}]},
+    }
+}
+_CRD = Path(__file__).parents[2] / "deploy" / "podgroups-crd.yaml"
 _VERSIONS = {"1.36": ("v1alpha2",), "1.37": ("v1beta1", "v1alpha3")}
 _GATES = {"1.36": ("GenericWorkload", "GangScheduling", "WorkloadAwarePreemption"), "1.37": ("GenericWorkload",)}
 _OPTIONAL_IN_ALL = ("TopologyAwareWorkloadScheduling", "DRAWorkloadResourceClaims")
@@ -21,6 +31,10 @@ class BuiltInGroups:
     """The PodGroups of `scheduling.k8s.io` in one Kubernetes minor."""
 
     minor: str = "1.37"
+
+    @classmethod
+    def of(cls, api: ApiClient) -> Self:
+        return cls("{major}.{minor}".format_map(api.get("/version")))
 
     @property
     def api_version(self) -> str:
@@ -34,9 +48,12 @@ class BuiltInGroups:
     def condition_type(self) -> str:
         return "PodGroupScheduled" if self.minor == "1.36" else "PodGroupInitiallyScheduled"
 
+    def gates(self, *more: str) -> tuple[str, ...]:
+        """The gates of gangs and their preemption, and *more*."""
+        return (*_GATES[self.minor], *more)
+
     def gates_flag(self, *more: str) -> str:
-        """The flag that turns gangs and their preemption on, and the gates *more*."""
-        return "--feature-gates=" + ",".join(f"{gate}=true" for gate in (*_GATES[self.minor], *more))
+        return "--feature-gates=" + ",".join(f"{gate}=true" for gate in self.gates(*more))
 
     def apiserver_flags(self) -> list[str]:
         """The flags with which the API server serves every version and every field."""
@@ -78,6 +95,26 @@ GroupForm = BuiltInGroups | CustomGroups
 def members(form: GroupForm, group: str, count: int, **fields: Any) -> list[JsonObject]:
     """The pods GROUP-0, GROUP-1 and so on. *fields* go to `a_pod`."""
     return [form.join(a_pod(f"{group}-{number}", **fields), group) for number in range(count)]
+
+
+def install_crd(api: ApiClient) -> None:
+    """Returns when the custom resource is served."""
+    api.create(yaml.safe_load(_CRD.read_text(encoding="utf-8")))
+    api.wait_for(f"/apis/{CustomGroups.api_version}", lambda found: bool(found["resources"]))
+    api.wait_for(CustomGroups.path, lambda _: True)
+
+
+def refusal_of_bindings(pod_name: str) -> list[JsonObject]:
+    """An admission policy that refuses to bind one pod. It takes effect about a second after its creation."""
+    head = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": pod_name}}
+    rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/binding"]}
+    check = {"expression": f"request.name != '{pod_name}'", "message": "this pod may not run"}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [check]}
+    binding = {"policyName": pod_name, "validationActions": ["Deny"]}
+    return [
+        {**head, "kind": "ValidatingAdmissionPolicy", "spec": policy},
+        {**head, "kind": "ValidatingAdmissionPolicyBinding", "spec": binding},
+    ]
 
 
 def _pod_group(api_version: str, name: str, spec: JsonObject) -> JsonObject:

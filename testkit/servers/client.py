@@ -39,6 +39,8 @@ CLUSTER_SCOPED = frozenset(
         "ResourceSlice",
         "RuntimeClass",
         "StorageClass",
+        "ValidatingAdmissionPolicy",
+        "ValidatingAdmissionPolicyBinding",
         "VolumeAttachment",
     },
 )

@@ -6,12 +6,10 @@ plane, because tests kill its servers.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from e2e.controlplane.build import DEFAULT_MINOR
 from testkit.live.deployed import Deployed
 from testkit.live.pod_groups import BuiltInGroups
 from testkit.live.priorities import create_priority_classes, delete_priority_classes
@@ -106,11 +104,6 @@ def deployed(real_cluster: RealCluster, tmp_path_factory: pytest.TempPathFactory
     deployed.create_scraper()
     yield deployed
     deployed.kubectl("delete")
-
-
-@pytest.fixture(scope="session")
-def built_in() -> BuiltInGroups:
-    return BuiltInGroups(os.environ.get("K8S") or DEFAULT_MINOR)
 
 
 @pytest.fixture(scope="session")
