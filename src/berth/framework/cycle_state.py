@@ -92,3 +92,20 @@ class CycleState:
             self.delete(key)
         self._brief.clear()
         self.progress = None
+
+
+class Alternatives:
+    """The ways to serve a member of a group on one node, such as the subrequests of its claims.
+
+    Attributes:
+        skipped: the number of better ways that plugins must leave to other members.
+        count: the number of ways. A plugin raises it in Filter.
+    """
+
+    def __init__(self, skipped: int) -> None:
+        self.skipped, self.count = skipped, 1
+
+
+ALTERNATIVES: Final = StateKey[Alternatives]("Alternatives")
+GROUP_STATE: Final = StateKey[CycleState]("PodGroup")
+"""In the state of a member: the state that all members share during one attempt."""

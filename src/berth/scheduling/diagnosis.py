@@ -17,7 +17,7 @@ from berth.framework.interface import FilterResults
 from berth.framework.profile import Profile
 from berth.framework.status import Code, Status, histogram, unresolvable
 from berth.scheduling.filter_cache import FilterCache
-from berth.scheduling.filters import FEASIBLE, status_of
+from berth.scheduling.filters import FEASIBLE, position_of, status_of
 
 NO_NODES: Final = "no nodes available to schedule pods"
 _NO_REASON: Final = Status(Code.UNSCHEDULABLE_AND_UNRESOLVABLE)
@@ -88,6 +88,13 @@ class RejectedNodes:
             absent = np.setdiff1d(self._table.live_rows(), self._rows, assume_unique=True)
             found = np.concatenate((found, absent))
         return np.sort(found)
+
+    def rows_from(self, plugin: str) -> Rows:
+        """The nodes that passed all filters before *plugin*. Empty if the profile lacks the plugin."""
+        names = [each.name for each in self._profile.filter]
+        if plugin not in names:
+            return self._rows[:0]
+        return self._rows[(position_of(self._results) > names.index(plugin)) | (self._results < 0)]
 
     def tally(self) -> list[tuple[Status, int]]:
         """Each status with its number of nodes, without absent nodes."""

@@ -49,7 +49,7 @@ class EqualPods:
             CycleError: a plugin failed.
         """
         valid_for = tuple(map(_epoch, self._epochal)), self._cached_names & state.skip_filter
-        signature = self._signature(pod)
+        signature = self.signature(pod)
         caches = self._caches.pop(signature, None)
         if caches is None or caches.valid_for != valid_for:
             filters = FilterCache(self._filters, self._table)
@@ -63,7 +63,8 @@ class EqualPods:
     def clear(self) -> None:
         self._caches.clear()
 
-    def _signature(self, pod: PodInfo) -> Hashable:
+    def signature(self, pod: PodInfo) -> Hashable:
+        """None if the results for *pod* cannot be cached."""
         if self._signers is None or pod.is_large:  # a large signature would stay in memory
             return None
         try:

@@ -140,6 +140,7 @@ class NodeFinder:
         extenders: Consultation | None = None,
         *,
         in_full: bool = False,
+        within: Rows | None = None,
     ) -> Outcome:
         """Find the node for *pod*.
 
@@ -149,11 +150,12 @@ class NodeFinder:
             attempt: the number of the attempt; breaks ties.
             extenders: None if no extender is interested in the pod.
             in_full: score even a single feasible node, and return the scores of each plugin.
+            within: for a member of a group: the only rows, ascending. All are evaluated, and none comes first.
 
         Raises:
             CycleError: a plugin or an extender failed.
         """
-        num_all, steps = len(self._table), extenders.steps if extenders else self.steps
+        num_all, steps = len(self._table if within is None else within), extenders.steps if extenders else self.steps
         if not num_all:
             return NoNodes()
         start_s = steps.now()
@@ -166,8 +168,8 @@ class NodeFinder:
         if not narrowed.status.ok:
             raise CycleError(narrowed.status.message)
         try:
-            nominated = self._filter_nominated_node(state, pod, extenders)
-            filtered = nominated or self._filter(state, pod, narrowed.node_names, extenders)
+            nominated = self._filter_nominated_node(state, pod, extenders) if within is None else None
+            filtered = nominated or self._filter(state, pod, narrowed.node_names, extenders, within)
         except CycleError:
             steps.ran("Filter", "Error", start_s)
             raise
@@ -175,7 +177,7 @@ class NodeFinder:
         steps.evaluated("Filter", self._filter_names, state.skip_filter, filtered.evaluated)
         if extenders and not nominated:
             filtered = _filter_by_extenders(extenders, filtered)
-        return self._choose(state, pod, attempt, filtered, narrowed, extenders, in_full=in_full)
+        return self._choose(state, pod, attempt, filtered, narrowed, extenders, in_full=in_full, num_all=num_all)
 
     def _choose(
         self,
@@ -187,6 +189,7 @@ class NodeFinder:
         extenders: Consultation | None,
         *,
         in_full: bool,
+        num_all: int,
     ) -> Outcome:
         rows, rejected = filtered.feasible, partial(self._rejected, filtered, narrowed)
         added = extenders.prioritize(rows) if extenders and extenders.samples and len(rows) > 1 else None
@@ -195,7 +198,7 @@ class NodeFinder:
             for node, status in rejected().by_node().items():
                 schedule_one.node_rejected(pod, node, status.plugin, status.reasons)
         if not len(rows):
-            return fit_error_of_nodes(len(self._table), rejected())
+            return fit_error_of_nodes(num_all, rejected())
         if len(rows) == 1 and not in_full:
             return Found(self._table.name(rows.item()), rows, filtered.evaluated, None, rejected)
         scored = self._score(state, pod, filtered, by_plugin=in_full or logs_nodes)
@@ -228,15 +231,17 @@ class NodeFinder:
         if not name or self._table.row_of(name) is None:
             return None
         try:
-            filtered = self._filter_named(state, pod, [name])
+            filtered = self._filter_rows(state, pod, self._rows_of([name]))
             if extenders:
                 filtered = _filter_by_extenders(extenders, filtered, name)
         except CycleError:
             return None  # the search over all nodes meets the same error and reports it
         return filtered if len(filtered.feasible) else None
 
-    def _filter_named(self, state: CycleState, pod: PodInfo, names: Iterable[str]) -> _Filtered:
-        rows = np.array(sorted(row for row in map(self._table.row_of, names) if row is not None), dtype=np.intp)
+    def _rows_of(self, names: Iterable[str]) -> Rows:
+        return np.array(sorted(row for row in map(self._table.row_of, names) if row is not None), dtype=np.intp)
+
+    def _filter_rows(self, state: CycleState, pod: PodInfo, rows: Rows) -> _Filtered:
         results = run_filters(self._filters, state, pod, NodeView(rows))
         if self._nominated and (nominated := self._nominated.against(pod, rows)).by_row:
             with_nominated = run_filters(self._filters, state, pod, nominated.view())
@@ -244,17 +249,34 @@ class NodeFinder:
         return _Filtered(rows, lambda: results, rows[results == FEASIBLE], len(rows))
 
     def _filter(
-        self, state: CycleState, pod: PodInfo, names: Iterable[str] | None, extenders: Consultation | None
+        self,
+        state: CycleState,
+        pod: PodInfo,
+        names: Iterable[str] | None,
+        extenders: Consultation | None,
+        within: Rows | None,
     ) -> _Filtered:
         if names is not None:
-            return self._filter_named(state, pod, names)
+            rows = self._rows_of(names)
+            return self._filter_rows(state, pod, rows if within is None else rows[np.isin(rows, within, kind="table")])
+        if within is None:
+            sampler, percentage = self._sampling(extenders) if extenders else (self._sampler, self._percentage)
+            return self._filter_all(state, pod, sampler, percentage)
+        if len(within) == len(self._table):
+            return self._filter_all(state, pod, self._sampler, 0)
+        if len(within) == 1 or not self._is_cacheable(state) or self._equal_pods.signature(pod) is None:
+            return self._filter_rows(state, pod, within)
+        everywhere = self._filter_all(state, pod, self._sampler, 0)
+        results = everywhere.results()[everywhere.rows.searchsorted(within)]
+        return _Filtered(within, lambda: results, within[results == FEASIBLE], len(within), everywhere.caches)
+
+    def _filter_all(self, state: CycleState, pod: PodInfo, sampler: Sampler, percentage: int) -> _Filtered:
         rows, caches = self._table.live_rows(), self._equal_pods.caches(state, pod)
         caches.filters.update(state, pod)
         merged = _MergedResults(caches.filters)
         for position, plugin in self._cluster_filters:
             if plugin.name not in state.skip_filter:
                 merged.run(position, plugin, state, pod)
-        sampler, percentage = self._sampling(extenders) if extenders else (self._sampler, self._percentage)
         evaluated, wanted = len(rows), num_feasible_nodes_to_find(len(rows), percentage)
         if wanted == len(rows) and not self._nominated:
             return _Filtered(rows, lambda: merged.results()[rows], merged.feasible, evaluated, caches)

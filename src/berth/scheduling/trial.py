@@ -25,7 +25,14 @@ class Trial:
         return self
 
     def __exit__(self, *fault: object) -> None:
-        while self._placed:
+        self.undo_to(0)
+
+    def mark(self) -> int:
+        return len(self._placed)
+
+    def undo_to(self, mark: int) -> None:
+        """Undo the placements that were made after *mark*."""
+        while len(self._placed) > mark:
             self._undo_last()
 
     def place(self, state: CycleState, pod: PodInfo) -> Status:

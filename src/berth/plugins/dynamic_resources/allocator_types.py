@@ -110,3 +110,8 @@ class ClaimRequests(msgspec.Struct, frozen=True, eq=False):
     claims: tuple[ResourceClaim, ...]
     requests: list[list[list[RequestInfo]]]  # by claim, request and subrequest; an exact request is a list of one
     key: bytes  # claims with equal keys get the same devices
+
+    def without_first(self, count: int) -> "ClaimRequests":
+        """The same claims without the first *count* subrequests of each request. The last subrequest always stays."""
+        requests = [[each[count:] or each[-1:] for each in claim] for claim in self.requests]
+        return self if requests == self.requests else ClaimRequests(self.claims, requests, self.key + bytes([count]))

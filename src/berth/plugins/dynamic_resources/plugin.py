@@ -23,7 +23,7 @@ from berth.cluster.node_view import NodeView
 from berth.cluster.objects import Follow, Kind
 from berth.cluster.pods import PodInfo
 from berth.config.plugin_args import DynamicResourcesArgs
-from berth.framework.cycle_state import CycleState, StateKey
+from berth.framework.cycle_state import ALTERNATIVES, CycleState, StateKey
 from berth.framework.events import Action, ClusterEvent, Hint, Registration, Resource
 from berth.framework.handle import ClaimWriter, Handle, WriteError
 from berth.framework.interface import (
@@ -250,6 +250,9 @@ class DynamicResources:
             unallocated.append(with_requests(claims.extended.claim, extended))
         if unallocated:
             wanted = self._allocator.requests_of(unallocated)
+            if alternatives := state.get(ALTERNATIVES):
+                alternatives.count = max([alternatives.count, *(len(one) for each in wanted.requests for one in each)])
+                wanted = wanted.without_first(alternatives.skipped)
             if searches := state.get(_SEARCHES):
                 results = searches.evaluate(wanted, rows, is_what_if=nodes.is_what_if)
             else:

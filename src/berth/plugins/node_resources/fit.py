@@ -113,6 +113,11 @@ class NodeResourcesFit:
         codes = [self._codes.of_node(shortages(requests, OneNode(self._table, row))) for row in rows.tolist()]
         return np.array(codes, dtype=np.int16)
 
+    def node_requests(self, state: CycleState) -> dict[str, int]:
+        """The amounts that Filter checks, without the resources that devices can provide or that no node has."""
+        requests, known = state.get(_REQUESTS) or (), self._table.resources()
+        return {names[0]: amount for names, amount, by_devices in requests if names[0] in known and not by_devices}
+
     def rejection(self, code: int) -> Status:
         return self._codes.statuses[code]
 

@@ -1,0 +1,1 @@
+"""The scheduling cycle of pod groups. Imported only when the first group leaves the queue."""

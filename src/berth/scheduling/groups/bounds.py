@@ -1,0 +1,155 @@
+"""`Bounds`: the most members that could fit on some nodes, found without placing any.
+
+A bound is never too low. So a bound below the group's minimum proves that no search can succeed.
+"""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+import msgspec
+import numpy as np
+from msgspec.structs import replace
+
+from berth.cluster.columns import ABSENT, Amounts, Indices, Rows, distinct
+from berth.cluster.node_view import NodeView
+from berth.cluster.nodes import NodeTable
+from berth.cluster.pods import PodInfo
+from berth.framework.cycle_state import CycleState
+from berth.framework.profile import Profile
+from berth.framework.run import run_pre_filter
+from berth.plugins.node_resources.fit import NodeResourcesFit
+from berth.scheduling.filters import FEASIBLE, CycleError, numbered_filters, position_of, run_filters
+
+SPEC_FILTERS: Final = frozenset(
+    ("NodeUnschedulable", "NodeName", "TaintToleration", "NodeAffinity", "NodePorts", "NodeResourcesFit")
+)
+"""Filters that give the same result for equal specs. More pods on a node never lift their rejections."""
+
+MAX_SHAPES: Final = 16  # each costs a run of the filters; the members of rarer shapes count as fitting
+MAX_TERMS: Final = 4  # per list of a pod's affinity terms; a pod may have thousands
+_UNLIMITED: Final = 2**31
+_ROUNDING: Final = 1 + 1e-9  # sums are floats, because they may exceed 64 bits
+
+
+class Shape(msgspec.Struct, eq=False):
+    """The members with one spec, and their room.
+
+    Attributes:
+        slots: int64, shape (capacity,): the most such members on each row.
+        requests: the amounts that each takes from its node.
+        apart_by: a topology key whose domains hold at most one of them; empty if there is none.
+        plugins: the plugins behind these limits.
+    """
+
+    members: list[PodInfo]
+    slots: Amounts
+    requests: dict[str, int] = {}
+    apart_by: str = ""
+    plugins: set[str] = set()
+
+
+def by_spec(members: Iterable[PodInfo]) -> list[list[PodInfo]]:
+    """The members with equal specs, the most frequent spec first."""
+    found: dict[bytes, list[PodInfo]] = {}
+    for member in members:
+        found.setdefault(member.spec_template, []).append(member)
+    return sorted(found.values(), key=len, reverse=True)
+
+
+def free_amounts(table: NodeTable, resource: str, rows: Rows) -> Amounts:
+    """int64, shape (len(rows),), never negative."""
+    index = table.resource_index(resource)
+    if index is None:
+        return np.zeros(len(rows), dtype=np.int64)
+    return np.maximum(table.allocatable[index][rows] - table.requested[index][rows], 0)
+
+
+def counted_requests(profile: Profile, state: CycleState) -> dict[str, int]:
+    """The amounts that a pod needs from the node itself. Its *state* must have been through Filter."""
+    return next((each.node_requests(state) for each in profile.filter if isinstance(each, NodeResourcesFit)), {})
+
+
+def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: Rows) -> Shape:
+    """The room on *rows* for *members* of one spec. After an error it is unlimited, and the search reports that."""
+    shape, state, sample = Shape(members, np.zeros(len(table.live), dtype=np.int64)), CycleState(), members[0]
+    shape.slots[rows] = _UNLIMITED
+    pre_filters = tuple(each for each in profile.pre_filter if each.name in SPEC_FILTERS)
+    filters = [each for each in numbered_filters(profile) if each[1].name in SPEC_FILTERS]
+    if sample.is_large or not run_pre_filter(replace(profile, pre_filter=pre_filters), state, sample).status.ok:
+        return shape
+    try:
+        results = run_filters(filters, state, sample, NodeView(rows))
+    except CycleError:
+        return shape
+    shape.plugins = {profile.filter[each - 1].name for each in distinct(position_of(results)).tolist() if each}
+    names, slots = {each.name for each in profile.filter}, np.where(results == FEASIBLE, _UNLIMITED, 0)
+    if "NodeResourcesFit" in names:
+        shape.plugins.add("NodeResourcesFit")
+        shape.requests = counted_requests(profile, state)
+        slots = np.minimum(slots, np.maximum(table.allowed_pods[rows] - table.pod_count[rows], 0))
+        for resource, amount in shape.requests.items():
+            slots = np.minimum(slots, free_amounts(table, resource, rows) // amount)
+    if "NodePorts" in names and sample.host_ports:
+        shape.plugins.add("NodePorts")
+        slots = np.minimum(slots, 1)
+    if "InterPodAffinity" in names and (key := _key_that_parts(members)):
+        shape.plugins.add("InterPodAffinity")
+        shape.apart_by = key
+    shape.slots[rows] = slots
+    return shape
+
+
+def _key_that_parts(members: list[PodInfo]) -> str:
+    """The topology key of an anti-affinity term that selects all *members*."""
+    for term in members[0].affinity_terms.required_anti[:MAX_TERMS]:
+        is_own_namespace = members[0].pod.metadata.namespace in term.namespaces
+        if is_own_namespace and all(term.selector.matches(each.pod.metadata.labels) for each in members):
+            return term.topology_key
+    return ""
+
+
+class Bounds:
+    """Valid until the cluster changes. *specs* is a result of `by_spec`."""
+
+    def __init__(self, profile: Profile, table: NodeTable, specs: list[list[PodInfo]], rows: Rows) -> None:
+        self.table, self.specs, self.rows = table, specs, rows
+        self.shapes = [shape_of(profile, table, members, rows) for members in specs[:MAX_SHAPES]]
+        self.plugins = frozenset[str]().union(*(shape.plugins for shape in self.shapes))
+        self.resources = list(dict.fromkeys(name for shape in self.shapes for name in shape.requests))
+
+    def most(self, row_sets: Sequence[Rows]) -> Amounts:
+        """int64, shape (len(row_sets),): the bound for each of these subsets of the rows."""
+        rows, count = np.concatenate(row_sets), len(row_sets)
+        sets = np.repeat(np.arange(count), [len(each) for each in row_sets])
+        most = np.full(count, sum(map(len, self.specs[MAX_SHAPES:])), dtype=np.int64)
+        for shape in self.shapes:
+            most += self._room(shape, rows, sets, count)
+        for resource in self.resources if len(self.specs) > 1 else ():
+            free = np.bincount(sets, self.usable(resource, rows), count)
+            most = np.minimum(most, np.searchsorted(self.running_sums(resource), free * _ROUNDING, side="right"))
+        return most
+
+    def room(self, shape: Shape) -> int:
+        """The most members of *shape* on all rows, if no other member were placed."""
+        return self._room(shape, self.rows, np.zeros(len(self.rows), dtype=np.intp), 1).item()
+
+    def usable(self, resource: str, rows: Rows) -> Amounts:
+        """The free amounts on *rows*; 0 where no member fits that requests the resource."""
+        free = free_amounts(self.table, resource, rows)
+        if len(self.specs) > MAX_SHAPES:
+            return free
+        slots = sum(each.slots[rows] for each in self.shapes if each.members[0].asked.get(resource))
+        return np.where(slots, free, 0)
+
+    def running_sums(self, resource: str) -> np.typing.NDArray[np.float64]:
+        """Shape (members,): the smallest request, the sum of the two smallest ones, and so on."""
+        amounts = [float(max(members[0].asked.get(resource, 0), 0)) for members in self.specs]
+        return np.sort(np.repeat(amounts, list(map(len, self.specs)))).cumsum()
+
+    def _room(self, shape: Shape, rows: Rows, sets: Indices, count: int) -> Amounts:
+        slots, domains = shape.slots[rows], np.zeros(count, dtype=np.int64)
+        if shape.apart_by:
+            codes = self.table.label(shape.apart_by).codes_of(rows).astype(np.int64)
+            pairs = distinct((codes * count + sets)[(codes != ABSENT) & (slots > 0)])
+            slots, domains = np.where(codes == ABSENT, slots, 0), np.bincount(pairs % count, minlength=count)
+        return np.minimum(np.bincount(sets, slots, count).astype(np.int64) + domains, len(shape.members))

@@ -1,0 +1,88 @@
+"""The one sentence that says what a group lacks.
+
+A sentence names no node and no time, so that it stays the same while the shortage does.
+"""
+
+from typing import Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.requests import CPU, is_extended
+from berth.cluster.nodes import NodeTable
+from berth.cluster.pods import PodInfo
+from berth.framework.cycle_state import CycleState
+from berth.framework.profile import Profile
+from berth.framework.status import histogram
+from berth.scheduling.failures import Failure
+from berth.scheduling.groups.bounds import Bounds, Shape, counted_requests, free_amounts
+from berth.scheduling.groups.decision import Cause, Leaf
+
+_MAX_DETAIL: Final = 400  # characters; a pod may name thousands of resources
+_BYTE_UNITS: Final = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
+
+
+def lack_of_member(profile: Profile, table: NodeTable, state: CycleState, failure: Failure) -> str:
+    """Call it before the cluster changes."""
+    fit_error = failure.fit_error
+    if fit_error is None:
+        return f"fits on no node ({failure.status.message:.{_MAX_DETAIL}})"
+    reasons = fit_error.pre_filter_message or histogram(fit_error.counts, fit_error.num_all_nodes, fit_error.absent)
+    detail = f" ({reasons:.{_MAX_DETAIL}})" if reasons else ""
+    if fit_error.nodes is not None and len(rows := fit_error.nodes.rows_from("NodeResourcesFit")):
+        for resource, amount in counted_requests(profile, state).items():
+            if (free := free_amounts(table, resource, rows).max().item()) < amount:
+                most = _quantity(resource, free)
+                return f"needs {_amount(resource, amount)}, but the most left on a suitable node is {most}{detail}"
+    return f"fits on no node{detail}"
+
+
+def cause_of_member(leaf: Leaf, num_assigned: int, member: PodInfo, lack: str) -> Cause:
+    placed = leaf.scheduled + num_assigned
+    needed = leaf.min_count if placed < leaf.min_count else leaf.scheduled + len(leaf.members)
+    sentence = f"{placed} of {needed} members found a node; {member.pod.metadata.name} {lack}"
+    return Cause("room", sentence, placed, needed, member.key)
+
+
+def cause_of_bounds(leaf: Leaf, bounds: Bounds, most: int) -> Cause:
+    """*most* is the bound, which is too low."""
+    placed, needed = leaf.scheduled + most, max(leaf.min_count, leaf.scheduled + 1)
+    start = f"at most {placed} of {needed} members fit"
+    left_out = {shape: len(shape.members) - bounds.room(shape) for shape in bounds.shapes}
+    if len(leaf.members) - sum(left_out.values()) > most:
+        for resource in bounds.resources:
+            least = int(bounds.running_sums(resource)[needed - leaf.scheduled - 1])
+            if (free := sum(bounds.usable(resource, bounds.rows).tolist())) < least:
+                lack = f"together they need {_amount(resource, least)}, but suitable nodes have"
+                return Cause("room", f"{start}; {lack} {_quantity(resource, free)} left", placed, needed)
+    shape = max(left_out, key=left_out.__getitem__)
+    return Cause("room", f"{start}; {_lack_of_shape(bounds, shape)}", placed, needed, shape.members[0].key)
+
+
+def unproven(cause: Cause) -> Cause:
+    sentence = f"{cause.sentence}; the search ended before it had tried every placement"
+    return replace(cause, kind="order", sentence=sentence, is_proven=False)
+
+
+def _lack_of_shape(bounds: Bounds, shape: Shape) -> str:
+    needs = [_amount(*each) for each in shape.requests.items()]
+    needs += ["its host ports"] if "NodePorts" in shape.plugins else []
+    needs += [f"a {shape.apart_by} of its own"] if shape.apart_by else []
+    return (
+        f"{np.count_nonzero(shape.slots)} of {len(bounds.rows)} nodes have room for {bounds.room(shape)} of the "
+        f"{len(shape.members)} members like {shape.members[0].pod.metadata.name}"
+        + (f", which needs {' and '.join(needs):.{_MAX_DETAIL}}" if needs else "")
+    )
+
+
+def _amount(resource: str, amount: int) -> str:
+    return f"{_quantity(resource, amount)} {resource}"
+
+
+def _quantity(resource: str, amount: int) -> str:
+    if resource == CPU:
+        return f"{amount}m" if amount % 1000 else str(amount // 1000)
+    for unit, size in () if is_extended(resource) else _BYTE_UNITS:
+        if amount >= 100 * size or (amount and not amount % size):
+            return f"{amount // size}{unit}"
+    return str(amount)

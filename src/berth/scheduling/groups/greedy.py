@@ -1,0 +1,188 @@
+"""`Greedy`: places the members of a group one after the other, and counts the work.
+
+Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingDefaultAlgorithm``.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.meta import PodUid
+from berth.cluster.cache import Cluster
+from berth.cluster.columns import Rows
+from berth.cluster.pods import PodInfo
+from berth.framework.cycle_state import ALTERNATIVES, GROUP_STATE, Alternatives, CycleState
+from berth.framework.run import guarded
+from berth.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
+from berth.framework.unfinished import Progress
+from berth.scheduling.diagnosis import NO_NODES, FitError
+from berth.scheduling.failures import Failure, failure_of_one_node
+from berth.scheduling.filters import CycleError
+from berth.scheduling.find_nodes import Found, NodeFinder
+from berth.scheduling.groups.bounds import SPEC_FILTERS
+from berth.scheduling.groups.causes import cause_of_member, lack_of_member
+from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.scheduling.trial import Trial
+
+if TYPE_CHECKING:
+    from berth.scheduling.groups.member_extenders import GroupConsultation
+
+Pick = Callable[[PodInfo, Found], int]
+"""Chooses one of the feasible rows for a member."""
+
+MAX_STEPS: Final = 16_000  # a few seconds; a longer cycle could cost the lease
+_ENOUGH_STEPS: Final = 2000  # members beyond the minimum are then left for the next attempt
+_THINGS_PER_STEP: Final = 50
+_AFFINITY_BYTES_PER_STEP: Final = 2000
+_UNCACHED_ROWS_PER_STEP: Final = 1500
+
+
+class Greedy:
+    """Works on one trial.
+
+    Attributes:
+        steps: the work so far. The cycle of an ordinary pod is one step.
+        nominated: the nodes that members try first.
+        extenders: the answers of the extenders; None if none is interested.
+        num_alternatives: the most alternatives that a plugin has offered for a member.
+    """
+
+    def __init__(
+        self, finder: NodeFinder, cluster: Cluster, trial: Trial, attempt: int, progress: Progress | None
+    ) -> None:
+        self.profile, self.cluster, self.table, self.trial = finder.profile, cluster, cluster.table, trial
+        self._finder, self._attempt, self._progress = finder, attempt, progress
+        self._group_state = CycleState()
+        self._last_spec = b""
+        self.steps, self.num_alternatives = 0, 1
+        self.nominated: dict[PodUid, str] = {}
+        self.extenders: GroupConsultation | None = None
+
+    def run(
+        self,
+        leaf: Leaf,
+        order: Sequence[PodInfo],
+        rows: Rows,
+        pick: Pick | None = None,
+        alternative: int = 0,
+        before: Sequence[Assignment] = (),
+    ) -> Decision:
+        """Try the members in *order*, after the assignments *before*. If too few fit, this run is undone."""
+        mark, first_step, assigned = self.trial.mark(), self.steps, list(before)
+        failures, states = dict[PodUid, Failure](), {each.member.uid: each.state for each in before}
+        full: dict[bytes, Failure] = {}  # by spec: a failure that holds for the later members too
+        status, lack = self.feasible(leaf, len(assigned), len(order)), None
+        for tried, member in enumerate(order, 1):
+            has_enough = status.ok and assigned and self.steps - first_step > _ENOUGH_STEPS
+            if has_enough or not (status.ok or status.code is Code.WAIT):
+                break
+            if self.steps > MAX_STEPS:
+                self.trial.undo_to(mark)
+                return _too_large(leaf, len(assigned))
+            if member.spec_template in full:
+                failures[member.uid] = full[member.spec_template]
+            else:
+                states[member.uid], outcome = self.place(member, rows, pick, alternative)
+                if isinstance(outcome, Assignment):
+                    assigned.append(outcome)
+                else:
+                    lack = lack or (member, lack_of_member(self.profile, self.table, states[member.uid], outcome))
+                    failures[member.uid] = _without_nodes(outcome)
+                    if not outcome.status.rejected:
+                        status = error(f"failed to schedule other pod from a pod group: {outcome.status.message}")
+                        break
+                    if is_rejected_by(outcome, SPEC_FILTERS):
+                        full[member.spec_template] = failures[member.uid]
+            status = self.feasible(leaf, len(assigned), len(order) - tried)
+        if not (status := final(status, len(assigned))).ok:
+            self.trial.undo_to(mark)
+        cause = cause_of_member(leaf, len(assigned), *lack) if lack and status.code is not Code.ERROR else None
+        return Decision(leaf, status, tuple(assigned), failures, states, cause)
+
+    def feasible(self, leaf: Leaf, num_assigned: int, remaining: int) -> Status:
+        """Run PlacementFeasible. Wait means that the remaining members decide."""
+        steps, status = self._finder.steps, SUCCESS
+        start_s = steps.now()
+        for plugin in self.profile.placement_feasible:
+            answer = guarded(plugin.placement_feasible, leaf.min_count, leaf.scheduled + num_assigned, remaining)
+            if not answer.ok and (status.ok or status.code is Code.WAIT):
+                status = answer.by(plugin.name)
+        steps.ran("PlacementFeasible", status.code.label, start_s)
+        if status.code is Code.ERROR:
+            return error(f"failed to evaluate placement feasibility: {status.message}")
+        return status
+
+    def place(
+        self, member: PodInfo, rows: Rows, pick: Pick | None = None, alternative: int = 0
+    ) -> tuple[CycleState, Assignment | Failure]:
+        """Find a node, assume the member there, and run Reserve."""
+        state, found = (None if pick else self._find_nominated(member, rows)) or self.find(member, rows, alternative)
+        if isinstance(found, Failure):
+            state.end_cycle()
+            return state, found
+        pod = member.on(self.table.name(pick(member, found)) if pick else found.node_name)
+        status = self.trial.place(state, pod)
+        state.end_cycle()
+        if not status.ok:
+            return state, failure_of_one_node(status)
+        extenders = self.extenders.of(member) if self.extenders else None
+        return state, Assignment(member, pod, state, found.evaluated, len(found.rows), extenders, alternative)
+
+    def find(self, member: PodInfo, rows: Rows, alternative: int = 0) -> tuple[CycleState, Found | Failure]:
+        """Filter and score *rows*, which ascend."""
+        self._count(member, len(rows))
+        state = CycleState(self._finder.steps.observer.plugin_timer(), self._progress)
+        alternatives = Alternatives(alternative)
+        state.write(GROUP_STATE, self._group_state)
+        state.write(ALTERNATIVES, alternatives)
+        extenders = self.extenders.of(member) if self.extenders else None
+        try:
+            outcome = self._finder.schedule(state, member, self._attempt, extenders, within=rows)
+        except CycleError as fault:
+            return state, Failure(error(str(fault)))
+        self.num_alternatives = max(self.num_alternatives, alternatives.count)
+        if isinstance(outcome, FitError):
+            return state, Failure(unschedulable(outcome.message), outcome)
+        return state, outcome if isinstance(outcome, Found) else Failure(unresolvable(NO_NODES))
+
+    def _find_nominated(self, member: PodInfo, rows: Rows) -> tuple[CycleState, Found] | None:
+        row = self.table.row_of(self.nominated.get(member.uid, ""))
+        if row is None or len(rows) == 1 or row not in rows:
+            return None
+        state, found = self.find(member, np.array([row], dtype=np.intp))
+        return (state, found) if isinstance(found, Found) else None
+
+    def _count(self, member: PodInfo, num_rows: int) -> None:
+        """Estimate the work from the pod alone, so that the count does not depend on the contents of caches."""
+        things, affinity_bytes = member.facts.size
+        things += len(member.pod.metadata.labels) + len(member.volumes)
+        self.steps += 1 + things // _THINGS_PER_STEP + affinity_bytes // _AFFINITY_BYTES_PER_STEP
+        if member.spec_template != self._last_spec or member.volumes or member.pod.spec.resource_claims:
+            self.steps += num_rows // _UNCACHED_ROWS_PER_STEP
+        self._last_spec = member.spec_template
+
+
+def is_rejected_by(failure: Failure, plugins: frozenset[str]) -> bool:
+    """True if no other plugin has a part in the failure."""
+    return failure.fit_error is not None and failure.fit_error.unschedulable_plugins <= plugins
+
+
+def final(status: Status, num_assigned: int) -> Status:
+    """The status of a group after the last answer of PlacementFeasible. Success needs at least one new member."""
+    if status.code is Code.WAIT or (status.ok and not num_assigned):
+        return unschedulable(GROUP_UNSCHEDULABLE, *status.reasons).by(status.plugin)
+    return status
+
+
+def _without_nodes(failure: Failure) -> Failure:
+    """The results by node would take too much memory for thousands of members."""
+    return replace(failure, fit_error=failure.fit_error and replace(failure.fit_error, nodes=None))
+
+
+def _too_large(leaf: Leaf, num_assigned: int) -> Decision:
+    placed = leaf.scheduled + num_assigned
+    sentence = f"{placed} of {leaf.min_count} members found a node within the limit of {MAX_STEPS} steps per attempt"
+    cause = Cause("size", sentence, placed, leaf.min_count)
+    return Decision(leaf, unresolvable(GROUP_UNSCHEDULABLE), cause=cause)

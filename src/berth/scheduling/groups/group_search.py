@@ -1,0 +1,169 @@
+"""`GroupSearch`: finds nodes for the members of a group, on one trial and within one budget of steps.
+
+Bounds come first, so that a large group without room costs about as much as one pod. Then comes upstream's greedy run.
+Only if that fails, and the bounds leave hope, the search looks ahead.
+"""
+
+from collections.abc import Sequence
+from typing import Final, Self
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.cluster.cache import Cluster
+from berth.cluster.columns import Rows
+from berth.cluster.pods import PodInfo
+from berth.framework.run import guarded
+from berth.framework.status import Code, unschedulable
+from berth.framework.unfinished import Progress
+from berth.scheduling.failures import Failure
+from berth.scheduling.find_nodes import NodeFinder
+from berth.scheduling.groups.bounds import SPEC_FILTERS, Bounds, by_spec
+from berth.scheduling.groups.causes import cause_of_bounds, unproven
+from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.scheduling.groups.greedy import Greedy, final, is_rejected_by
+from berth.scheduling.groups.look_ahead import LookAhead
+from berth.scheduling.trial import Trial
+
+_BUDGET_STEPS: Final = 512  # plus two per member
+_LOOK_AHEAD_STEPS: Final = 400  # plus one per member
+_FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, because it gives upstream's texts
+_ROOM_FILTERS: Final = SPEC_FILTERS | {"DynamicResources"}
+
+
+class GroupSearch:
+    """A block without effects, unless `keep` is called. Within it, the nominations of the *members* hold no room.
+
+    The number of the *attempt* breaks ties. Without *progress*, no filter raises `Unfinished`.
+
+    Attributes:
+        look_ahead_steps: the steps that are left for looking ahead.
+    """
+
+    def __init__(
+        self,
+        finder: NodeFinder,
+        cluster: Cluster,
+        members: Sequence[PodInfo],
+        attempt: int,
+        progress: Progress | None = None,
+    ) -> None:
+        self.finder, self.cluster, self._members = finder, cluster, members
+        self.trial = Trial(cluster, finder.profile, finder.steps)
+        self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
+        self.look_ahead_steps = _LOOK_AHEAD_STEPS + len(members)
+        self._last_step = _BUDGET_STEPS + 2 * len(members)
+        self._specs: dict[Leaf, list[list[PodInfo]]] = {}
+
+    def __enter__(self) -> Self:
+        nominations = self.cluster.nominations
+        for member in self._members if nominations else ():
+            if node_name := nominations.node_of(member.uid):
+                self.greedy.nominated[member.uid] = node_name
+                nominations.delete(member.uid)
+        return self
+
+    def __exit__(self, *fault: object) -> None:
+        self.trial.undo_to(0)
+        for member in self._members if self.greedy.nominated else ():
+            if not self.cluster.is_assumed(member.uid):
+                self.cluster.nominations.add(member, self.greedy.nominated.get(member.uid, ""))
+        self.cluster.objects.released.clear()  # assumed within this block only, so no other pod waits for them
+
+    def keep(self) -> None:
+        self.trial.keep()
+
+    @property
+    def is_spent(self) -> bool:
+        """True if callers should try no further sets of nodes."""
+        return self.greedy.steps >= self._last_step
+
+    def spend(self, steps: int) -> None:
+        self.greedy.steps += steps
+
+    def needed(self, leaf: Leaf) -> int:
+        """The number of queued members that must fit."""
+        return max(1, leaf.min_count - leaf.scheduled) if self.finder.profile.placement_feasible else 1
+
+    def upper_bounds(self, leaf: Leaf, row_sets: Sequence[Rows]) -> list[int]:
+        """For each set of rows, the most queued members that could fit there."""
+        return self._bounds(leaf, self.cluster.table.live_rows()).most(row_sets).tolist() if row_sets else []
+
+    def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
+        """Decide on *rows*, which ascend, or else on all nodes. After a success, the members stay on the trial."""
+        rows = self.cluster.table.live_rows() if rows is None else rows
+        if refusal := self._refusal(leaf):
+            return refusal
+        decision = self.greedy.run(leaf, leaf.members, rows) if len(leaf.members) <= _FEW_STEPS else None
+        if decision and (decision.status.code is not Code.UNSCHEDULABLE or not leaf.members):
+            return decision
+        bounds = self._bounds(leaf, rows)
+        most = bounds.most([rows]).item()
+        if most < self.needed(leaf):
+            decision = self._without_room(leaf, bounds, most, decision)
+        else:
+            decision = decision or self.greedy.run(leaf, leaf.members, rows)
+            if decision.status.code is Code.UNSCHEDULABLE and not self._is_best_possible(decision):
+                decision = self._look_ahead(bounds, decision)
+        return replace(decision, limiting_plugins=decision.limiting_plugins | bounds.plugins)
+
+    def redo(self, decision: Decision) -> Decision:
+        """Put an undone decision on the trial again. It fails as a whole if one member no longer fits on its node."""
+        mark, assignments, states = self.trial.mark(), list[Assignment](), dict(decision.states)
+        for each in decision.assignments:
+            rows = np.array([self.cluster.table.row_of(each.node_name)], dtype=np.intp)
+            state, outcome = self.greedy.place(each.member, rows, alternative=each.alternative)
+            states[each.member.uid] = state
+            if isinstance(outcome, Failure):
+                self.trial.undo_to(mark)
+                status = unschedulable(GROUP_UNSCHEDULABLE) if outcome.status.rejected else outcome.status
+                return Decision(decision.leaf, status, tuple(assignments), {each.member.uid: outcome}, states)
+            assignments.append(replace(each, pod=outcome.pod, state=state))
+        return replace(decision, assignments=tuple(assignments), states=states)
+
+    def _refusal(self, leaf: Leaf) -> Decision | None:
+        """The decision if it needs no look at any member."""
+        for plugin in self.finder.profile.placement_feasible:
+            if hasattr(plugin, "pre_place") and not (status := guarded(plugin.pre_place, leaf.group, leaf.members)).ok:
+                cause = Cause("room", status.message, leaf.scheduled, leaf.min_count)
+                return Decision(leaf, status.by(plugin.name), cause=cause)
+        if len(leaf.members) >= self.needed(leaf) or leaf.scheduled >= leaf.min_count:
+            return None
+        status, ready = self.greedy.feasible(leaf, 0, len(leaf.members)), leaf.scheduled + len(leaf.members)
+        cause = Cause("quorum", f"{ready} of {leaf.min_count} members can be scheduled", leaf.scheduled, leaf.min_count)
+        return Decision(leaf, unschedulable(GROUP_UNSCHEDULABLE, *status.reasons).by(status.plugin), cause=cause)
+
+    def _bounds(self, leaf: Leaf, rows: Rows) -> Bounds:
+        if leaf not in self._specs:
+            self._specs[leaf] = by_spec(leaf.members)
+        bounds = Bounds(self.finder.profile, self.cluster.table, self._specs[leaf], rows)
+        self.spend(len(bounds.shapes))
+        return bounds
+
+    def _without_room(self, leaf: Leaf, bounds: Bounds, most: int, decision: Decision | None) -> Decision:
+        if decision is None and most + len(bounds.specs) <= _FEW_STEPS:
+            decision = self.greedy.run(leaf, leaf.members, bounds.rows)
+        if decision is None:  # for equal members, upstream's run would stop at these numbers
+            status = final(self.greedy.feasible(leaf, most, self.needed(leaf) - most - 1), 0)
+            return Decision(leaf, status, cause=cause_of_bounds(leaf, bounds, most), method="bounds")
+        if len(decision.assignments) == most or len(bounds.specs) == 1 or decision.cause is None:
+            return decision
+        return replace(decision, cause=cause_of_bounds(leaf, bounds, most))
+
+    def _is_best_possible(self, failed: Decision) -> bool:
+        """True if no member fits even alone, or if equal members have filled all nodes."""
+        if not failed.assignments and len(failed.failures) == len(failed.leaf.members):
+            return True
+        are_equal = len(self._specs[failed.leaf]) == 1 and self.greedy.num_alternatives == 1
+        return are_equal and any(is_rejected_by(each, _ROOM_FILTERS) for each in failed.failures.values())
+
+    def _look_ahead(self, bounds: Bounds, failed: Decision) -> Decision:
+        """Its steps are counted apart, so that one set of nodes cannot use up the greedy runs on the others."""
+        if self.look_ahead_steps <= 0:
+            return replace(failed, cause=failed.cause and unproven(failed.cause))
+        first_step = self.greedy.steps
+        search = LookAhead(self.greedy, bounds, failed, self.needed(failed.leaf), first_step + self.look_ahead_steps)
+        decision = search.search()
+        self.look_ahead_steps -= self.greedy.steps - first_step
+        self._last_step += self.greedy.steps - first_step
+        return decision
