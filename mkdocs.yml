@@ -91,6 +91,7 @@ nav:
           - plugins/DynamicResources.md
           - plugins/DefaultPreemption.md
           - plugins/NodeResourcesBalancedAllocation.md
+          - plugins/GangScheduling.md
           - plugins/ImageLocality.md
           - plugins/DefaultBinder.md
           - plugins/NodeDeclaredFeatures.md
@@ -111,6 +112,7 @@ nav:
       - glossary.md
   - Explanation:
       - explanation/scheduling.md
+      - explanation/group-queue.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

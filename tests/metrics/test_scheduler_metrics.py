@@ -259,6 +259,16 @@ async def test_claims_made_for_pods_are_counted(minor: str, name: str, about: di
     assert scraped.value(name, status="failure", **about) == 1
 
 
+async def test_a_group_is_one_entity_and_its_members_are_pending_pods() -> None:
+    metrics, registry = scheduler_metrics("1.37", gates={"GenericWorkload": True})
+    metrics.group_queued("active", "NodeAdd", 3)
+    metrics.watch_counts(lambda: SchedulerCounts({"active": 2}, {}, {}, {"active": 3}, {"active": 1}))
+    scraped = await scrape(registry)
+    assert scraped.value("scheduler_pending_pods", queue="active") == 5
+    assert [scraped.value("scheduler_queued_entities", queue="active", type=it) for it in ("pod", "podgroup")] == [2, 1]
+    assert scraped.values("scheduler_queue_incoming_entities_total", "type") == {"podgroup": 1}
+
+
 async def test_entities_exist_from_1_37_on() -> None:
     for minor, there in (("1.36", False), ("1.37", True)):
         metrics, registry = scheduler_metrics(minor)

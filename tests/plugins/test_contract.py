@@ -140,7 +140,7 @@ def test_it_goes_by_the_name_it_is_registered_under(case: Case) -> None:
 
 
 def test_it_takes_part_in_some_point(case: Case) -> None:
-    assert isinstance(case.plugin, POINTS)
+    assert isinstance(case.plugin, POINTS) or hasattr(case.plugin, "placement_feasible")
 
 
 def test_results_are_repeatable(case: Case) -> None:

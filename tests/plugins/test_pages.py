@@ -18,10 +18,12 @@ from suites.conformance.evaluate import evaluate
 from suites.conformance.records import Outcome, Scenario
 from testkit.builders.config import features_of, row_of
 from testkit.builders.objects import a_cluster, a_handle
+from testkit.drivers.scheduler_core import DEFAULT, World, a_scheduler
 from testkit.drivers.scheduler_runtime import LiveWorld
 from testkit.fakes.scripted_api import ScriptedApi
 
 from berth.api.pod import Pod
+from berth.cluster.group_kinds import POD_GROUP
 from berth.config.plugin_args import ARGS_BY_PLUGIN
 from berth.config.types import KIND
 from berth.framework import interface
@@ -34,7 +36,8 @@ from berth.testing.builders import a_node
 PAGES = Path(__file__).parents[2] / "docs" / "plugins"
 MINOR = "1.37"
 EXAMPLE = re.compile(r"```yaml\n(.*?)```.*?```text\n(.*?)```", re.DOTALL)
-JUDGES_NO_NODES = ("PrioritySort", "SchedulingGates", "DefaultBinder")
+OF_GROUPS = ("GangScheduling",)
+JUDGES_NO_NODES = ("PrioritySort", "SchedulingGates", "DefaultBinder", *OF_GROUPS)
 POINTS = (
     *("QueueSort", "PreEnqueue", "PreFilter", "Filter", "PostFilter", "PreScore", "Score", "Reserve", "Permit"),
     *("PreBind", "Bind", "PostBind"),
@@ -70,6 +73,7 @@ def test_there_is_a_page_for_every_plugin_and_for_nothing_else() -> None:
 def test_the_index_lists_all_plugins_in_order_and_matches_their_pages() -> None:
     row = row_of(MINOR)
     order = [name for name, _ in row.default_multi_point(features_of(row).gates) if name in IN_TREE]
+    order += OF_GROUPS
     assert set(order) == set(IN_TREE), "a plugin that is on by no default needs a place of its own in the index"
     rows = re.findall(r"^\| \[(\w+)\]\((\w+)\.md\) \| (\d*) +\| (.*) \|$", page("README"), re.MULTILINE)
     assert rows == [
@@ -89,6 +93,7 @@ def test_a_page_has_the_name_of_its_plugin_an_example_and_the_differences(name: 
 def test_a_page_names_the_points_at_which_its_plugin_takes_part(name: str) -> None:
     plugin = IN_TREE[name](None, a_handle(minor=MINOR))
     points = [point for point in POINTS if isinstance(plugin, getattr(interface, f"{point}Plugin"))]
+    points += ["PlacementFeasible"] * hasattr(plugin, "placement_feasible")
     assert re.sub(r" \(from [\d.]+\)", "", field(name, "Points")).split(", ") == points
 
 
@@ -182,6 +187,16 @@ def test_pods_are_let_in_or_not_as_the_page_on_gates_says() -> None:
     pods, outcome = example_of("SchedulingGates")
     answers = [(pod, SchedulingGates(a_handle()).pre_enqueue(a_cluster().info(pod))) for pod in pods]
     assert [f"{pod.metadata.name}: {status.message or 'enters the queue'}" for pod, status in answers] == outcome
+
+
+def test_a_gang_waits_as_its_page_says() -> None:
+    [(manifests, outcome)] = EXAMPLE.findall(page("GangScheduling"))
+    group, pod = map(raw, yaml.safe_load_all(manifests))
+    world = World(a_scheduler({DEFAULT: ["GangScheduling"]}, gates={"GenericWorkload": True}))
+    world.put(POD_GROUP, msgspec.json.decode(group, type=POD_GROUP.type))
+    world.add(msgspec.json.decode(pod, type=Pod)).tick(1)
+    assert world.queue.groups
+    assert [wait.message for wait in world.queue.groups.reports.values()] == outcome.splitlines()
 
 
 async def test_a_pod_is_bound_by_the_request_on_the_page() -> None:

@@ -298,6 +298,8 @@ class Groups:
                 self._groups.pop(group.key, None)
         elif group.bound and group.bound + len(group.succeeded) >= group.spec.min_count:
             group.reached_count = group.spec.min_count
+        elif group.bound and group.succeeded:  # it has started before this process did
+            group.reached_count = group.reached_count or group.spec.min_count
 
     def _touch_below(self, group: Group, levels: int) -> None:
         """The groups below may have another root now."""

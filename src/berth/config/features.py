@@ -105,6 +105,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """The API version of PodGroups."""
     pod_group_condition: str = "PodGroupInitiallyScheduled"
     """The type of the condition that the scheduler writes on a PodGroup."""
+    gang_stops_early: bool = True
+    """The attempt of a gang ends as soon as its minimum is out of reach, and its message has the counts."""
 
 
 class Features(msgspec.Struct, frozen=True, kw_only=True):

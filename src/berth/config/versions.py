@@ -139,6 +139,7 @@ _BEHAVIOURS_1_36 = Behaviours(
     preemption_success_message=False,
     pod_group_version="scheduling.k8s.io/v1alpha2",
     pod_group_condition="PodGroupScheduled",
+    gang_stops_early=False,
 )
 
 _METRICS_1_36 = MetricForms(

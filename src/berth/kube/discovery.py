@@ -1,6 +1,6 @@
 """Discovers the API server's version and resources.
 
-Asked once at the start, so that a feature whose API is missing can be left out instead of failing again and again.
+Asked at the start, so that a feature whose API is missing can be left out instead of failing again and again.
 """
 
 from __future__ import annotations

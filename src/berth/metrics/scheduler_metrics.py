@@ -247,7 +247,6 @@ class SchedulerMetrics(Observer):
         self._cycle = SchedulerFamilies(registry, row, gates)
         self._queue = QueueFamilies(registry, row, gates)
         self._plugins = PluginFamilies(registry, row)
-        self._entities_are_pods = not gates.enabled("GenericWorkload")
 
     # -- attempts -------------------------------------------------------------------------------------------------
 
@@ -286,12 +285,15 @@ class SchedulerMetrics(Observer):
         self._registry.on_scrape(lambda: self._set_gauges(counts()))
 
     def _set_gauges(self, counts: SchedulerCounts) -> None:
-        _set_all(self._queue.pending, counts.queue)
+        queues = {**counts.queue, **counts.members}
+        _set_all(self._queue.pending, {it: counts.queue.get(it, 0) + counts.members.get(it, 0) for it in queues})
         _set_all(self._cycle.cache_size, counts.cache)
         _set_all(self._cycle.work, counts.running)
-        if self._queue.queued_entities is not None and self._entities_are_pods:
+        if self._queue.queued_entities is not None:
             for queue in ("active", "backoff", "unschedulable", "gated"):
                 self._queue.queued_entities[queue, "pod"].set(counts.queue.get(queue, 0))
+                if counts.members:
+                    self._queue.queued_entities[queue, "podgroup"].set(counts.groups.get(queue, 0))
 
     # -- extension points and plugins -----------------------------------------------------------------------------
 
@@ -360,6 +362,11 @@ class SchedulerMetrics(Observer):
         entities = self._queue.incoming_entities
         if entities is not None and not as_wanted:
             entities[queue, event, "pod"].value += 1
+
+    def group_queued(self, queue: str, event: str, members: int) -> None:
+        self._queue.incoming[queue, event].value += members
+        if self._queue.incoming_entities is not None:
+            self._queue.incoming_entities[queue, event, "podgroup"].value += 1
 
     def unschedulable_changed(self, plugin: str, profile: str, delta: int) -> None:
         self._queue.unschedulable[plugin, profile].value += delta

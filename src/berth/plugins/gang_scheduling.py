@@ -8,6 +8,7 @@ Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go; KE
 
 from berth.cluster.group_waits import GroupWait, WaitReason
 from berth.cluster.groups import Form
+from berth.framework.handle import Handle
 from berth.framework.status import SUCCESS, Code, Status, unschedulable
 
 
@@ -16,6 +17,9 @@ class GangScheduling:
 
     name = "GangScheduling"
     idle_points = ("preEnqueue", "permit")
+
+    def __init__(self, handle: Handle) -> None:
+        self._stops_early = handle.behaviours.gang_stops_early
 
     def waiting_text(self, wait: GroupWait) -> str:
         if wait.root.form is Form.COMPOSITE:
@@ -27,6 +31,8 @@ class GangScheduling:
     def placement_feasible(self, min_count: int, scheduled: int, remaining: int) -> Status:
         if scheduled >= min_count:
             return SUCCESS
+        if not self._stops_early:
+            return Status(Code.WAIT)
         counts = f"{scheduled} scheduled, {remaining} remaining"
         if scheduled + remaining < min_count:
             return unschedulable(f"minCount ({min_count}) cannot be satisfied: {counts}")

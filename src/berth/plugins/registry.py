@@ -41,10 +41,10 @@ def _without_arguments(make: Callable[[Handle], Plugin]) -> PluginFactory:
     return factory
 
 
-def _gang_scheduling(_args: Any, _handle: Handle) -> Plugin:
+def _gang_scheduling(_args: Any, handle: Handle) -> Plugin:
     from berth.plugins.gang_scheduling import GangScheduling  # noqa: PLC0415 - for a lighter start
 
-    return GangScheduling()
+    return GangScheduling(handle)
 
 
 IN_TREE: Final[PluginRegistry] = {

@@ -28,7 +28,7 @@ class QueueEntry(msgspec.Struct, eq=False):
 
     Attributes:
         key: unique in the queue; for a single pod, its own key.
-        members: the pods. One gated member gates the entry, and a hint for one member wakes it.
+        members: the pods. Only a `GroupEntry` has several. A hint for one member wakes the entry.
         timestamp_s: when it was added, or its last attempt failed. With the first member, it decides the order.
         attempts: how often it was popped.
         backoff_expiration_s: the end of its backoff; `NO_BACKOFF` until that is computed.
@@ -102,8 +102,8 @@ class QueueEntry(msgspec.Struct, eq=False):
     def compute_hint_keys(self) -> None:
         if not self.template_key:
             plugins = "\0".join((*sorted(self.unschedulable_plugins), "", *sorted(self.pending_plugins))).encode()
-            self.template_key = _digest(plugins, *[member.template for member in self.members])
-            self.spec_key = _digest(plugins, b"", *[member.spec_template for member in self.members])
+            self.template_key = _digest(plugins, self.info.template)
+            self.spec_key = _digest(plugins, b"", self.info.spec_template)
 
     def clear_hint_keys(self) -> None:
         self.template_key = self.spec_key = b""

@@ -30,18 +30,18 @@ def run_pre_enqueue(plugins: Sequence[PreEnqueuePlugin], entry: QueueEntry, obse
 
 
 def _first_rejecting(plugins: Sequence[PreEnqueuePlugin], entry: QueueEntry, observer: QueueObserver) -> str:
+    pod = entry.info
     for plugin in plugins:
-        for pod in entry.members:
-            start_s = observer.stopwatch()
-            status = _ask(plugin, pod)
-            observer.pre_enqueue_plugin_ran(entry.profile, plugin.name, status.code, observer.stopwatch() - start_s)
-            if status.ok:
-                continue
-            if status.code is Code.ERROR:
-                _LOG.error("%s could not judge whether pod %s may enter: %s", plugin.name, pod.key, status.message)
-            else:
-                scheduling_queue.pre_enqueue_refused(pod, plugin.name, status.message)
-            return plugin.name
+        start_s = observer.stopwatch()
+        status = _ask(plugin, pod)
+        observer.pre_enqueue_plugin_ran(entry.profile, plugin.name, status.code, observer.stopwatch() - start_s)
+        if status.ok:
+            continue
+        if status.code is Code.ERROR:
+            _LOG.error("%s could not judge whether pod %s may enter: %s", plugin.name, pod.key, status.message)
+        else:
+            scheduling_queue.pre_enqueue_refused(pod, plugin.name, status.message)
+        return plugin.name
     return ""
 
 

@@ -57,6 +57,6 @@ class RetryOrder:
 def _template(entry: QueueEntry) -> _Template | None:
     """A key that is equal for pods that fit the same nodes. None if the pod has volumes or a nominated node."""
     info = entry.info
-    if len(entry.members) > 1 or info.volumes or info.pod.status.nominated_node_name:
+    if info.volumes or info.pod.status.nominated_node_name:
         return None
     return info.label_set, info.spec_template

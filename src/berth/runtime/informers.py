@@ -30,6 +30,7 @@ LIST_TIMEOUT_S: Final = 30.0  # for the kinds that a reload adds
 _DISCOVERY_FIRST_S: Final = 0.4
 _DISCOVERY_CAP_S: Final = 2.0  # short, because scheduling waits for discovery
 _STARTING_S: Final = 60.0  # longest wait for a starting API server; then its incomplete discovery has to do
+_DISCOVER_AGAIN_S: Final = 5.0  # while a custom resource is not installed
 _AUDIT_AT_ONCE: Final = 500  # objects that are compared before other tasks run
 
 
@@ -103,6 +104,10 @@ class Informers:
             self._tasks = {kind: self._group.create_task(self._reflectors[kind].run()) for kind in (POD, NODE)}
             await self._start_served()
             self._discovered.set()
+            while True:
+                await self._clock.sleep(_DISCOVER_AGAIN_S)
+                if any(kind.may_come_later for kind in self._unserved):
+                    await self._start_served()
 
     async def sync(self) -> None:
         if self.synced:
@@ -161,17 +166,19 @@ class Informers:
         for kind in missing:
             if discovery.serves(kind.group_version, kind.plural):
                 served.append(kind)
-                self._tasks[kind] = self._group.create_task(self._add(kind).run())
+                if kind not in self._reflectors:  # a reload and a repeated discovery may overlap
+                    self._tasks[kind] = self._group.create_task(self._add(kind).run())
             elif kind not in self._unserved:
-                _LOG.warning("the API server does not serve %s: plugins ignore such objects", kind.name)
+                effect = "it is read once it is installed" if kind.may_come_later else "plugins ignore such objects"
+                _LOG.warning("the API server does not serve %s: %s", kind.name, effect)
         self._unserved = set(missing) - set(served)
         return served
 
     async def _discover(self, kinds: Sequence[Kind[Any]]) -> Discovery:
         """Discover which of *kinds* the API server serves.
 
-        A starting API server may not list all of its kinds yet, and we ask only once. So if a kind is missing, wait
-        until the server is ready and ask again. After a minute, accept the last answer.
+        A starting API server may not list all of its kinds yet, and most are asked for only once. So if one is missing,
+        wait until the server is ready and ask again. After a minute, accept the last answer.
         """
         backoff = Backoff(initial_s=_DISCOVERY_FIRST_S, cap_s=_DISCOVERY_CAP_S, clock=self._clock)
         patient_until_s, is_ready = math.inf, False

@@ -56,6 +56,8 @@ class SchedulerCounts(msgspec.Struct, frozen=True):
     queue: Mapping[str, int]
     cache: Mapping[str, int]
     running: Mapping[str, int]
+    members: Mapping[str, int] = {}  # the pods that wait with their group; `queue` lacks them
+    groups: Mapping[str, int] = {}
 
 
 class Scheduler:
@@ -185,7 +187,9 @@ class Scheduler:
         }
         if self._attempts.extenders is not None:
             running["prioritizing_extender"] = self._attempts.extenders.prioritizing
-        return SchedulerCounts(self._parts.queue.counts(), self._parts.cluster.counts(), running)
+        queue = self._parts.queue
+        members, groups = (queue.groups.counts(), queue.groups.entity_counts()) if queue.groups else ({}, {})
+        return SchedulerCounts(queue.counts(), self._parts.cluster.counts(), running, members, groups)
 
     def differences(self, kind: Kind[Any], store: Store) -> Iterator[Difference | None]:
         """Compare with an informer's store. Yields None for an equal object, so that the caller can pause anywhere."""
