@@ -103,9 +103,9 @@ class Scene:
             raise WriteConflictError("the object has been modified")
         return self._write("status", _next_version(before, after))
 
-    async def release(self, claim: ResourceClaim, pod: Pod) -> None:
+    async def release(self, claim: ResourceClaim, consumer_uid: str) -> None:
         self._write("release", claim)
-        assert pod.uid == self.pod.uid
+        assert consumer_uid == self.pod.uid
 
     async def delete(self, claim: ResourceClaim) -> None:
         self._write("delete", claim)

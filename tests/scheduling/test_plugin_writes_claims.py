@@ -91,7 +91,7 @@ async def test_a_claim_is_created_with_a_generated_name() -> None:
 @in_virtual_time
 async def test_a_reservation_is_removed_regardless_of_the_version() -> None:
     api = ScriptedApi(answers(manifest(a_device_claim())))
-    await WriterInCore(api).release(a_device_claim(), POD)
+    await WriterInCore(api).release(a_device_claim(), POD.uid)
     [sent] = api.sent
     assert (sent.path, sent.content_type) == (f"{CLAIMS}/claim/status", STRATEGIC)
     assert sent.body == {

@@ -82,8 +82,8 @@ class ClaimWriter(Protocol):
     async def update_status(self, before: ResourceClaim, after: ResourceClaim) -> ResourceClaim:
         """Write the fields of the status that differ."""
 
-    async def release(self, claim: ResourceClaim, pod: Pod) -> None:
-        """Remove the pod from `reservedFor`, in any version of the claim."""
+    async def release(self, claim: ResourceClaim, consumer_uid: str) -> None:
+        """Remove a pod or a PodGroup from `reservedFor`, in any version of the claim."""
 
     async def delete(self, claim: ResourceClaim) -> None:
         """Delete the claim with this uid. It is no error if the claim is gone."""

@@ -226,6 +226,7 @@ class Dispatcher:
         *,
         content_type: str = JSON,
         step_aside: Callable[[], None] = do_nothing,
+        can_wait: bool = False,
     ) -> bytes:
         """Send an idempotent write at the allowed rate, with up to four attempts, and return the response body.
 
@@ -235,13 +236,14 @@ class Dispatcher:
             body: of the request.
             content_type: of *body*.
             step_aside: called if this write becomes slow.
+            can_wait: True if it queues with the status patches that only inform users.
 
         Raises:
             ApiError: the server refused, or the last attempt failed too.
             TransportError: the last attempt did not reach the server either.
         """
-        async with self._gate.call(path, self._write_slots, step_aside) as call:
-            return await self._write(call, method, path, body, content_type)
+        async with self._gate.call(path, self._patch_slots if can_wait else self._write_slots, step_aside) as call:
+            return await self._write(call, method, path, body, content_type, can_wait=can_wait)
 
     async def _write(
         self,

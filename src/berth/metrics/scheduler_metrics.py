@@ -11,7 +11,8 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
 
 from berth.config.features import FeatureGates
 from berth.config.versions import VersionRow
@@ -22,6 +23,9 @@ from berth.metrics.instruments import Counter, Family, Gauge, Histogram, MetricR
 from berth.scheduling import audit
 from berth.scheduling.observer import Observer
 from berth.scheduling.scheduler import SchedulerCounts
+
+if TYPE_CHECKING:
+    from berth.metrics.group_metrics import GroupFamilies
 
 SAMPLED_SHARE: Final = 0.1
 """The share of the cycles in which each plugin is timed."""
@@ -246,6 +250,8 @@ class SchedulerMetrics(Observer):
         self.stopwatch, self._chance = stopwatch, chance
         self._cycle = SchedulerFamilies(registry, row, gates)
         self._queue = QueueFamilies(registry, row, gates)
+        if gates.enabled("GenericWorkload"):
+            _ = self._groups
         self._plugins = PluginFamilies(registry, row)
 
     # -- attempts -------------------------------------------------------------------------------------------------
@@ -267,6 +273,20 @@ class SchedulerMetrics(Observer):
 
     def algorithm_finished(self, seconds: float) -> None:
         self._cycle.algorithm_duration[()].observe(seconds)
+
+    @cached_property
+    def _groups(self) -> GroupFamilies:
+        from berth.metrics.group_metrics import GroupFamilies  # noqa: PLC0415 - for a lighter start
+
+        return GroupFamilies(self._registry)
+
+    def group_attempt_finished(self, result: str, profile: str, algorithm_s: float, attempt_s: float) -> None:
+        self._groups.attempts[result, profile].inc()
+        self._groups.attempt_duration[result, profile].observe(attempt_s)
+        self._groups.algorithm_duration[()].observe(algorithm_s)
+
+    def group_waits(self, cause: str, delta: int) -> None:
+        self._groups.waiting[cause,].value += delta
 
     def audited(self) -> None:
         self._cycle.audits[()].inc()

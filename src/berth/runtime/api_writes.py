@@ -10,6 +10,7 @@ from urllib.parse import quote
 import msgspec
 
 from berth.api.meta import ObjectReference, PodKey
+from berth.cluster.kinds import POD
 from berth.cluster.objects import Kind
 from berth.kube.dispatcher import Dispatcher, PatchOutcome, PatchResult
 from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError, TooManyRequestsError
@@ -64,15 +65,17 @@ class ApiWrites:
         return self._is_leader()
 
     def record_event(self, event: RecordEvent) -> None:
-        meta = event.regarding.metadata
-        regarding = ObjectReference(
-            kind="Pod",
-            namespace=meta.namespace,
-            name=meta.name,
-            uid=meta.uid,
-            api_version="v1",
-            resource_version=meta.resource_version,
-        )
+        regarding = event.regarding
+        if not isinstance(regarding, ObjectReference):
+            meta = regarding.metadata
+            regarding = ObjectReference(
+                kind="Pod",
+                namespace=meta.namespace,
+                name=meta.name,
+                uid=meta.uid,
+                api_version="v1",
+                resource_version=meta.resource_version,
+            )
         self._recorder.event(
             regarding,
             event.type,
@@ -128,6 +131,17 @@ class ApiWrites:
 
     async def _delete_pod(self, write_id: int, request: DeletePod) -> Answered:
         meta = request.pod.metadata
+        if request.by_eviction:
+            eviction = {
+                "apiVersion": "policy/v1",
+                "kind": "Eviction",
+                "metadata": {"name": meta.name, "namespace": meta.namespace},
+                "deleteOptions": {"preconditions": {"uid": meta.uid}},
+            }
+            await self.request(
+                "POST", _path(POD, meta.namespace, meta.name, "eviction"), msgspec.json.encode(eviction), JSON
+            )
+            return Answered(write_id)
         is_deleted = await self._dispatcher.delete_pod(meta.namespace, meta.name, meta.uid)
         return Answered(write_id, WriteResult.OK if is_deleted else WriteResult.GONE)
 
@@ -145,8 +159,9 @@ class ApiWrites:
         else:
             method, path, is_read = "DELETE", _path(kind, request.metadata.namespace, request.metadata.name), False
             body = {"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": request.metadata.uid}}
+        can_wait = isinstance(request, PatchObject) and request.only_informs
         answer = await self._dispatcher.write(
-            method, path, msgspec.json.encode(body), content_type=content_type, step_aside=on_slow
+            method, path, msgspec.json.encode(body), content_type=content_type, step_aside=on_slow, can_wait=can_wait
         )
         return Answered(write_id, object=msgspec.json.decode(answer, type=kind.type) if is_read else None)
 

@@ -9,7 +9,7 @@ import logging
 import math
 from collections.abc import Callable
 from operator import itemgetter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 
 _LOG = logging.getLogger(__name__)
 
+POD_IS_GONE: Final = "the pod is gone, or about to go"
+
 
 class Placement(msgspec.Struct, frozen=True, eq=False):
     """An assumed pod after Permit. It holds its profile, because the profile may be replaced during the binding."""
@@ -60,6 +62,7 @@ class Bindings:
     Attributes:
         running: their placements.
         in_pre_bind: the tasks that run PreBind plugins, by pod.
+        held: the members of groups that are not in Bind, each with the function that takes it out for a reason.
     """
 
     def __init__(self, parts: Parts) -> None:
@@ -69,17 +72,25 @@ class Bindings:
         self._cancel_reasons: dict[PodUid, str] = {}
         self.running: set[Placement] = set()
         self.in_pre_bind: dict[PodUid, Task[Status]] = {}
+        self.held: dict[PodUid, Callable[[str], None]] = {}
 
     def start(self, entry: QueueEntry, placement: Placement, start_s: float) -> None:
         """*start_s* is the stopwatch at the start of the scheduling cycle."""
-        placement.state.end_cycle()
-        self._parts.cluster.nominations.delete(entry.uid)
-        self._activate_pods(placement.state)
-        self.running.add(placement)
+        self.add(placement)
         self._tasks.start(self._binding_cycle(entry, placement, start_s), is_binding=True)
 
+    def add(self, placement: Placement) -> None:
+        """End the pod's scheduling cycle. Either `succeeded` or `failed` must follow."""
+        placement.state.end_cycle()
+        self._parts.cluster.nominations.delete(placement.info.uid)
+        self._activate_pods(placement.state)
+        self.running.add(placement)
+
     def cancel_pre_bind(self, uid: PodUid, reason: str) -> bool:
-        """Fail the binding of a pod whose PreBind plugins are running. False if they are not."""
+        """Fail the binding of a pod that is held, or whose PreBind plugins are running. False if neither is so."""
+        if take_out := self.held.pop(uid, None):
+            take_out(reason)
+            return True
         task = self.in_pre_bind.get(uid)
         if task is None or task.is_done:
             return False
@@ -87,30 +98,34 @@ class Bindings:
         self._tasks.cancel(task)
         return True
 
+    def node_deleted(self, name: str) -> None:
+        for uid in list(self.held):
+            if (placed := self._parts.cluster.placed(uid)) and placed.node_name == name:
+                self.cancel_pre_bind(uid, node_is_gone(name))
+
     async def _binding_cycle(self, entry: QueueEntry, placement: Placement, start_s: float) -> None:
         as_failure: Callable[[Status], Failure] = Failure
         try:
-            pre_flight = self._pre_flight(placement) if self._nominates else SUCCESS
+            pre_flight = self.pre_flight(placement)
             if not (pre_flight.ok or pre_flight.skipped):
                 status = pre_flight
-            elif placement.permit.waits and not (status := await self._wait_on_permit(placement)).ok:
+            elif placement.permit.waits and not (status := await self.wait_on_permit(placement)).ok:
                 as_failure = failure_of_one_node
             else:
                 self._parts.queue.done(entry.uid)  # a later failure is retried without hints, so it needs no events
-                status = await self._pre_bind_and_bind(placement, has_pre_bind=pre_flight.ok)
+                if (status := await self.pre_bind(placement, has_work=pre_flight.ok)).ok:
+                    status = await self.bind(placement)
         except Exception as fault:  # noqa: BLE001 - the pod must not stay assumed
-            _LOG.exception("pod %s: the binding failed unexpectedly", entry.key)
-            status = error(f"{type(fault).__name__}: {fault}")
-        self.running.remove(placement)
+            status = unexpected(placement, fault)
         if status.ok:
-            self._succeeded(entry, placement, start_s)
+            self.succeeded(entry, placement, start_s)
         else:
-            log = _LOG.debug if status.rejected else self._warnings.warn
-            log("pod %s was not bound to node %s: %s", entry.key, placement.node_name, status.message)
-            self._failed(entry, placement, as_failure(status), start_s)
+            self.failed(entry, placement, as_failure(status), start_s)
 
-    def _pre_flight(self, placement: Placement) -> Status:
+    def pre_flight(self, placement: Placement) -> Status:
         """If Permit or PreBind will take time, write `nominatedNodeName`, so that other components know the node."""
+        if not self._nominates:
+            return SUCCESS
         start_s = placement.steps.now()
         status = run_pre_bind_pre_flight(placement.profile, placement.state, placement.info, placement.node_name)
         placement.steps.ran("PreBindPreFlight", status.code.label, start_s)
@@ -118,7 +133,7 @@ class Bindings:
             self._tasks.emit(Write(0, PatchPodStatus(placement.info.pod, nominated_node_name=placement.node_name)))
         return status
 
-    async def _wait_on_permit(self, placement: Placement) -> Status:
+    async def wait_on_permit(self, placement: Placement) -> Status:
         pod, tasks = placement.info.pod, self._tasks
         schedule_one.waits_on_permit(pod)
         start_s, wait = tasks.now_s, TimedWait(tasks, math.inf)
@@ -137,33 +152,39 @@ class Bindings:
             return error(f"waiting on permit for pod: {status.message}").by(status.plugin)
         return status
 
-    async def _pre_bind_and_bind(self, placement: Placement, *, has_pre_bind: bool) -> Status:
-        pod, steps = placement.info, placement.steps
-        start_s = steps.now()
-        point, status = "PreBind", await self._pre_bind(placement) if has_pre_bind else SUCCESS
-        start_s = steps.ran(point, status.code.label, start_s)
-        if status.ok:
-            point, by_extender = "Bind", await placement.extenders.bind(pod.pod) if placement.extenders else None
-            status = by_extender or await run_bind(placement.profile, placement.state, pod, placement.node_name)
-            if by_extender is None:
-                steps.ran(point, status.code.label, start_s)
-            if not status.ok:
-                schedule_one.binding_failed(pod)
+    async def pre_bind(self, placement: Placement, *, has_work: bool, is_counted: bool = True) -> Status:
+        """With *is_counted*, its writes count towards the limit of parallel bindings."""
+        pod, start_s = placement.info, placement.steps.now()
+        status = await self._run_pre_bind(placement, is_counted=is_counted) if has_work else SUCCESS
+        placement.steps.ran("PreBind", status.code.label, start_s)
         if status.rejected:
-            schedule_one.rejected_in_binding(point, pod, placement.node_name, status.plugin, status.message)
+            schedule_one.rejected_in_binding("PreBind", pod, placement.node_name, status.plugin, status.message)
         return status
 
-    async def _pre_bind(self, placement: Placement) -> Status:
+    async def bind(self, placement: Placement) -> Status:
+        pod, start_s = placement.info, placement.steps.now()
+        by_extender = await placement.extenders.bind(pod.pod) if placement.extenders else None
+        status = by_extender or await run_bind(placement.profile, placement.state, pod, placement.node_name)
+        if by_extender is None:
+            placement.steps.ran("Bind", status.code.label, start_s)
+        if not status.ok:
+            schedule_one.binding_failed(pod)
+        if status.rejected:
+            schedule_one.rejected_in_binding("Bind", pod, placement.node_name, status.plugin, status.message)
+        return status
+
+    async def _run_pre_bind(self, placement: Placement, *, is_counted: bool) -> Status:
         """PreBind is a task of its own, so that it can be cancelled without the rest of the cycle."""
         uid = placement.info.uid
         plugins = run_pre_bind(placement.profile, placement.state, placement.info, placement.node_name)
-        task = self.in_pre_bind[uid] = self._tasks.start(plugins, is_binding=True)
+        task = self.in_pre_bind[uid] = self._tasks.start(plugins, is_binding=is_counted)
         try:
             return await task or error(self._cancel_reasons.pop(uid))
         finally:
             self.in_pre_bind.pop(uid, None)
 
-    def _succeeded(self, entry: QueueEntry, placement: Placement, start_s: float) -> None:
+    def succeeded(self, entry: QueueEntry, placement: Placement, start_s: float) -> None:
+        self.running.remove(placement)
         pod, node_name, steps = placement.info, placement.node_name, placement.steps
         schedule_one.bound(pod, node_name, placement.evaluated_nodes, placement.feasible_nodes)
         if after_flush := entry.was_flushed_from_unschedulable:
@@ -178,11 +199,9 @@ class Bindings:
         steps.ran("PostBind", SUCCESS.code.label, post_bind_s)
         self._activate_pods(placement.state)
 
-    def _failed(self, entry: QueueEntry, placement: Placement, failure: Failure, start_s: float) -> None:
+    def failed(self, entry: QueueEntry, placement: Placement, failure: Failure, start_s: float) -> None:
         parts, pod = self._parts, placement.info.pod
-        unreserve(placement.profile, placement.steps, placement.state, placement.info)
-        wake_for_released(parts)
-        is_forgotten = self._forget(placement)
+        is_forgotten = self._release(placement, failure.status)
         if is_forgotten and not failure.status.rejected:
             wake_pods(parts, ASSIGNED_POD_DELETE, pod, None)
         handle_failure(parts, entry, failure)
@@ -190,7 +209,13 @@ class Bindings:
             wake_pods(parts, ASSIGNED_POD_DELETE, pod, None, lambda other: other.uid != pod.uid)
         self._observer.attempt_finished(failure.result, entry.profile, placement.steps.now() - start_s)
 
-    def _forget(self, placement: Placement) -> bool:
+    def _release(self, placement: Placement, status: Status) -> bool:
+        """Unreserve and forget a pod that was not bound. True if its room is free now."""
+        self.running.remove(placement)
+        log = _LOG.debug if status.rejected else self._warnings.warn
+        log("pod %s was not bound to node %s: %s", placement.info.key, placement.node_name, status.message)
+        unreserve(placement.profile, placement.steps, placement.state, placement.info)
+        wake_for_released(self._parts)
         try:
             self._parts.cluster.forget(placement.info, placement.node_name)
         except CacheError as fault:
@@ -202,3 +227,12 @@ class Bindings:
         if state.pods_to_activate:
             self._parts.queue.activate(state.pods_to_activate.values())
             state.pods_to_activate.clear()
+
+
+def node_is_gone(name: str) -> str:
+    return f"node {name} is gone"
+
+
+def unexpected(placement: Placement, fault: Exception) -> Status:
+    _LOG.error("pod %s: the binding failed unexpectedly", placement.info.key, exc_info=fault)
+    return error(f"{type(fault).__name__}: {fault}")

@@ -28,7 +28,7 @@ from berth.framework.events import (
 from berth.log_lines import eventhandlers
 from berth.queueing.changes import detect_node_changes, detect_pod_changes
 from berth.scheduling.assembly import Parts
-from berth.scheduling.binding_cycle import Bindings
+from berth.scheduling.binding_cycle import POD_IS_GONE, Bindings
 from berth.scheduling.evictions import Evictions
 from berth.scheduling.wakeups import wake_pods
 
@@ -172,7 +172,7 @@ class EventHandlers:
             return
         if waiting is None or not waiting.reject("", "removed"):
             self._cluster.forget(placed.info, placed.node_name)
-            self._bindings.cancel_pre_bind(uid, "the pod is gone, or about to go")
+            self._bindings.cancel_pre_bind(uid, POD_IS_GONE)
         wake_pods(self._parts, ASSIGNED_POD_DELETE, placed.info.pod, None)
 
     def _nomination_ended(self, pod: Pod) -> None:
@@ -210,6 +210,7 @@ class EventHandlers:
             eventhandlers.node_forgotten(name, zone_key(node.metadata.labels))
         except CacheError as fault:
             _LOG.warning("node deleted: %s", fault)
+        self._bindings.node_deleted(name)
         self._evictions.node_deleted(name)
 
     def _object_changed(self, kind: Kind[Any], old: Any, new: Any) -> None:

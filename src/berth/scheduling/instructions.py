@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from berth.api.meta import Condition, ObjectMeta
+from berth.api.meta import Condition, ObjectMeta, ObjectReference
 from berth.api.pod import Pod
 from berth.cluster.objects import Kind
 from berth.framework.user_calls import BackgroundCall
@@ -40,9 +40,10 @@ class PatchPodStatus(msgspec.Struct, frozen=True):
 
 
 class DeletePod(msgspec.Struct, frozen=True):
-    """Delete the pod with this uid, with its own grace period."""
+    """Delete the pod with this uid, with its own grace period. *by_eviction* respects PodDisruptionBudgets."""
 
     pod: Pod
+    by_eviction: bool = False
 
 
 class CreateObject(msgspec.Struct, frozen=True):
@@ -53,13 +54,14 @@ class CreateObject(msgspec.Struct, frozen=True):
 
 
 class PatchObject(msgspec.Struct, frozen=True):
-    """Send a merge patch, or a *strategic* merge patch, for a plugin."""
+    """Send a merge patch, or a *strategic* merge patch. If it *only_informs* users, other writes go first."""
 
     kind: Kind[Any]
     metadata: ObjectMeta
     patch: dict[str, Any]
     subresource: str = ""
     strategic: bool = False
+    only_informs: bool = False
 
 
 class DeleteObject(msgspec.Struct, frozen=True):
@@ -96,7 +98,7 @@ class CancelWrite(msgspec.Struct, frozen=True):
 class RecordEvent(msgspec.Struct, frozen=True):
     """Post a Kubernetes event. If it *may_repeat*, the recorder remembers it to build a series."""
 
-    regarding: Pod
+    regarding: Pod | ObjectReference
     type: str
     reason: str
     action: str

@@ -42,6 +42,12 @@ class Observer(QueueObserver):
     ) -> None:
         """A pod was bound, *sli_s* after it first entered the active queue."""
 
+    def group_attempt_finished(self, result: str, profile: str, algorithm_s: float, attempt_s: float) -> None:
+        """The attempt of a root group ended. Its bindings may follow."""
+
+    def group_waits(self, cause: str, delta: int) -> None:
+        """One more or one fewer group waits for this kind of cause."""
+
     def permit_waited(self, status: str, seconds: float) -> None:
         """A pod's wait in Permit ended."""
 

@@ -74,8 +74,8 @@ class PluginWrites:
         patch = {"metadata": _precondition(before.metadata), "status": status}
         return await self._patch(RESOURCE_CLAIM, before, patch, "status")
 
-    async def release(self, claim: ResourceClaim, pod: Pod) -> None:
-        status = {"reservedFor": [{"$patch": "delete", "uid": pod.uid}]}
+    async def release(self, claim: ResourceClaim, consumer_uid: str) -> None:
+        status = {"reservedFor": [{"$patch": "delete", "uid": consumer_uid}]}
         await self._patch_any_version(RESOURCE_CLAIM, claim.metadata, status)
 
     async def delete(self, claim: ResourceClaim) -> None:

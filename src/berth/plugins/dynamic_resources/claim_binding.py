@@ -4,6 +4,8 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 """
 
 import datetime as dt
+import math
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
@@ -12,7 +14,6 @@ from msgspec.structs import replace
 
 from berth.api.dra import (
     FINALIZER,
-    AllocationResult,
     ResourceClaim,
     ResourceClaimConsumerReference,
     ResourceClaimStatus,
@@ -21,7 +22,7 @@ from berth.api.numbers import is_older
 from berth.api.pod import Pod, PodExtendedResourceClaimStatus
 from berth.cluster.cache import Cluster
 from berth.framework.handle import ClaimWriter, Wait, WriteConflictError, WriteError
-from berth.plugins.dynamic_resources.claims import PodClaim, PodClaims, is_reserved_for, readiness
+from berth.plugins.dynamic_resources.claims import PodClaim, PodClaims, SharedClaims, is_reserved_for, readiness
 from berth.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests, with_requests
 
 _TRIES: Final = 10  # all pods that share a claim write to it
@@ -44,10 +45,7 @@ class ClaimBinder:
     async def bind(self, claims: PodClaims) -> None:
         """Write the assumed allocations, and reserve all claims for the pod."""
         for each in claims.named:
-            if not is_reserved_for(each.claim, self._pod):
-                each.claim = await self._bind_claim(each)
-                self._claims.assume_written(each.claim)
-                self._claims.forget_allocation(each.claim.metadata.uid, for_all=True)
+            await (self._bind_named(each) if claims.shared is None else self._bind_in_turn(each, claims.shared))
         if claims.extended and claims.extended_requests:
             await self._bind_extended(claims.extended, claims.extended_requests)
 
@@ -63,6 +61,34 @@ class ClaimBinder:
         if fault:
             raise WriteError(fault)
         return is_ready
+
+    def _consumer(self, each: PodClaim) -> ResourceClaimConsumerReference:
+        meta = self._pod.metadata
+        return each.pod_group or ResourceClaimConsumerReference(resource="pods", name=meta.name, uid=meta.uid)
+
+    async def _bind_named(self, each: PodClaim) -> None:
+        if each.assumed or not is_reserved_for(each.claim, self._consumer(each).uid):
+            each.claim = await self._bind_claim(each)
+            self._claims.assume_written(each.claim)
+            self._claims.forget_allocation(each.claim.metadata.uid, for_all=True)
+
+    async def _bind_in_turn(self, each: PodClaim, shared: SharedClaims) -> None:
+        """Members start PreBind together. Without turns, all writes to a claim but one would conflict."""
+        uid, wait = each.claim.metadata.uid, self._writer.wait(math.inf)
+        writers = shared.writers.setdefault(uid, deque())
+        writers.append(wait)
+        try:
+            while writers[0] is not wait:
+                await wait.turn(_POLL_CONDITIONS_S)
+            each.claim = self._current(each.claim)
+            if uid in shared.written:
+                each.assumed, each.assumed_uid = None, ""
+            await self._bind_named(each)
+            shared.written.add(uid)
+        finally:
+            writers.remove(wait)
+            if writers:
+                writers[0].wake()
 
     async def _bind_extended(self, each: PodClaim, requests: ExtendedRequests) -> None:
         if each.claim.metadata.name == UNNAMED:
@@ -86,12 +112,13 @@ class ClaimBinder:
         claim = each.claim
         for _ in range(_TRIES - 1):
             try:
-                return await self._bind_version(claim, each.assumed)
+                return await self._bind_version(claim, each)
             except WriteConflictError:
                 claim = await self._newer_version(claim)
-        return await self._bind_version(claim, each.assumed)
+        return await self._bind_version(claim, each)
 
-    async def _bind_version(self, claim: ResourceClaim, assumed: AllocationResult | None) -> ResourceClaim:
+    async def _bind_version(self, claim: ResourceClaim, each: PodClaim) -> ResourceClaim:
+        assumed = each.assumed
         if claim.metadata.deletion_timestamp is not None:
             raise WriteError(f"claim {claim.key} got deleted in the meantime")
         if (assumed is None) is (claim.status.allocation is None):
@@ -102,9 +129,9 @@ class ClaimBinder:
         if assumed and self._clock:
             now = dt.datetime.fromtimestamp(int(self._clock()), dt.UTC)
             assumed = replace(assumed, allocation_timestamp=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
-        pod, consumers = self._pod, claim.status.reserved_for
-        if not is_reserved_for(claim, pod):
-            consumers += (ResourceClaimConsumerReference(resource="pods", name=pod.metadata.name, uid=pod.uid),)
+        consumer, consumers = self._consumer(each), claim.status.reserved_for
+        if not is_reserved_for(claim, consumer.uid):
+            consumers += (consumer,)
         status = replace(claim.status, allocation=assumed or claim.status.allocation, reserved_for=consumers)
         with _prefixed(f"add {'allocation and ' if assumed else ''}reservation to claim {claim.key}"):
             return await self._writer.update_status(claim, replace(claim, status=status))

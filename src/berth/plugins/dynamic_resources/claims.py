@@ -5,18 +5,23 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 """
 
 import datetime as dt
-from typing import NamedTuple
+from collections import deque
+from collections.abc import Sequence
+from typing import Final, NamedTuple
 
 import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.api.dra import AllocationResult, ResourceClaim
+from berth.api.dra import AllocationResult, ResourceClaim, ResourceClaimConsumerReference
 from berth.api.node_selectors import CompiledNodeSelector
-from berth.api.pod import Pod
+from berth.api.pod import Pod, PodResourceClaim
 from berth.cluster.device_claims import DeviceClaims
+from berth.framework.handle import Wait
 from berth.plugins.dynamic_resources.allocator_types import ClaimRequests
 from berth.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests
+
+GROUP_API: Final = "scheduling.k8s.io"
 
 
 class PodClaim(msgspec.Struct):
@@ -26,6 +31,16 @@ class PodClaim(msgspec.Struct):
     node_selector: CompiledNodeSelector | None = None  # of its existing allocation
     assumed: AllocationResult | None = None  # set by Reserve
     assumed_uid: str = ""  # an extended-resource claim gets another uid when it is created
+    is_pending: bool = False  # its allocation is not written yet: another member of the pod's group has assumed it
+    pod_group: ResourceClaimConsumerReference | None = None  # if set, it is reserved for this instead of the pod
+
+
+class SharedClaims(msgspec.Struct):
+    """The state that the members of a group share during one attempt, by the uids of claims."""
+
+    assumed: set[str] = set()  # a member has assumed an allocation
+    written: set[str] = set()  # a member has written that allocation
+    writers: dict[str, deque[Wait]] = {}  # the first member writes, and the others wait for their turn
 
 
 class NodeGroup(NamedTuple):
@@ -45,6 +60,16 @@ class PodClaims(msgspec.Struct):
     groups: list[NodeGroup] = msgspec.field(default_factory=list)
     unavailable: set[int] = msgspec.field(default_factory=set)  # indices of allocated claims that ruled out a node
     extended_requests: ExtendedRequests | None = None  # on the chosen node
+    shared: SharedClaims | None = None  # None for a single pod
+    is_in_pre_bind: bool = False
+
+    def in_the_way(self, consumer_uid: str) -> ResourceClaim | None:
+        """An allocated claim that ruled out a node, and has no other consumer."""
+        for index in sorted(self.unavailable):
+            each = self.named[index]
+            if not each.is_pending and all(other.uid == consumer_uid for other in each.claim.status.reserved_for):
+                return each.claim
+        return None
 
     def unallocated(self) -> list[PodClaim]:
         return [each for each in self.named if each.claim.status.allocation is None]
@@ -58,10 +83,13 @@ class PodClaims(msgspec.Struct):
         return self.extended.claim if self.extended and self.extended.claim.metadata.name != UNNAMED else None
 
 
-def find_claims(pod: Pod, known: DeviceClaims) -> tuple[tuple[ResourceClaim, ...], str]:
-    """The claims of *pod* and an empty text, or no claims and the first reason against one."""
+def find_claims(pod: Pod, known: DeviceClaims, *, of_groups: bool = False) -> tuple[tuple[ResourceClaim, ...], str]:
+    """The claims of *pod* and an empty text, or no claims and the first reason against one.
+
+    With *of_groups*, a generated claim may belong to the pod's PodGroup.
+    """
     claims: list[ResourceClaim] = []
-    generated = {each.name: each.resource_claim_name for each in reversed(pod.status.resource_claim_statuses)}
+    generated = _generated_names(pod)
     for entry in pod.spec.resource_claims:
         is_generated = entry.resource_claim_name is None
         if is_generated and entry.resource_claim_template_name is None:
@@ -76,14 +104,41 @@ def find_claims(pod: Pod, known: DeviceClaims) -> tuple[tuple[ResourceClaim, ...
             return (), f'could not find ResourceClaim "{pod.metadata.namespace}/{name}"'
         if claim.metadata.deletion_timestamp is not None:
             return (), f'resourceclaim "{name}" is being deleted'
-        if is_generated and claim.metadata.controller_uid != pod.uid:
-            return (), f"ResourceClaim {claim.key} was not created for Pod {pod.key} (Pod is not owner)"
+        if is_generated and (fault := _owner_fault(claim, pod, of_groups=of_groups)):
+            return (), f"ResourceClaim {claim.key} was not created for Pod {pod.key} ({fault})"
         claims.append(claim)
     return tuple(claims), ""
 
 
-def is_reserved_for(claim: ResourceClaim, pod: Pod) -> bool:
-    return any(consumer.uid == pod.uid for consumer in claim.status.reserved_for)
+def group_claim_names(pod: Pod, of_group: Sequence[PodResourceClaim]) -> set[str | None]:
+    """The claims whose entry in the pod equals an entry of its PodGroup."""
+    generated = _generated_names(pod)
+    return {
+        each.resource_claim_name or generated.get(each.name) for each in of_group if each in pod.spec.resource_claims
+    }
+
+
+def _generated_names(pod: Pod) -> dict[str, str | None]:
+    return {each.name: each.resource_claim_name for each in reversed(pod.status.resource_claim_statuses)}
+
+
+def _owner_fault(claim: ResourceClaim, pod: Pod, *, of_groups: bool) -> str:
+    if claim.metadata.controller_uid == pod.uid:
+        return ""
+    if not (of_groups and pod.spec.scheduling_group and (name := pod.spec.scheduling_group.pod_group_name)):
+        return "Pod is not owner"
+    for owner in claim.metadata.owner_references:
+        if owner.controller and (owner.api_version.partition("/")[0], owner.kind, owner.name) == (
+            GROUP_API,
+            "PodGroup",
+            name,
+        ):
+            return ""
+    return f"neither Pod nor PodGroup {name} is the owner"
+
+
+def is_reserved_for(claim: ResourceClaim, consumer_uid: str) -> bool:
+    return any(consumer.uid == consumer_uid for consumer in claim.status.reserved_for)
 
 
 def has_binding_conditions(claim: ResourceClaim) -> bool:

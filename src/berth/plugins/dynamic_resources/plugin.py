@@ -15,7 +15,7 @@ from typing import Any, Final
 import numpy as np
 from msgspec.structs import replace
 
-from berth.api.dra import ResourceClaim
+from berth.api.dra import ResourceClaim, ResourceClaimConsumerReference
 from berth.api.node_selectors import compile_node_selector
 from berth.api.pod import Pod
 from berth.cluster.columns import Mask, Rows, distinct
@@ -23,7 +23,7 @@ from berth.cluster.node_view import NodeView
 from berth.cluster.objects import Follow, Kind
 from berth.cluster.pods import PodInfo
 from berth.config.plugin_args import DynamicResourcesArgs
-from berth.framework.cycle_state import ALTERNATIVES, CycleState, StateKey
+from berth.framework.cycle_state import ALTERNATIVES, GROUP_STATE, CycleState, StateKey
 from berth.framework.events import Action, ClusterEvent, Hint, Registration, Resource
 from berth.framework.handle import ClaimWriter, Handle, WriteError
 from berth.framework.interface import (
@@ -47,10 +47,13 @@ from berth.plugins.dynamic_resources.allocator import (
 )
 from berth.plugins.dynamic_resources.claim_binding import ClaimBinder, deallocate_claim, delete_claim, with_finalizer
 from berth.plugins.dynamic_resources.claims import (
+    GROUP_API,
     NodeGroup,
     PodClaim,
     PodClaims,
+    SharedClaims,
     find_claims,
+    group_claim_names,
     has_binding_conditions,
     has_binding_failed,
     is_reserved_for,
@@ -79,6 +82,7 @@ _REJECTIONS: Final = {
 
 _NO_CLAIMS: Final = PodClaims([], None, {}, np.zeros(0, dtype=np.int16))
 _STATE: Final = StateKey[PodClaims]("DynamicResources")
+_SHARED: Final = StateKey[SharedClaims]("DynamicResourcesShared")
 _SEARCHES: Final = StateKey[CycleSearches]("DynamicResourcesSearches", is_brief=True)
 
 
@@ -96,6 +100,8 @@ class DynamicResources:
         self._allocator = Allocator(handle)
         self._features = self._allocator.features
         self._has_extended_resources = handle.gates.enabled("DRAExtendedResource")
+        self._has_group_claims = handle.gates.enabled("DRAWorkloadResourceClaims")
+        self._find_claims = partial(find_claims, known=self._claims, of_groups=self._has_group_claims)
         self._binding_timeout = args.binding_timeout if self._features.binding_conditions else None
         filter_s = args.filter_timeout.seconds if args.filter_timeout else 0
         self._filter_limit = TimeLimit(handle.stopwatch or float, filter_s or math.inf)
@@ -118,7 +124,7 @@ class DynamicResources:
     def pre_enqueue(self, pod: PodInfo) -> Status:
         if not pod.pod.spec.resource_claims:
             return SUCCESS
-        _, fault = find_claims(pod.pod, self._claims)
+        _, fault = self._find_claims(pod.pod)
         return unresolvable(fault) if fault else SUCCESS
 
     def events_to_register(self) -> Sequence[Registration]:
@@ -139,7 +145,7 @@ class DynamicResources:
         before, after = optional(ResourceClaim, old), optional(ResourceClaim, new)
         if after is None:
             return queue_if(required(ResourceClaim, before).status.allocation is not None)
-        claims, fault = find_claims(pod.pod, self._claims)
+        claims, fault = self._find_claims(pod.pod)
         if not fault and before and before.status.allocation and not after.status.allocation:
             return Hint.QUEUE
         is_own = any(claim.metadata.uid == after.metadata.uid for claim in claims)
@@ -148,7 +154,7 @@ class DynamicResources:
     def _after_pod(self, pod: PodInfo, _old: Any, new: Any) -> Hint:
         """Queue if all claims of the pod exist now."""
         after = required(Pod, new)
-        return queue_if(after.uid == pod.uid and not find_claims(after, self._claims)[1])
+        return queue_if(after.uid == pod.uid and not self._find_claims(after)[1])
 
     # -- PreFilter ----------------------------------------------------------------------------------------------------
 
@@ -156,8 +162,10 @@ class DynamicResources:
         state.write(_STATE, _NO_CLAIMS)
         if not self._needs_devices(pod):
             return SKIP_FILTER
-        found, fault = find_claims(pod.pod, self._claims)
+        found, fault = self._find_claims(pod.pod)
         named = [PodClaim(claim) for claim in found]
+        group_state = state.get(GROUP_STATE)
+        shared = None if group_state is None else self._share(group_state, pod.pod, named)
         for each in named:
             fault = fault or self._prepare_claim(each)
         if fault:
@@ -168,10 +176,27 @@ class DynamicResources:
             extended = PodClaim(self._claims.extended_claim_of(pod.uid) or new_extended_claim(pod.pod))
         if not named and not extended:
             return SKIP_FILTER
-        state.write(_STATE, PodClaims(named, extended, classes, np.full(len(self._table.live), -1, dtype=np.int16)))
+        group_of = np.full(len(self._table.live), -1, dtype=np.int16)
+        state.write(_STATE, PodClaims(named, extended, classes, group_of, shared=shared))
         if state.progress is not None:
             state.write(_SEARCHES, CycleSearches(self._allocator, self._filter_limit, state.progress))
         return ALL_NODES
+
+    def _share(self, group_state: CycleState, pod: Pod, named: list[PodClaim]) -> SharedClaims:
+        """Let a member use the allocations that other members have assumed, and the claims of its PodGroup."""
+        shared = group_state.get(_SHARED) or SharedClaims()
+        group_state.write(_SHARED, shared)
+        group = self._cluster.group_of(pod) if self._has_group_claims else None
+        names = group_claim_names(pod, group.spec.resource_claims) if group else set()
+        for each in named:
+            meta = each.claim.metadata
+            if meta.uid in shared.assumed and (pending := self._claims.pending_allocation(meta.uid)):
+                each.claim, each.is_pending = pending, True
+            if group and group.object and meta.name in names:
+                each.pod_group = ResourceClaimConsumerReference(
+                    api_group=GROUP_API, resource="podgroups", name=group.name, uid=group.object.metadata.uid
+                )
+        return shared
 
     def _prepare_claim(self, each: PodClaim) -> str:
         """Returns the reason why no node can fit, if there is one."""
@@ -277,18 +302,22 @@ class DynamicResources:
         claims = state.get(_STATE)
         if claims is None:
             raise PluginError("not found")
-        for index in sorted(claims.unavailable):
-            claim = claims.named[index].claim
-            if all(consumer.uid == pod.uid for consumer in claim.status.reserved_for):
-                self._write_later(deallocate_claim, claim)
-                return PostFilterResult(unschedulable("deallocation of ResourceClaim completed"))
-        if created := claims.created_extended():
-            self._write_later(delete_claim, created)
-            return PostFilterResult(unschedulable("deletion of ResourceClaim completed"))
+        if done := self._release_claim(claims, pod.uid):
+            return PostFilterResult(unschedulable(done))
         if not self._behaviours.dra_post_filter_always_explains:
             return PostFilterResult(unschedulable())
         reason = "no new claims to deallocate" if claims is _NO_CLAIMS else "still not schedulable"
         return PostFilterResult(unschedulable(reason))
+
+    def _release_claim(self, claims: PodClaims, pod_uid: str) -> str:
+        """Returns the message; empty if no claim is in the way."""
+        if claim := claims.in_the_way(pod_uid):
+            self._write_later(deallocate_claim, claim)
+            return "deallocation of ResourceClaim completed"
+        if created := claims.created_extended():
+            self._write_later(delete_claim, created)
+            return "deletion of ResourceClaim completed"
+        return ""
 
     def _write_later(
         self, write: Callable[[ClaimWriter, ResourceClaim], Coroutine[Any, Any, None]], claim: ResourceClaim
@@ -321,6 +350,9 @@ class DynamicResources:
         claims = state.get(_STATE) or _NO_CLAIMS
         if claims is _NO_CLAIMS:
             return SUCCESS
+        for each in claims.named:
+            if each.is_pending:
+                self._assume(claims, each, each.claim)
         unallocated, row = claims.unallocated(), self._table.row_of(node_name)
         if row is None or claims.group_of[row] < 0:
             return error("claim allocation not found for node") if unallocated else SUCCESS
@@ -331,11 +363,15 @@ class DynamicResources:
         if len(allocations) != len(unallocated):
             return error("claim allocation not found for node")
         for each, claim, allocation in zip(unallocated, wanted.claims, allocations, strict=True):
-            each.assumed, each.assumed_uid = allocation, claim.metadata.uid
-            self._claims.assume_allocation(
-                replace(with_finalizer(claim), status=replace(claim.status, allocation=allocation))
-            )
+            allocated = replace(with_finalizer(claim), status=replace(claim.status, allocation=allocation))
+            self._assume(claims, each, allocated)
         return SUCCESS
+
+    def _assume(self, claims: PodClaims, each: PodClaim, allocated: ResourceClaim) -> None:
+        each.assumed, each.assumed_uid = allocated.status.allocation, allocated.metadata.uid
+        self._claims.assume_allocation(allocated)
+        if claims.shared is not None:
+            claims.shared.assumed.add(each.assumed_uid)
 
     def unreserve(self, state: CycleState, pod: PodInfo, node_name: str) -> None:
         del node_name
@@ -344,9 +380,11 @@ class DynamicResources:
             if each.assumed_uid:
                 self._claims.forget_allocation(each.assumed_uid)
                 each.assumed, each.assumed_uid = None, ""
+        if claims.shared is not None and not claims.is_in_pre_bind:  # the search may place the member again
+            return
         for each in claims.named:
-            if each.claim.status.allocation and is_reserved_for(each.claim, pod.pod):
-                self._write_later(lambda writer, claim: writer.release(claim, pod.pod), each.claim)
+            if each.claim.status.allocation and is_reserved_for(each.claim, pod.uid):
+                self._write_later(lambda writer, claim: writer.release(claim, pod.uid), each.claim)
         if created := claims.created_extended():
             self._write_later(delete_claim, created)
 
@@ -358,6 +396,7 @@ class DynamicResources:
         claims, writer = state.read(_STATE), self._writer
         if writer is None:
             return error("nobody writes claims here")
+        claims.is_in_pre_bind = True
         binder = ClaimBinder(pod.pod, self._cluster, writer, self._clock if self._features.binding_conditions else None)
         try:
             await binder.bind(claims)

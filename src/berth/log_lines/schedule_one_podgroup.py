@@ -1,0 +1,43 @@
+"""Log lines about the attempts of groups. *group* is ``namespace/name``.
+
+Source: k8s pkg/scheduler/schedule_one_podgroup.go.
+"""
+
+import logging
+
+from berth.log_lines.record import V2, V3, ObjectRef, write
+
+_LOG = logging.getLogger(__name__)
+
+
+def attempt_begins(group: str, kind: str) -> None:
+    if _LOG.isEnabledFor(V3):
+        pairs = {"podGroupType": kind.lower(), "podGroup": ObjectRef.of_key(group)}
+        write(_LOG, V3, "Attempting to schedule pod group", pairs)
+
+
+def scheduled(group: str, num_placed: int, num_failed: int) -> None:
+    if _LOG.isEnabledFor(V2):
+        pairs = {"podGroup": ObjectRef.of_key(group), "scheduledPods": num_placed, "unschedulablePods": num_failed}
+        write(_LOG, V2, "Successfully scheduled a pod group", pairs)
+
+
+def no_fit(group: str, num_pods: int, error: str, *, preempts: bool) -> None:
+    if _LOG.isEnabledFor(V2):
+        message = "Pod group is waiting for preemption" if preempts else "Unable to schedule a pod group"
+        write(_LOG, V2, message, {"podGroup": ObjectRef.of_key(group), "unschedulablePods": num_pods, "err": error})
+
+
+def attempt_failed(group: str, num_pods: int, error: str) -> None:
+    pairs = {"err": error, "podGroup": ObjectRef.of_key(group), "errorPods": num_pods}
+    write(_LOG, logging.ERROR, "Error scheduling pod group", pairs)
+
+
+def waits(group: str, cause: str, sentence: str) -> None:
+    """This line has no counterpart in upstream."""
+    if _LOG.isEnabledFor(V2):
+        write(_LOG, V2, "Pod group waits", {"podGroup": ObjectRef.of_key(group), "cause": cause, "missing": sentence})
+
+
+def status_not_written(group: str, error: str) -> None:
+    write(_LOG, logging.ERROR, "Failed to update PodGroup status", {"err": error, "podGroup": ObjectRef.of_key(group)})

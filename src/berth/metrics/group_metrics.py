@@ -1,0 +1,32 @@
+"""Metrics of the attempts of pod groups, in both forms.
+
+Source: k8s pkg/scheduler/metrics/metrics.go.
+"""
+
+from berth.metrics import buckets
+from berth.metrics.instruments import MetricRegistry
+
+
+class GroupFamilies:
+    """They are registered at the start if the gate GenericWorkload is on, else with the first group."""
+
+    def __init__(self, registry: MetricRegistry) -> None:
+        self.attempts = registry.counter(
+            "scheduler_podgroup_schedule_attempts_total",
+            "Attempts to schedule pod groups: scheduled, unschedulable, waiting_on_preemption or error.",
+            ("result", "profile"),
+        )
+        self.attempt_duration = registry.histogram(
+            "scheduler_podgroup_scheduling_attempt_duration_seconds",
+            "Time in seconds of the attempt of a pod group, without its bindings.",
+            buckets.ATTEMPT,
+            ("result", "profile"),
+        )
+        self.algorithm_duration = registry.histogram(
+            "scheduler_podgroup_scheduling_algorithm_duration_seconds",
+            "Time in seconds of the search for the nodes of a pod group.",
+            buckets.ATTEMPT,
+        )
+        self.waiting = registry.gauge(
+            "berth_pod_groups_waiting", "Pod groups that wait, by the cause, such as quorum, room or bind.", ("cause",)
+        )

@@ -1,0 +1,117 @@
+"""`GroupCommits`: carries out the decision about a group, and ends its attempt.
+
+Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``submitPodGroupAlgorithmResult``.
+"""
+
+from typing import Final
+
+from berth.cluster.groups import Group, GroupKey
+from berth.cluster.pods import PodInfo
+from berth.framework.status import Code, Status, unschedulable
+from berth.log_lines import schedule_one_podgroup as log_lines
+from berth.queueing.group_entries import GroupEntry, Retry
+from berth.scheduling.assembly import Parts
+from berth.scheduling.binding_cycle import Bindings
+from berth.scheduling.failures import Failure
+from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, RootDecision
+from berth.scheduling.groups.group_binding import GroupBinding
+from berth.scheduling.groups.group_reports import GroupReports, name_of
+
+_INVALID: Final = ("mixed", "size", "invalid")  # kinds of causes that only a change of the group removes
+
+
+class GroupCommits:
+    """A form of groups must be switched on.
+
+    Attributes:
+        running: the groups whose members are being bound.
+    """
+
+    def __init__(self, parts: Parts, bindings: Bindings) -> None:
+        if parts.queue.groups is None or parts.cluster.groups is None:
+            raise ValueError("no form of pod groups is switched on")
+        self._parts, self._bindings = parts, bindings
+        self._queue, self._groups = parts.queue.groups, parts.cluster.groups
+        self.reports = GroupReports(parts, self._queue, self._groups)
+        self.running: dict[GroupBinding, None] = {}
+
+    def submit(self, entry: GroupEntry, decision: RootDecision, start_s: float) -> None:
+        """The assignments of *decision* are assumed and reserved. *start_s* is the stopwatch at the attempt's start."""
+        parts, observer = self._parts, self._parts.observer
+        algorithm_s = observer.stopwatch() - start_s
+        if decision.assignments:
+            binding = GroupBinding(parts, self._bindings, self.reports, self._groups, entry)
+            binding.start(decision, self._queue, start_s)
+            self.running[binding] = None
+            parts.tasks.start(self._bind(binding))
+        for key, status in decision.composites.items():
+            if group := self._groups.get(GroupKey(key)):
+                self._report(group, entry.profile, status, None if status.ok else decision.cause)
+        failures = [each for leaf in decision.leaves if leaf.leaf.members for each in self._end_leaf(decision, leaf)]
+        for _, member, failure in failures:
+            parts.cluster.nominations.add(member, failure.nominated_node_name)
+            observer.attempt_finished(failure.result, entry.profile, algorithm_s / len(entry.members))
+        parts.tasks.start(self._tell(failures))
+        self._queue.finish(entry, _retry(decision), decision.rejecting_plugins)
+        observer.group_attempt_finished(_result(decision), entry.profile, algorithm_s, observer.stopwatch() - start_s)
+
+    async def _bind(self, binding: GroupBinding) -> None:
+        try:
+            await binding.run()
+        finally:
+            del self.running[binding]
+
+    async def _tell(self, failures: list[tuple[Group, PodInfo, Failure]]) -> None:
+        """As a task, it follows the group's own report, which so need not wait behind those of a thousand members."""
+        for group, member, failure in failures:
+            self.reports.member_failed(group, member.pod, failure)
+
+    def _end_leaf(self, root: RootDecision, decision: Decision) -> list[tuple[Group, PodInfo, Failure]]:
+        """Log and report the result of one PodGroup. Returns its failed members."""
+        group, members = decision.leaf.group, decision.leaf.members
+        status = root.status if decision.status.ok else decision.status
+        if status.ok:
+            log_lines.scheduled(name_of(group), len(decision.assignments), len(decision.failures))
+        elif status.rejected:
+            log_lines.no_fit(name_of(group), len(members), status.message, preempts=root.nominations is not None)
+        else:
+            log_lines.attempt_failed(name_of(group), len(members), status.message)
+        cause = decision.cause if status.ok else decision.cause or root.cause
+        self._report(group, members[0].pod.spec.scheduler_name, status, cause)
+        fitting, nominations, failures = {it.member.uid for it in decision.assignments}, root.nominations, []
+        for member in members:
+            own = decision.failures.get(member.uid)
+            if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
+                told = own.status
+            elif status.ok:  # it is being bound, or is left for the next attempt
+                continue
+            elif member.uid in fitting and status.rejected and nominations is None:
+                told = unschedulable(GROUP_UNSCHEDULABLE, status.message)
+            else:
+                told = status
+            failures.append((group, member, Failure(told, nominated_node_name=(nominations or {}).get(member.uid, ""))))
+        return failures
+
+    def _report(self, group: Group, profile: str, status: Status, cause: Cause | None) -> None:
+        if cause is None and status.ok:
+            self.reports.placed(group)
+            return
+        cause = cause or Cause("room" if status.rejected else "error", status.message)
+        self.reports.waits(group, profile, cause, status, is_late=status.ok or group.runs or not group.missing)
+
+
+def _retry(decision: RootDecision) -> Retry:
+    if decision.status.ok:
+        return Retry.AT_ONCE
+    if decision.cause and decision.cause.kind in _INVALID:
+        return Retry.ON_CHANGE
+    if not decision.status.rejected:
+        return Retry.AFTER_ERROR
+    return Retry.ON_EVENT if decision.is_proven else Retry.ON_EVENT_OR_TIMER
+
+
+def _result(decision: RootDecision) -> str:
+    """The label in metrics."""
+    if decision.status.rejected:
+        return "unschedulable" if decision.nominations is None else "waiting_on_preemption"
+    return "scheduled" if decision.status.ok else "error"

@@ -1,0 +1,46 @@
+"""The policy for a group whose bindings have ended below its minimum: `Keep` its bound members, or `Evict` them."""
+
+from typing import Final
+
+from berth.cluster.groups import Group
+from berth.scheduling.assembly import Parts
+from berth.scheduling.core_events import WriteResult
+from berth.scheduling.groups.group_reports import record_event
+from berth.scheduling.instructions import DeletePod
+
+POLICY_ANNOTATION: Final = "berth.dev/partly-bound"
+_PATIENCE_S: Final = 30
+_LONGEST_PATIENCE_S: Final = 900  # as the longest wait in Permit
+_EVICTION_RETRY_S: Final = 30.0
+
+
+def patience_s(group: Group) -> float:
+    """The time for which refused members keep their nodes."""
+    return min(max(0, group.spec.timeout_s or 0) or _PATIENCE_S, _LONGEST_PATIENCE_S)
+
+
+async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float) -> None:
+    """From *due_s* on, evict the members that are placed now, as long as the group has not reached its minimum."""
+    tasks, policy, wanted = parts.tasks, _policy(group), group.spec.min_count
+    if policy not in ("Keep", "Evict"):
+        note = f'metadata.annotations[{POLICY_ANNOTATION}]: must be "Keep" or "Evict", got "{policy:.64}"'
+        record_event(tasks, group, profile, "Warning", "InvalidAnnotation", note)
+    uids, said = list(group.placed), ""
+    while uids and policy == "Evict":
+        await tasks.sleep_until(due_s)
+        note, refused = f"only {group.bound} of {wanted} members were bound, so they are evicted", []
+        for uid in uids:
+            if group.runs or _policy(group) != policy:
+                return
+            if (placed := group.placed.get(uid)) and not placed.assumed:
+                answer = await tasks.write(DeletePod(placed.info.pod, by_eviction=True))
+                if answer.result in (WriteResult.REFUSED, WriteResult.FAILED):
+                    refused.append(uid)
+                    note = f"{len(refused)} of {len(uids)} bound members were not evicted: {answer.message}"
+        if note != said:
+            record_event(tasks, group, profile, "Warning", "PartlyBound", note)
+        uids, said, due_s = refused, note, tasks.now_s + _EVICTION_RETRY_S
+
+
+def _policy(group: Group) -> str:
+    return group.object.metadata.annotations.get(POLICY_ANNOTATION, "Keep") if group.object else "Keep"
