@@ -16,11 +16,11 @@ from berth.testing.builders import a_node, a_pod
 GPU = "example.com/gpu"
 
 
-def with_extender(**fields: Any) -> KubeSchedulerConfiguration:
+def with_extender(gates: dict[str, bool] | None = None, /, **fields: Any) -> KubeSchedulerConfiguration:
     """A configuration with one extender that filters the pods of `a_gpu_pod`."""
     managed = [{"name": GPU, "ignoredByScheduler": True}]
     extender = {"urlPrefix": "http://gpu", "filterVerb": "filter", "weight": 1, "managedResources": managed}
-    return decoded(a_document(extenders=[extender | fields]))
+    return decoded(a_document(extenders=[extender | fields]), gates=gates)
 
 
 def a_gpu_pod(name: str = "p", **fields: Any) -> Pod:
@@ -30,9 +30,11 @@ def a_gpu_pod(name: str = "p", **fields: Any) -> Pod:
 class ExtenderWorld(World):
     """Its nodes n1, n2 and so on have one CPU each. *calls* are the open calls by id."""
 
-    def __init__(self, config: KubeSchedulerConfiguration, nodes: int = 2, **options: Any) -> None:
+    def __init__(
+        self, config: KubeSchedulerConfiguration, nodes: int = 2, gates: dict[str, bool] | None = None, **options: Any
+    ) -> None:
         row = row_of("1.37")
-        super().__init__(Scheduler(config, row, features_of(row), **options))
+        super().__init__(Scheduler(config, row, features_of(row, gates), **options))
         self.calls: dict[int, ExtenderCall] = {}
         for number in range(1, nodes + 1):
             self.set_node(a_node(f"n{number}", cpu="1"))

@@ -258,7 +258,7 @@ def test_nothing_is_cached_if_a_plugin_cannot_sign() -> None:
 
 
 def test_the_least_recently_used_signature_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(equal_pods, "_CACHED_SIGNATURES", 2)
+    monkeypatch.setattr(equal_pods, "CACHED_SIGNATURES", 2)
     search, plugin = full_search(*ALL)
     asked = []
     for cpu in ("1", None, "2", None, "1"):

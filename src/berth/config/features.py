@@ -107,6 +107,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """The type of the condition that the scheduler writes on a PodGroup."""
     gang_stops_early: bool = True
     """The attempt of a gang ends as soon as its minimum is out of reach, and its message has the counts."""
+    group_members_share_priority: bool = True
+    """A group fails if a member has another priority or preemption policy."""
 
 
 class Features(msgspec.Struct, frozen=True, kw_only=True):

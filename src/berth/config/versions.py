@@ -140,6 +140,7 @@ _BEHAVIOURS_1_36 = Behaviours(
     pod_group_version="scheduling.k8s.io/v1alpha2",
     pod_group_condition="PodGroupScheduled",
     gang_stops_early=False,
+    group_members_share_priority=False,
 )
 
 _METRICS_1_36 = MetricForms(

@@ -19,7 +19,7 @@ from berth.scheduling.filter_cache import FilterCache
 from berth.scheduling.filters import CycleError, numbered_filters
 from berth.scheduling.score_cache import ScoreCache
 
-_CACHED_SIGNATURES: Final = 64  # at 5000 nodes each takes a quarter of a megabyte
+CACHED_SIGNATURES: Final = 64  # at 5000 nodes each takes a quarter of a megabyte
 
 
 class Caches(msgspec.Struct, frozen=True, eq=False):
@@ -56,7 +56,7 @@ class EqualPods:
             caches = Caches(filters, ScoreCache(self._table, filters), valid_for)
         if signature is not None:
             self._caches[signature] = caches
-            if len(self._caches) > _CACHED_SIGNATURES:
+            if len(self._caches) > CACHED_SIGNATURES:
                 self._caches.popitem(last=False)
         return caches
 

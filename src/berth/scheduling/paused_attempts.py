@@ -91,9 +91,9 @@ class PausedAttempts:
         return self._cluster.pending(attempt.entry.pod) is None
 
     def _sweep(self) -> None:
-        """Forget deleted pods, because their turn may be far off."""
+        """Forget deleted pods, because their turn may be far off. A group may have other members left."""
         for key, line in list(self.lines.items()):
-            for uid in [each.entry.uid for each in line if self._is_gone(each)]:
+            for uid in [each.entry.uid for each in line if self._is_gone(each) and not each.entry.is_group]:
                 line.remove(uid)
                 self._queue.resume(uid)
                 self._queue.done(uid)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from berth.api.quantity import QuantityError
 from berth.cluster.cache import Cluster
@@ -35,8 +35,10 @@ from berth.scheduling.paused_attempts import PausedAttempt, PausedAttempts
 from berth.scheduling.trial import Trial
 
 if TYPE_CHECKING:
+    from berth.queueing.group_entries import GroupEntry
     from berth.scheduling.extenders.consultation import Consultation
     from berth.scheduling.extenders.extender_lines import ExtenderLines
+    from berth.scheduling.groups.group_cycle import GroupAttempts
 
 _LOG = logging.getLogger(__name__)
 
@@ -47,9 +49,10 @@ class Attempts:
     def __init__(self, parts: Parts, bindings: Bindings, evictions: Evictions) -> None:
         self._parts, self._bindings, self._evictions = parts, bindings, evictions
         self._cluster, self._queue, self._observer = parts.cluster, parts.queue, parts.observer
-        self._prepared: deque[QueueEntry] = deque()  # huge pods, still in flight
+        self._prepared: deque[QueueEntry] = deque()  # huge pods and rested groups, still in flight
         self._paused = PausedAttempts(parts)
         self.extenders: ExtenderLines | None = None  # None until a cycle runs with extenders in the configuration
+        self._groups: GroupAttempts | None = None
 
     def has_work(self) -> bool:
         if self.extenders is not None and (self.extenders.has_work() or self.extenders.holds_cycles()):
@@ -78,7 +81,10 @@ class Attempts:
     ) -> None:
         progress, has_waited = resumed or Progress(self._paused.lines, {}), is_prepared or resumed is not None
         try:
-            if (has_waited and not (self._refresh(entry) and self._queue.may_go_on(entry))) or self._must_skip(entry):
+            if entry.is_group:
+                group, lines = cast("GroupEntry", entry), self._extender_lines()
+                self._group_attempts().attempt(group, start_s, progress, lines, has_waited=has_waited)
+            elif (has_waited and not (self._refresh(entry) and self._queue.may_go_on(entry))) or self._must_skip(entry):
                 self._queue.done(entry.uid)
             elif entry.info.is_large and not has_waited:
                 self._parts.tasks.start(self._prepare(entry, self._parts.profiles.by_name[entry.profile]))
@@ -91,6 +97,23 @@ class Attempts:
         except Exception as fault:  # noqa: BLE001 - one pod must not stop the others
             _LOG.exception("pod %s: the scheduling attempt raised an unexpected exception", entry.key)
             self._recover(entry, fault, start_s)
+
+    def _group_attempts(self) -> GroupAttempts:
+        if self._groups is None:
+            from berth.scheduling.groups.group_cycle import GroupAttempts  # noqa: PLC0415 - for a lighter start
+
+            self._groups = GroupAttempts(self._parts, self._bindings, self._prepared.append)
+        return self._groups
+
+    def _extender_lines(self) -> ExtenderLines | None:
+        """None if the configuration has no extenders."""
+        if not self._parts.profiles.config.extenders:
+            return None
+        if self.extenders is None:
+            from berth.scheduling.extenders.extender_lines import ExtenderLines  # noqa: PLC0415 - for a lighter start
+
+            self.extenders = ExtenderLines(self._parts)
+        return self.extenders
 
     def _must_skip(self, entry: QueueEntry) -> bool:
         pod = entry.pod
@@ -121,14 +144,10 @@ class Attempts:
     def _cycle(self, entry: QueueEntry, start_s: float, progress: Progress) -> Placement | Failure | None:
         """None if the attempt waits for an extender."""
         (pod,), finder = entry.members, self._parts.profiles.finders[entry.profile]
-        if not self._parts.profiles.config.extenders:
+        if (lines := self._extender_lines()) is None:
             return run_cycle(finder, self._cluster, pod, entry.attempts, progress=progress)
-        if self.extenders is None:
-            from berth.scheduling.extenders.extender_lines import ExtenderLines  # noqa: PLC0415 - for a lighter start
-
-            self.extenders = ExtenderLines(self._parts)
         cycle = partial(run_cycle, finder, self._cluster, pod, entry.attempts, progress=progress)
-        return self.extenders.run(entry, start_s, progress, cycle)
+        return lines.run(entry, start_s, progress, cycle)
 
     def _attempt(self, entry: QueueEntry, start_s: float, progress: Progress) -> None:
         try:
@@ -160,6 +179,9 @@ class Attempts:
 
     def _recover(self, entry: QueueEntry, fault: Exception, start_s: float) -> None:
         """Requeue a pod after an unexpected exception. Drop the cached results, because they may be wrong."""
+        if entry.is_group:
+            self._queue.done(entry.uid)
+            return
         self._cluster.nominations.delete(entry.uid)
         self._parts.profiles.finders[entry.profile].forget()
         placed = self._cluster.placed(entry.uid)

@@ -124,11 +124,16 @@ class ExtenderLines:
         return attempt.entry, attempt.start_s
 
     def run(
-        self, entry: QueueEntry, start_s: float, progress: Progress, cycle: Callable[[Consultation | None], T]
+        self,
+        entry: QueueEntry,
+        start_s: float,
+        progress: Progress,
+        cycle: Callable[[Consultation | None], T],
+        kind: type[Consultation] = Consultation,
     ) -> T | Failure | None:
         """The outcome of *cycle*; None if it lacks an answer. `resume` returns the entry later."""
         self._resumed = progress.kept.pop(self, self._resumed)
-        attempt = self._attempt(entry, start_s)
+        attempt = self._attempt(entry, start_s, kind)
         if attempt is None:
             return cycle(None)
         for extender in () if attempt.consultation.answers else attempt.consultation.required_filters():
@@ -145,7 +150,7 @@ class ExtenderLines:
         attempt.consultation.forget()  # a binding may take long
         return outcome
 
-    def _attempt(self, entry: QueueEntry, start_s: float) -> _Attempt | None:
+    def _attempt(self, entry: QueueEntry, start_s: float, kind: type[Consultation]) -> _Attempt | None:
         profiles = self._parts.profiles
         resumed, self._resumed = self._resumed, None
         basis = finder, configured = profiles.finders[entry.profile], profiles.config.extenders
@@ -153,9 +158,9 @@ class ExtenderLines:
             if not resumed.consultation.answers:
                 resumed.consultation.pod = entry.pod
             return resumed
-        if not (extenders := interested(configured, entry.pod)):
+        if not any(extenders := interested(configured, member.pod) for member in entry.members):
             return None
-        consultation = Consultation(extenders, entry.pod, self._parts.cluster.table, finder.steps, self._send_binding)
+        consultation = kind(extenders, entry.pod, self._parts.cluster.table, finder.steps, self._send_binding)
         return _Attempt(entry, start_s, consultation, basis)
 
     def _open_line(self) -> _Line | None:
@@ -181,6 +186,7 @@ class ExtenderLines:
                 attempt.consultation.answers[question] = refusal
             elif line.asked_s is None:
                 line.asked_s = tasks.now_s
+                line.is_prompt &= not attempt.entry.is_group  # other pods must not wait for a call per member
                 tasks.sleep_until(tasks.now_s + PATIENCE_S)  # its `Tick` lets other cycles start
                 started.append(tasks.start(self._answer(attempt, line, question, call)))
             else:

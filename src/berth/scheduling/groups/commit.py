@@ -17,7 +17,7 @@ from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decisio
 from berth.scheduling.groups.group_binding import GroupBinding
 from berth.scheduling.groups.group_reports import GroupReports, name_of
 
-_INVALID: Final = ("mixed", "size", "invalid")  # kinds of causes that only a change of the group removes
+_INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of the group removes
 
 
 class GroupCommits:

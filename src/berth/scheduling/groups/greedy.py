@@ -18,6 +18,7 @@ from berth.framework.run import guarded
 from berth.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
 from berth.framework.unfinished import Progress
 from berth.scheduling.diagnosis import NO_NODES, FitError
+from berth.scheduling.equal_pods import CACHED_SIGNATURES
 from berth.scheduling.failures import Failure, failure_of_one_node
 from berth.scheduling.filters import CycleError
 from berth.scheduling.find_nodes import Found, NodeFinder
@@ -32,11 +33,12 @@ if TYPE_CHECKING:
 Pick = Callable[[PodInfo, Found], int]
 """Chooses one of the feasible rows for a member."""
 
-MAX_STEPS: Final = 16_000  # a few seconds; a longer cycle could cost the lease
+MAX_STEPS: Final = 12_000
+_MAX_S: Final = 5.0  # steps do not count the work inside plugins, and a longer cycle could cost the lease
 _ENOUGH_STEPS: Final = 2000  # members beyond the minimum are then left for the next attempt
 _THINGS_PER_STEP: Final = 50
 _AFFINITY_BYTES_PER_STEP: Final = 2000
-_UNCACHED_ROWS_PER_STEP: Final = 1500
+_UNCACHED_ROWS_PER_STEP: Final = 2000
 
 
 class Greedy:
@@ -55,10 +57,19 @@ class Greedy:
         self.profile, self.cluster, self.table, self.trial = finder.profile, cluster, cluster.table, trial
         self._finder, self._attempt, self._progress = finder, attempt, progress
         self._group_state = CycleState()
-        self._last_spec = b""
+        self._specs = set[bytes]()
+        self._start_s = finder.steps.now()
         self.steps, self.num_alternatives = 0, 1
         self.nominated: dict[PodUid, str] = {}
         self.extenders: GroupConsultation | None = None
+
+    @property
+    def elapsed_s(self) -> float:
+        return self._finder.steps.now() - self._start_s
+
+    @property
+    def must_end(self) -> bool:
+        return self.steps > MAX_STEPS or self.elapsed_s > _MAX_S
 
     def run(
         self,
@@ -75,12 +86,12 @@ class Greedy:
         full: dict[bytes, Failure] = {}  # by spec: a failure that holds for the later members too
         status, lack = self.feasible(leaf, len(assigned), len(order)), None
         for tried, member in enumerate(order, 1):
-            has_enough = status.ok and assigned and self.steps - first_step > _ENOUGH_STEPS
+            has_enough = status.ok and assigned and (self.steps - first_step > _ENOUGH_STEPS or self.must_end)
             if has_enough or not (status.ok or status.code is Code.WAIT):
                 break
-            if self.steps > MAX_STEPS:
+            if self.must_end or leaf.min_count - leaf.scheduled > MAX_STEPS:
                 self.trial.undo_to(mark)
-                return _too_large(leaf, len(assigned))
+                return _too_large(leaf)
             if member.spec_template in full:
                 failures[member.uid] = full[member.spec_template]
             else:
@@ -159,9 +170,10 @@ class Greedy:
         things, affinity_bytes = member.facts.size
         things += len(member.pod.metadata.labels) + len(member.volumes)
         self.steps += 1 + things // _THINGS_PER_STEP + affinity_bytes // _AFFINITY_BYTES_PER_STEP
-        if member.spec_template != self._last_spec or member.volumes or member.pod.spec.resource_claims:
+        if member.spec_template not in self._specs or member.volumes or member.pod.spec.resource_claims:
             self.steps += num_rows // _UNCACHED_ROWS_PER_STEP
-        self._last_spec = member.spec_template
+        if len(self._specs) < CACHED_SIGNATURES:
+            self._specs.add(member.spec_template)
 
 
 def is_rejected_by(failure: Failure, plugins: frozenset[str]) -> bool:
@@ -181,8 +193,7 @@ def _without_nodes(failure: Failure) -> Failure:
     return replace(failure, fit_error=failure.fit_error and replace(failure.fit_error, nodes=None))
 
 
-def _too_large(leaf: Leaf, num_assigned: int) -> Decision:
-    placed = leaf.scheduled + num_assigned
-    sentence = f"{placed} of {leaf.min_count} members found a node within the limit of {MAX_STEPS} steps per attempt"
-    cause = Cause("size", sentence, placed, leaf.min_count)
+def _too_large(leaf: Leaf) -> Decision:
+    sentence = f"placing {leaf.min_count} members exceeds the limit of {MAX_STEPS} steps and {_MAX_S:g} s per attempt"
+    cause = Cause("size", sentence, leaf.scheduled, leaf.min_count, is_proven=False)
     return Decision(leaf, unresolvable(GROUP_UNSCHEDULABLE), cause=cause)

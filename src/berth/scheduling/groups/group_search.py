@@ -37,7 +37,8 @@ class GroupSearch:
     The number of the *attempt* breaks ties. Without *progress*, no filter raises `Unfinished`.
 
     Attributes:
-        look_ahead_steps: the steps that are left for looking ahead.
+        look_ahead_steps: the limit for looking ahead.
+        looked_ahead_steps: the part of all steps that went into it.
     """
 
     def __init__(
@@ -51,7 +52,7 @@ class GroupSearch:
         self.finder, self.cluster, self._members = finder, cluster, members
         self.trial = Trial(cluster, finder.profile, finder.steps)
         self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
-        self.look_ahead_steps = _LOOK_AHEAD_STEPS + len(members)
+        self.look_ahead_steps, self.looked_ahead_steps = _LOOK_AHEAD_STEPS + len(members), 0
         self._last_step = _BUDGET_STEPS + 2 * len(members)
         self._specs: dict[Leaf, list[list[PodInfo]]] = {}
 
@@ -76,7 +77,7 @@ class GroupSearch:
     @property
     def is_spent(self) -> bool:
         """True if callers should try no further sets of nodes."""
-        return self.greedy.steps >= self._last_step
+        return self.greedy.steps - self.looked_ahead_steps >= self._last_step or self.greedy.must_end
 
     def spend(self, steps: int) -> None:
         self.greedy.steps += steps
@@ -88,6 +89,10 @@ class GroupSearch:
     def upper_bounds(self, leaf: Leaf, row_sets: Sequence[Rows]) -> list[int]:
         """For each set of rows, the most queued members that could fit there."""
         return self._bounds(leaf, self.cluster.table.live_rows()).most(row_sets).tolist() if row_sets else []
+
+    def may_fit(self, leaf: Leaf) -> bool:
+        """False if the bounds prove that the cluster has no room."""
+        return self.upper_bounds(leaf, [self.cluster.table.live_rows()])[0] >= self.needed(leaf)
 
     def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
         """Decide on *rows*, which ascend, or else on all nodes. After a success, the members stay on the trial."""
@@ -159,11 +164,9 @@ class GroupSearch:
 
     def _look_ahead(self, bounds: Bounds, failed: Decision) -> Decision:
         """Its steps are counted apart, so that one set of nodes cannot use up the greedy runs on the others."""
-        if self.look_ahead_steps <= 0:
+        first_step, left = self.greedy.steps, self.look_ahead_steps - self.looked_ahead_steps
+        if left <= 0:
             return replace(failed, cause=failed.cause and unproven(failed.cause))
-        first_step = self.greedy.steps
-        search = LookAhead(self.greedy, bounds, failed, self.needed(failed.leaf), first_step + self.look_ahead_steps)
-        decision = search.search()
-        self.look_ahead_steps -= self.greedy.steps - first_step
-        self._last_step += self.greedy.steps - first_step
+        decision = LookAhead(self.greedy, bounds, failed, self.needed(failed.leaf), first_step + left).search()
+        self.looked_ahead_steps += self.greedy.steps - first_step
         return decision

@@ -71,7 +71,7 @@ class LookAhead:
         return replace(self._failed, cause=cause, limiting_plugins=frozenset(self._plugins))
 
     def _is_spent(self) -> bool:
-        return self._greedy.steps >= self._last_step
+        return self._greedy.steps >= self._last_step or self._greedy.must_end
 
     def _count_hopeless(self) -> int:
         """Try each member alone. Count the members that fit nowhere, and that no other member can help."""
@@ -145,6 +145,7 @@ class LookAhead:
             done = {each.member.uid for each in placed}
             others = [member for member in self._leaf.members if member.uid not in done]
             decision = greedy.run(self._leaf, others, self._rows, before=placed)
+            self._is_complete = False
             return decision if decision.status.ok else None
         if len(placed) + len(left) < self._needed:
             return None

@@ -1,0 +1,118 @@
+"""Attempts of groups that wait in flight, are costly, or meet a fault."""
+
+from typing import Any
+
+import pytest
+from testkit.builders.config import a_document, decoded
+from testkit.builders.groups import a_group, a_member, members_of
+from testkit.drivers.extender_world import ExtenderWorld
+from testkit.drivers.group_search import GROUPS_ON
+
+from berth.api.pod import Pod, TopologySpreadConstraint
+from berth.api.selectors import LabelSelector
+from berth.cluster.group_kinds import POD_GROUP
+from berth.framework.unfinished import Unfinished
+from berth.plugins.node_ports import NodePorts
+from berth.scheduling.core_events import Answered, WriteResult
+from berth.scheduling.groups import greedy
+from berth.scheduling.instructions import Prepare
+from berth.scheduling.observer import Observer
+from berth.testing.builders import a_node, a_pod
+
+
+def with_gang(members: list[Pod], min_count: int = 0, **options: Any) -> ExtenderWorld:
+    world = ExtenderWorld(decoded(a_document(), gates=GROUPS_ON), 2, GROUPS_ON, **options)
+    world.put(POD_GROUP, a_group("g", min_count or len(members)))
+    return world.add(*members)
+
+
+def num_assumed(world: ExtenderWorld) -> int:
+    world.asked()
+    return world.cluster.counts()["assumed_pods"]
+
+
+def raise_once(monkeypatch: pytest.MonkeyPatch, owner: object, method: str, fault: BaseException) -> None:
+    """The second call raises, so one member is on the trial by then."""
+    real, calls = getattr(owner, method), []
+
+    def faulty(*arguments: Any) -> Any:
+        calls.append(arguments)
+        if len(calls) == 2:
+            raise fault
+        return real(*arguments)
+
+    monkeypatch.setattr(owner, method, faulty)
+
+
+def test_a_paused_group_holds_no_room_and_goes_on_with_its_present_members(monkeypatch: pytest.MonkeyPatch) -> None:
+    raise_once(monkeypatch, NodePorts, "pre_filter", Unfinished("work", iter(())))
+    world = with_gang(members_of("g", 2))
+    world.next()
+    assert world.cluster.counts()["assumed_pods"] == 0
+    world.add(a_member("new")).delete(a_member("g-0")).asked()
+    assert world.placements().keys() == {"g-1", "new"}
+
+
+def test_after_an_exception_the_group_holds_no_room_and_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
+    raise_once(monkeypatch, greedy.Greedy, "find", RuntimeError("bug"))
+    world = with_gang(members_of("g", 2))
+    assert num_assumed(world) == 0
+    assert "RuntimeError: bug" in world.message("g-0")
+    world.tick(2)
+    assert num_assumed(world) == 2
+
+
+def test_a_huge_member_is_prepared_beside_the_loop() -> None:
+    world = with_gang([a_member("small"), a_member("huge", labels={f"l{i}": "" for i in range(1001)})])
+    assert num_assumed(world) == 0
+    (prepare,) = world.instructions
+    assert isinstance(prepare, Prepare)
+    world.send(Answered(prepare.id, WriteResult.OK))
+    assert num_assumed(world) == 2
+
+
+def test_members_beyond_the_minimum_wait_for_the_next_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(greedy, "_ENOUGH_STEPS", 1)
+    world = with_gang(members_of("g", 5), 3)
+    world.next()
+    assert len(world.bindings) == 3
+    for each in list(world.bindings):
+        world.bind(each.info.pod, each.node_name)
+    assert (num_assumed(world), world.patches_sent) == (2, [])
+
+
+def test_a_group_rests_after_a_costly_failure_while_others_go_on() -> None:
+    even = TopologySpreadConstraint(
+        max_skew=1,
+        topology_key="zone",
+        when_unsatisfiable="DoNotSchedule",
+        label_selector=LabelSelector(match_labels={"a": "b"}),
+    )
+    world = with_gang(members_of("g", 300, labels={"a": "b"}, spec={"topology_spread_constraints": (even,)}))
+    world.set_node(a_node("n1", pods="999", labels={"zone": "a"}))
+    world.set_node(a_node("n2", pods="140", labels={"zone": "b"}))
+    assert num_assumed(world) == 0
+    world.set_node(a_node("n2", pods="999", labels={"zone": "b"}))
+    world.put(POD_GROUP, a_group("small", 2))
+    world.add(a_pod(), *members_of("small", 2)).tick(1)
+    assert num_assumed(world) == 3
+    world.tick(10)
+    assert num_assumed(world) == 303
+
+
+def test_slow_plugins_end_an_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    calls, real, observer = list[object](), NodePorts.pre_filter, Observer()
+
+    def takes_a_second(*arguments: Any) -> Any:
+        calls.append(arguments)
+        return real(*arguments)
+
+    monkeypatch.setattr(NodePorts, "pre_filter", takes_a_second)
+    monkeypatch.setattr(observer, "stopwatch", calls.__len__)
+    world = with_gang(members_of("g", 20), observer=observer)
+    assert num_assumed(world) == 0
+    world.tick(60)
+    assert (num_assumed(world), len(calls)) == (0, 6)
+    monkeypatch.setattr(NodePorts, "pre_filter", real)
+    world.tick(61)
+    assert num_assumed(world) == 20
