@@ -172,7 +172,7 @@ class ApiClient:
             try:
                 seen = self.get(path)
             except ApiError as error:
-                if error.status != HTTPStatus.NOT_FOUND:
+                if error.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.TOO_MANY_REQUESTS):  # a new CRD gives both
                     raise
             else:
                 if accept(seen):
