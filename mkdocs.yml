@@ -113,6 +113,7 @@ nav:
   - Explanation:
       - explanation/scheduling.md
       - explanation/group-queue.md
+      - explanation/group-search.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

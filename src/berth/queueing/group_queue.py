@@ -186,7 +186,8 @@ class GroupQueue:
         if retry is Retry.ON_CHANGE:
             self._move(entry, Place.UNSCHEDULABLE, label)
             return
-        entry.backoff_expiration_s = now_s + getattr(self._plugin(entry.root, entry.profile), "group_backoff_s", 0)
+        backoff_s = getattr(self._plugin(entry.root, entry.profile), "group_backoff_s", 0)
+        entry.backoff_expiration_s = max(entry.backoff_expiration_s, now_s + backoff_s)  # a costly attempt sets it too
         missed = [names for names, number in self._last_events.items() if number > entry.last_event]
         if not any(not plugins or plugins & names for names in missed):
             wait_s = self._queue.settings.max_in_unschedulable_s if retry is Retry.ON_EVENT else self._backoff_s(entry)

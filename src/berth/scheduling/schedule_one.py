@@ -49,7 +49,7 @@ class Attempts:
     def __init__(self, parts: Parts, bindings: Bindings, evictions: Evictions) -> None:
         self._parts, self._bindings, self._evictions = parts, bindings, evictions
         self._cluster, self._queue, self._observer = parts.cluster, parts.queue, parts.observer
-        self._prepared: deque[QueueEntry] = deque()  # huge pods and rested groups, still in flight
+        self._prepared: deque[QueueEntry] = deque()  # huge pods and their groups, still in flight
         self._paused = PausedAttempts(parts)
         self.extenders: ExtenderLines | None = None  # None until a cycle runs with extenders in the configuration
         self._groups: GroupAttempts | None = None

@@ -6,12 +6,9 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and 
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final
-
-import msgspec
 
 from berth.api.quantity import QuantityError
-from berth.cluster.groups import GroupKey
+from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
 from berth.framework.status import Status, error
 from berth.framework.unfinished import Progress
@@ -27,23 +24,10 @@ from berth.scheduling.groups.decision import Cause, Decision, Leaf, RootDecision
 from berth.scheduling.groups.group_search import GroupSearch
 from berth.scheduling.groups.member_checks import disagreement
 from berth.scheduling.groups.member_extenders import GroupConsultation
+from berth.scheduling.groups.rests import BRIEF_LOOK_AHEAD_STEPS, Rests
 from berth.scheduling.groups.root_search import place_root
 
 _LOG = logging.getLogger(__name__)
-
-_FREE_STEPS: Final = 64  # a failure this cheap causes no rest
-_COSTLY_STEPS: Final = 256
-_STEP_S: Final = 0.0003
-_REST_PER_STEP_S: Final = 20 * _STEP_S
-_SLOW_S: Final = 1.0  # a longer search counts by its duration, because plugins can make any step slow
-_LONGEST_REST_S: Final = 120.0
-
-
-class _Rest(msgspec.Struct):
-    """The time after failed searches of a namespace. Its groups look ahead only briefly, and the *costly* ones wait."""
-
-    until_s: float
-    costly: set[GroupKey] = set()
 
 
 class GroupAttempts:
@@ -52,7 +36,7 @@ class GroupAttempts:
     def __init__(self, parts: Parts, bindings: Bindings, resume: Callable[[GroupEntry], None]) -> None:
         self._parts, self._resume = parts, resume
         self._commits = GroupCommits(parts, bindings)
-        self._rests: dict[str, _Rest] = {}
+        self._rests = Rests()
 
     def attempt(
         self, entry: GroupEntry, start_s: float, progress: Progress, lines: ExtenderLines | None, *, has_waited: bool
@@ -61,8 +45,8 @@ class GroupAttempts:
         groups = self._parts.queue.groups
         if groups is None or (has_waited and not groups.refresh(entry)):
             return
-        if not has_waited and (self._must_rest(entry) or any(member.is_large for member in entry.members)):
-            self._parts.tasks.start(self._wait(entry))
+        if not has_waited and any(member.is_large for member in entry.members):
+            self._parts.tasks.start(self._prepare(entry, self._parts.profiles.by_name[entry.profile]))
             return
         leaves = self._leaves(entry)
         try:
@@ -102,8 +86,8 @@ class GroupAttempts:
             if isinstance(extenders, GroupConsultation) and (extenders.has_begun or any(map(search.may_fit, leaves))):
                 extenders.ask(self._parts.profiles.config.extenders, finder.profile, entry.members)
                 search.greedy.extenders = extenders
-            if entry.root.namespace in self._rests:
-                search.look_ahead_steps = _FREE_STEPS // 2
+            if self._rests.is_resting(entry.root.namespace, self._parts.tasks.now_s):
+                search.look_ahead_steps = BRIEF_LOOK_AHEAD_STEPS
             decision = place_root(search, entry.root, leaves)
             if decision.status.ok:
                 search.keep()
@@ -113,40 +97,15 @@ class GroupAttempts:
                 search.greedy.extenders.is_what_if = True
             return decision
 
-    def _must_rest(self, entry: GroupEntry) -> bool:
-        rest = self._rests.get(entry.root.namespace)
-        return rest is not None and entry.root.key in rest.costly
-
     def _start_rest(self, entry: GroupEntry, search: GroupSearch) -> None:
-        steps, namespace, tasks = search.greedy.steps, entry.root.namespace, self._parts.tasks
-        if (elapsed_s := search.greedy.elapsed_s) > _SLOW_S:
-            steps = max(steps, round(elapsed_s / _STEP_S))
-        if steps <= _FREE_STEPS:
-            return
-        if namespace not in self._rests:
-            self._rests[namespace] = _Rest(tasks.now_s)
-            tasks.start(self._end_rest(namespace))
-        rest = self._rests[namespace]
-        rest.until_s = min(rest.until_s + steps * _REST_PER_STEP_S, tasks.now_s + _LONGEST_REST_S)
-        if steps - search.looked_ahead_steps > _COSTLY_STEPS:
-            rest.costly.add(entry.root.key)
+        work = search.greedy.steps, search.looked_ahead_steps, search.greedy.elapsed_s
+        entry.backoff_expiration_s = self._rests.failed(entry.root.namespace, self._parts.tasks.now_s, *work)
 
-    async def _end_rest(self, namespace: str) -> None:
-        tasks = self._parts.tasks
-        while tasks.now_s < self._rests[namespace].until_s:
-            await tasks.sleep_until(self._rests[namespace].until_s)
-        del self._rests[namespace]
-
-    async def _wait(self, entry: GroupEntry) -> None:
-        """Wait for the end of a rest, and let a thread parse huge members. Other pods are scheduled meanwhile."""
-        parts = self._parts
-        parts.queue.pause(entry.uid)
-        if self._must_rest(entry):
-            await parts.tasks.sleep_until(self._rests[entry.root.namespace].until_s)
+    async def _prepare(self, entry: GroupEntry, profile: Profile) -> None:
+        """Let a thread parse huge members, while other pods are scheduled."""
         for member in entry.members:
-            if member.is_large and (profile := parts.profiles.by_name.get(entry.profile)):
-                await parts.tasks.prepare(partial(run_prepare, profile, member))
-        parts.queue.resume(entry.uid)
+            if member.is_large:
+                await self._parts.tasks.prepare(partial(run_prepare, profile, member))
         self._resume(entry)
 
 
