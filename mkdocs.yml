@@ -56,6 +56,7 @@ nav:
           - extending/preemption.md
           - extending/permit.md
           - extending/bind.md
+          - extending/groups.md
       - Examples:
           - extending/licences.md
           - extending/office-hours.md
@@ -92,6 +93,8 @@ nav:
           - plugins/DefaultPreemption.md
           - plugins/NodeResourcesBalancedAllocation.md
           - plugins/GangScheduling.md
+          - plugins/TopologyPlacementGenerator.md
+          - plugins/PodGroupPodsCount.md
           - plugins/ImageLocality.md
           - plugins/DefaultBinder.md
           - plugins/NodeDeclaredFeatures.md
@@ -114,6 +117,7 @@ nav:
       - explanation/scheduling.md
       - explanation/group-queue.md
       - explanation/group-search.md
+      - explanation/group-topology.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

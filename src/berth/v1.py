@@ -8,6 +8,7 @@ from msgspec import Meta
 from berth.api.durations import Duration
 from berth.extending.answers import SKIP, Answer, Refusals, Scores, evict, only, pending, unresolvable, wait
 from berth.extending.api_client import Api, ApiError
+from berth.extending.group_views import Placement, PodGroup
 from berth.extending.node_arrays import Nodes
 from berth.extending.plugin_base import Args, Plugin, Waiting
 from berth.extending.protection import PreemptionArgs
@@ -26,8 +27,10 @@ __all__ = [
     "Node",
     "Nodes",
     "Object",
+    "Placement",
     "Plugin",
     "Pod",
+    "PodGroup",
     "PreemptionArgs",
     "Refusals",
     "Scores",

@@ -34,6 +34,7 @@ from berth.framework.interface import (
     ScorePlugin,
     SignPlugin,
 )
+from berth.framework.profile import GROUP_POINTS
 from berth.framework.status import SKIP, PluginError
 from berth.plugins.registry import IN_TREE
 from berth.testing.builders import a_node, a_pod, a_port, a_term
@@ -140,7 +141,8 @@ def test_it_goes_by_the_name_it_is_registered_under(case: Case) -> None:
 
 
 def test_it_takes_part_in_some_point(case: Case) -> None:
-    assert isinstance(case.plugin, POINTS) or hasattr(case.plugin, "placement_feasible")
+    for_groups = (*GROUP_POINTS.values(), "placement_feasible")
+    assert isinstance(case.plugin, POINTS) or any(hasattr(case.plugin, each) for each in for_groups)
 
 
 def test_results_are_repeatable(case: Case) -> None:

@@ -18,6 +18,7 @@ from suites.conformance.evaluate import evaluate
 from suites.conformance.records import Outcome, Scenario
 from testkit.builders.config import features_of, row_of
 from testkit.builders.objects import a_cluster, a_handle
+from testkit.builders.racks import GATES
 from testkit.drivers.scheduler_core import DEFAULT, World, a_scheduler
 from testkit.drivers.scheduler_runtime import LiveWorld
 from testkit.fakes.scripted_api import ScriptedApi
@@ -31,12 +32,17 @@ from berth.framework.interface import EnqueueExtensions
 from berth.plugins.priority_sort import PrioritySort
 from berth.plugins.registry import IN_TREE
 from berth.plugins.scheduling_gates import SchedulingGates
+from berth.testing import a_world
 from berth.testing.builders import a_node
 
 PAGES = Path(__file__).parents[2] / "docs" / "plugins"
 MINOR = "1.37"
 EXAMPLE = re.compile(r"```yaml\n(.*?)```.*?```text\n(.*?)```", re.DOTALL)
-OF_GROUPS = ("GangScheduling",)
+OF_PLACEMENTS = ("TopologyPlacementGenerator", "PodGroupPodsCount")
+OF_GROUPS = (
+    "GangScheduling",
+    *OF_PLACEMENTS,
+)
 JUDGES_NO_NODES = ("PrioritySort", "SchedulingGates", "DefaultBinder", *OF_GROUPS)
 POINTS = (
     *("QueueSort", "PreEnqueue", "PreFilter", "Filter", "PostFilter", "PreScore", "Score", "Reserve", "Permit"),
@@ -94,14 +100,17 @@ def test_a_page_names_the_points_at_which_its_plugin_takes_part(name: str) -> No
     plugin = IN_TREE[name](None, a_handle(minor=MINOR))
     points = [point for point in POINTS if isinstance(plugin, getattr(interface, f"{point}Plugin"))]
     points += ["PlacementFeasible"] * hasattr(plugin, "placement_feasible")
+    points += ["PlacementGenerate"] * hasattr(plugin, "generate_placements")
+    points += ["PlacementScore"] * hasattr(plugin, "score_placements")
     assert re.sub(r" \(from [\d.]+\)", "", field(name, "Points")).split(", ") == points
 
 
 @pytest.mark.parametrize("name", IN_TREE)
 def test_a_page_has_the_default_weight_of_a_plugin_that_scores(name: str) -> None:
     row = row_of(MINOR)
-    weights = dict(row.default_multi_point(features_of(row).gates))
-    scores = isinstance(IN_TREE[name](None, a_handle(minor=MINOR)), interface.ScorePlugin)
+    weights = {each.name: each.weight for each in row.multi_point}
+    plugin = IN_TREE[name](None, a_handle(minor=MINOR))
+    scores = isinstance(plugin, interface.ScorePlugin) or hasattr(plugin, "score_placements")
     assert field(name, "Weight") == (str(weights[name] or 1) if scores else "")
 
 
@@ -197,6 +206,16 @@ def test_a_gang_waits_as_its_page_says() -> None:
     world.add(msgspec.json.decode(pod, type=Pod)).tick(1)
     assert world.queue.groups
     assert [wait.message for wait in world.queue.groups.reports.values()] == outcome.splitlines()
+
+
+@pytest.mark.parametrize("name", OF_PLACEMENTS)
+def test_a_group_goes_to_the_rack_on_the_page(name: str) -> None:
+    [(manifests, outcome)] = EXAMPLE.findall(page(name))
+    objects = list(yaml.safe_load_all(manifests))
+    world = a_world(*objects, gates=GATES)
+    assert [
+        f"{it['metadata']['name']}: {world.outcome(it).node}" for it in objects if waits(it)
+    ] == outcome.splitlines()
 
 
 async def test_a_pod_is_bound_by_the_request_on_the_page() -> None:

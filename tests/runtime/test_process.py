@@ -70,11 +70,11 @@ async def test_no_pod_is_scheduled_before_the_caches_have_synced() -> None:
 
 @in_virtual_time
 async def test_plugins_that_are_left_out_are_named(caplog: pytest.LogCaptureFixture) -> None:
-    profile = {"plugins": {"score": {"enabled": names("PodGroupPodsCount")}}}
+    profile = {"plugins": {"filter": {"enabled": names("DeferredPodScheduling")}}}
     a_process(ClusterApi(), profiles=[profile])
     (line,) = [message for message in caplog.messages if "do not exist" in message]
     assert line.startswith("profile default-scheduler: these plugins do not exist yet")
-    assert "PodGroupPodsCount" in line
+    assert "DeferredPodScheduling" in line
 
 
 @in_virtual_time

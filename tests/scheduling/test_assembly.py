@@ -56,7 +56,7 @@ def test_plugins_of_the_reference_that_do_not_exist_here_are_left_out_and_named(
 
 
 def test_a_plugin_of_the_reference_may_be_named_while_its_gate_is_off() -> None:
-    document = with_profile(plugins={"score": {"enabled": names("PodGroupPodsCount")}})
+    document = with_profile(plugins={"placementScore": {"enabled": names("PodGroupPodsCount")}})
     profile = assembled(document).parts.profiles.by_name["default-scheduler"]
     assert not features_of(row_of("1.37")).enabled("TopologyAwareWorkloadScheduling")
     assert "PodGroupPodsCount" in (*profile.absent, *profile.plugins)

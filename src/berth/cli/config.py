@@ -13,13 +13,14 @@ from berth.config.comparison import ChangedValue, changed_values, needing_restar
 from berth.config.encode import encode_config, to_yaml
 from berth.config.faults import ConfigError, show
 from berth.config.redaction import redacted
-from berth.framework.profile import Profile
+from berth.framework.profile import GROUP_POINTS, Profile
 from berth.runtime.config_loading import load_config
 
 _RUN_FLAGS: Final = ("plugin", "plugin-dir", "feature-gates", "emulated-version")
 _POINTS_IN_ORDER: Final = (
     *("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score"),
     *("reserve", "permit", "preBind", "bind", "postBind"),
+    *GROUP_POINTS,
 )
 _TROUBLE: Final = 2  # as diff(1), whose 1 means "they differ"
 
@@ -75,7 +76,7 @@ def _show(options: argparse.Namespace) -> int:
         print(name)
         for point in _POINTS_IN_ORDER:
             if plugins := [plugin + _weight(profile, point, plugin) for plugin in _plugins_at(profile, point)]:
-                print(f"  {point:12}{', '.join(plugins)}")
+                print(f"  {point:11} {', '.join(plugins)}")
     return 0
 
 
@@ -119,7 +120,7 @@ def _plugin_changes(old: Profile, new: Profile) -> Iterator[str]:
     for point in _POINTS_IN_ORDER:
         before, after = _plugins_at(old, point), _plugins_at(new, point)
         is_reordered = [each for each in before if each in after] != [each for each in after if each in before]
-        if is_reordered and point != "score":  # scores are added up
+        if is_reordered and point not in ("score", "placementScore"):  # scores are added up
             yield f"new order at {point}: {', '.join(after)}"
 
 
@@ -129,12 +130,15 @@ def _points_of(profile: Profile, plugin: str) -> list[str]:
 
 
 def _plugins_at(profile: Profile, point: str) -> list[str]:
+    if point in GROUP_POINTS and not (profile.placement_feasible or profile.placement_generate):  # no groups
+        return []
     plugins = getattr(profile, re.sub("(?=[A-Z])", "_", point).lower())
     return [plugins.name] if point == "queueSort" else [plugin.name for plugin in plugins]
 
 
 def _weight(profile: Profile, point: str, plugin: str) -> str:
-    return f" {profile.weights[plugin]}" if point == "score" else ""
+    weights = {"score": profile.weights, "placementScore": profile.placement_weights}.get(point)
+    return f" {weights[plugin]}" if weights else ""
 
 
 def _line(change: ChangedValue) -> str:

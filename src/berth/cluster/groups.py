@@ -21,6 +21,7 @@ from berth.api.pod import Pod, PodResourceClaim
 from berth.cluster.cache import Cluster, PlacedPod
 from berth.cluster.group_kinds import COMPOSITE_POD_GROUP, CUSTOM_POD_GROUP, POD_GROUP, SUCCEEDED_POD
 from berth.cluster.objects import Kind
+from berth.cluster.pods import PodInfo
 
 GroupKey = NewType("GroupKey", str)  # "form:namespace/name", so it is never the key of a pod
 
@@ -113,6 +114,10 @@ class Group(msgspec.Struct, eq=False):
         """The members that the group lacks for its minimum. While it runs, succeeded members count."""
         finished = len(self.succeeded) if self.spec.is_elastic and self.runs else 0
         return max(0, self.spec.min_count - self.scheduled - finished)
+
+    def scheduled_members(self) -> Iterator[PodInfo]:
+        """The pods that `scheduled` counts."""
+        yield from (each.info for each in self.placed.values() if each.info.pod.metadata.deletion_timestamp is None)
 
     @property
     def is_incumbent(self) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from functools import partial
 from inspect import iscoroutinefunction
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -36,6 +36,10 @@ from berth.framework.interface import (
 )
 from berth.framework.status import SKIP, SUCCESS, Code, PluginError, Status, unschedulable
 from berth.framework.user_calls import BackgroundCall, Limits, PreEnqueueFailed
+
+if TYPE_CHECKING:
+    from berth.extending.placement_answers import PlacementAnswers
+    from berth.framework.group_interface import Assignments, Placement, PodGroupInfo
 
 _LAST: Final = 3  # sorts after all keys of `as_sort_key`
 _FIRST_RESTART_S: Final = 1.0
@@ -222,6 +226,19 @@ class Adapter:
         else:
             method, answer = "score_nodes", plugin.score_nodes(pod, self._link.nodes(nodes))
         return as_scores(method, answer, len(nodes.rows), is_final=not hasattr(plugin, "normalize_score"))
+
+    # -- groups ---------------------------------------------------------------------------------------------------
+
+    def generate_placements(self, group: "PodGroupInfo", parent: "Placement") -> "Sequence[Placement]":
+        return self._about(group).generate(parent)
+
+    def score_placements(self, group: "PodGroupInfo", candidates: "Sequence[Assignments]") -> Scores:
+        return self._about(group).score(candidates)
+
+    def _about(self, group: "PodGroupInfo") -> "PlacementAnswers":
+        from berth.extending.placement_answers import PlacementAnswers  # noqa: PLC0415 - only for groups
+
+        return PlacementAnswers(self.plugin, self._link, self._guard, group)
 
     # -- from Reserve to PostBind ---------------------------------------------------------------------------------
 

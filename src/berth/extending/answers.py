@@ -125,7 +125,7 @@ def is_skip(point: str, answer: object) -> bool:
     return answer is SKIP
 
 
-def as_scores(point: str, answer: Any, count: int, *, is_final: bool) -> NDArray[np.float64]:
+def as_scores(point: str, answer: Any, count: int, *, is_final: bool, item: str = "node") -> NDArray[np.float64]:
     """Check that *answer* has *count* scores, and copy them."""
     if isinstance(answer, list | tuple):
         for each in () if set(map(type, answer)) <= {int, float} else answer:
@@ -135,7 +135,7 @@ def as_scores(point: str, answer: Any, count: int, *, is_final: bool) -> NDArray
         raise wrong_answer(point, answer, "an array or a list of numbers")
     scores = np.array(answer, dtype=np.float64)
     if scores.shape != (count,):
-        raise UsageError(f"{point} answered the shape {scores.shape}: want ({count},), one number for each node")
+        raise UsageError(f"{point} answered the shape {scores.shape}: want ({count},), one number for each {item}")
     for extreme in (float(scores.min(initial=0)), float(scores.max(initial=0))):
         if not math.isfinite(extreme):
             raise wrong_answer(point, extreme, "a finite number")

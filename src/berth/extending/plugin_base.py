@@ -9,8 +9,9 @@ from berth.cluster.node_view import NodeView
 from berth.cluster.objects import Kind
 from berth.extending.answers import printable
 from berth.extending.api_client import BACKGROUND, Api
+from berth.extending.group_views import GROUP_FIELDS, PodGroup
 from berth.extending.node_arrays import Nodes, NodeViews
-from berth.extending.views import Pod, UsageError, info_of
+from berth.extending.views import Pod, UsageError, info_of, reads_of
 from berth.framework.handle import Handle
 from berth.framework.user_calls import PermitDecided, PluginChanged
 
@@ -45,6 +46,12 @@ class PluginLink:
 
     def notify(self, notice: PluginChanged | PermitDecided) -> None:
         (BACKGROUND.get() or self.calls).notify(notice)
+
+
+def _refuse_in_thread(name: str) -> None:
+    background = BACKGROUND.get()
+    if background is not None and background.is_thread:
+        raise UsageError(f"{name} cannot be read in a thread: want an async def")
 
 
 class Waiting:
@@ -97,9 +104,8 @@ class Plugin:
     @property
     def nodes(self) -> Nodes:
         """All nodes with their real pods. A cached answer about one node must not depend on the others."""
-        background, views = BACKGROUND.get(), self._berth.views
-        if background is not None and background.is_thread:
-            raise UsageError("self.nodes cannot be read in a thread: want an async def")
+        _refuse_in_thread("self.nodes")
+        views = self._berth.views
         views.update()
         return self._berth.nodes(NodeView(views.table.live_rows()))
 
@@ -110,6 +116,19 @@ class Plugin:
         pods = [each.pod for each in list(link.handle.waiting.values()) if link.name in each.pending]
         placed = filter(None, (link.handle.cluster.placed(pod.uid) for pod in pods))
         return [Waiting(Pod(each.info), link) for each in placed]
+
+    def group_of(self, pod: Pod) -> PodGroup | None:
+        """The group of a pod, or None. It needs `looks_at = "anything"`, because a group changes with its members."""
+        _refuse_in_thread("self.group_of")
+        if self.looks_at != "anything":
+            raise UsageError(f'a plugin with looks_at = "{self.looks_at}" cannot read groups: want "anything"')
+        reads_of(pod).update(GROUP_FIELDS)
+        cluster = self._berth.handle.cluster
+        group = cluster.group_of(info_of(pod).pod)
+        if group is None:
+            return None
+        pending = (cluster.info(each) for uid, each in group.pending.items() if uid not in group.placed)
+        return PodGroup(group, group.scheduled_members(), pending)
 
     def now(self) -> float:
         """The scheduler's time in seconds since 1970. In background code, it may be a second behind."""

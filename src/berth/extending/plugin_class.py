@@ -42,6 +42,8 @@ METHODS: Final = {
     "pre_bind": ("preBind", "pod", "node_name"),
     "bind": ("bind", "pod", "node_name"),
     "post_bind": ("postBind", "pod", "node_name"),
+    "generate_placements": ("placementGenerate", "group", "nodes"),
+    "score_placements": ("placementScore", "group", "placements"),
     "events_to_register": ("",),
     "run": ("",),
 }

@@ -57,7 +57,9 @@ def _whole(raw: bytes) -> Mapping[str, Any]:
     return cast("Mapping[str, Any]", frozen(msgspec.json.decode(raw)))
 
 
-class _ReadOnly:
+class ReadOnly:
+    """The base of all views."""
+
     def __setattr__(self, name: str, value: object) -> None:
         raise UsageError(f"{name} cannot be set: pods, nodes and objects are read-only; keep notes in pod.memo")
 
@@ -104,7 +106,7 @@ class _RecordingMap(Mapping[str, Any]):
         return repr(dict(self))
 
 
-class _RecordingSection(_ReadOnly):
+class _RecordingSection(ReadOnly):
     """Records the fields that are read. A second read finds an ordinary attribute."""
 
     def __init__(self, info: PodInfo, name: str, reads: set[FieldPath]) -> None:
@@ -125,7 +127,7 @@ class _RecordingSection(_ReadOnly):
         return repr(self._section)
 
 
-class Pod(_ReadOnly):
+class Pod(ReadOnly):
     """A pod, with the fields that the scheduler reads. Their names are in snake case, such as `spec.node_selector`."""
 
     _info: PodInfo
@@ -196,7 +198,7 @@ def reads_of(pod: Pod) -> set[FieldPath]:
     return set() if pod._reads is None else pod._reads  # noqa: SLF001 - private only for plugins
 
 
-class Node(_ReadOnly):
+class Node(ReadOnly):
     """A node, with the fields that the scheduler reads.
 
     Attributes:
@@ -264,7 +266,7 @@ def with_other_pods(node: Node, pods: Callable[[], Iterable[Pod]]) -> Node:
     return other
 
 
-class Object(_ReadOnly):
+class Object(ReadOnly):
     """An object of a `Watch`.
 
     Attributes:

@@ -31,6 +31,7 @@ from berth.plugins.helpers.event_objects import own_pod
 _ACTIONS: Final = {label: action for action, label in ACTION_LABELS.items()}
 _KINDS: Final = {each.event_resource: each for each in vars(kinds).values() if isinstance(each, Kind)}
 _TEMPLATE_METADATA: Final = frozenset({"namespace", "labels", "owner_references", "controller_uid"})
+_NOT_ASKED_AGAIN: Final = ("pre_enqueue", "reserve", "permit", "generate_placements")
 _ANSWERS_PER_EVENT: Final = 256
 
 _Helps = Callable[[Pod, Any, Any], object]
@@ -95,7 +96,7 @@ class Waking:
         if hasattr(plugin, "events_to_register"):
             return [changed, *map(self._declared, plugin.events_to_register())]
         watched = [kind.event_resource for kind in link.watched]
-        if plugin.looks_at == "anything" or any(hasattr(plugin, each) for each in ("pre_enqueue", "reserve", "permit")):
+        if plugin.looks_at == "anything" or any(hasattr(plugin, each) for each in _NOT_ASKED_AGAIN):
             return [changed, *map(_any_change, (*DEFAULT_RESOURCES, *watched))]
         hint = _SharedHint(self._objects_no_more, link, self._guard)
         resources = [*watched, Resource.ASSIGNED_POD] if link.views.with_pods else watched

@@ -9,6 +9,7 @@ from typing import Protocol
 import msgspec
 
 from berth.cluster.columns import Rows
+from berth.cluster.groups import Group
 from berth.cluster.pods import PodInfo
 from berth.framework.interface import Plugin, PostFilterResult, Scores
 from berth.framework.status import Status
@@ -18,20 +19,17 @@ class PodGroupInfo(msgspec.Struct, frozen=True, kw_only=True):
     """A group in one cycle. The members of a composite group are those of all groups below it.
 
     Attributes:
-        topology_key: the node label whose value all members must share, or empty.
-        scheduled: the members that are assumed or bound.
-        pending: the members to place.
+        scheduled: the members that are assumed or bound, and not terminating.
+        pending: the members to place; at least one.
     """
 
-    namespace: str
-    name: str
-    topology_key: str = ""
-    scheduled: tuple[PodInfo, ...] = ()
-    pending: tuple[PodInfo, ...] = ()
+    model: Group
+    scheduled: tuple[PodInfo, ...]
+    pending: tuple[PodInfo, ...]
 
 
 class Placement(msgspec.Struct, frozen=True, eq=False):
-    """Nodes that may take a whole group, such as one rack. The rows ascend."""
+    """Nodes that may take a whole group, such as one rack. The rows ascend, and there is at least one."""
 
     name: str
     rows: Rows
@@ -52,7 +50,11 @@ class PlacementGeneratePlugin(Plugin, Protocol):
 
 
 class PlacementScorePlugin(Plugin, Protocol):
-    """Ranks the placements in which a group fits."""
+    """Ranks the placements in which a group fits.
+
+    A plugin sets ``can_estimate`` if it ignores the nodes of the pods, and if more pods never lower its score. It is
+    then also asked before the placements are tried, with pods that have no node.
+    """
 
     def score_placements(self, group: PodGroupInfo, candidates: Sequence[Assignments]) -> Scores:
         """int64, shape (len(candidates),), 0..100."""

@@ -27,6 +27,20 @@ class GroupFamilies:
             "Time in seconds of the search for the nodes of a pod group.",
             buckets.ATTEMPT,
         )
+        self.placements = registry.counter(
+            "scheduler_generated_placements_total", "Placements, such as racks, made for pod groups.", ("profile",)
+        )
+        self.evaluations = registry.counter(
+            "scheduler_placement_evaluations_total",
+            "Placements in which a pod group was tried: feasible or infeasible. Most need no try.",
+            ("result", "profile"),
+        )
+        self.evaluation_duration = registry.histogram(
+            "scheduler_placement_evaluation_duration_seconds",
+            "Time in seconds to try a pod group in one placement.",
+            buckets.ATTEMPT,
+            ("result", "profile"),
+        )
         self.waiting = registry.gauge(
             "berth_pod_groups_waiting", "Pod groups that wait, by the cause, such as quorum, room or bind.", ("cause",)
         )

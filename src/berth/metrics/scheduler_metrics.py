@@ -285,6 +285,14 @@ class SchedulerMetrics(Observer):
         self._groups.attempt_duration[result, profile].observe(attempt_s)
         self._groups.algorithm_duration[()].observe(algorithm_s)
 
+    def placements_generated(self, profile: str, count: int) -> None:
+        self._groups.placements[profile,].inc(count)
+
+    def placement_evaluated(self, profile: str, fits: bool, seconds: float) -> None:
+        labels = "feasible" if fits else "infeasible", profile
+        self._groups.evaluations[labels].inc()
+        self._groups.evaluation_duration[labels].observe(seconds)
+
     def group_waits(self, cause: str, delta: int) -> None:
         self._groups.waiting[cause,].value += delta
 

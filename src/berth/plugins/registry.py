@@ -47,6 +47,18 @@ def _gang_scheduling(_args: Any, handle: Handle) -> Plugin:
     return GangScheduling(handle)
 
 
+def _pod_group_pods_count(_args: Any, _handle: Handle) -> Plugin:
+    from berth.plugins.pod_group_pods_count import PodGroupPodsCount  # noqa: PLC0415 - for a lighter start
+
+    return PodGroupPodsCount()
+
+
+def _topology_placement_generator(_args: Any, handle: Handle) -> Plugin:
+    from berth.plugins import topology_placement_generator  # noqa: PLC0415 - for a lighter start
+
+    return topology_placement_generator.TopologyPlacementGenerator(handle)
+
+
 IN_TREE: Final[PluginRegistry] = {
     DefaultBinder.name: _without_arguments(DefaultBinder),
     DefaultPreemption.name: DefaultPreemption,
@@ -62,10 +74,12 @@ IN_TREE: Final[PluginRegistry] = {
     NodeResourcesFit.name: NodeResourcesFit,
     NodeUnschedulable.name: _without_arguments(NodeUnschedulable),
     NodeVolumeLimits.name: _without_arguments(NodeVolumeLimits),
+    "PodGroupPodsCount": _pod_group_pods_count,
     PodTopologySpread.name: PodTopologySpread,
     PrioritySort.name: _without_arguments(lambda _: PrioritySort()),
     SchedulingGates.name: _without_arguments(SchedulingGates),
     TaintToleration.name: _without_arguments(TaintToleration),
+    "TopologyPlacementGenerator": _topology_placement_generator,
     VolumeBinding.name: VolumeBinding,
     VolumeRestrictions.name: _without_arguments(VolumeRestrictions),
     VolumeZone.name: _without_arguments(VolumeZone),

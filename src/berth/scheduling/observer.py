@@ -45,6 +45,12 @@ class Observer(QueueObserver):
     def group_attempt_finished(self, result: str, profile: str, algorithm_s: float, attempt_s: float) -> None:
         """The attempt of a root group ended. Its bindings may follow."""
 
+    def placements_generated(self, profile: str, count: int) -> None:
+        """PlacementGenerate ran for a group."""
+
+    def placement_evaluated(self, profile: str, fits: bool, seconds: float) -> None:
+        """A group was tried in one placement."""
+
     def group_waits(self, cause: str, delta: int) -> None:
         """One more or one fewer group waits for this kind of cause."""
 

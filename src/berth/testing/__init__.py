@@ -3,7 +3,7 @@
 from berth.api.node import Taint
 from berth.api.pod import Toleration
 from berth.config.faults import ConfigError
-from berth.testing.builders import a_container, a_node, a_pod, a_port, a_term, an_object
+from berth.testing.builders import a_container, a_node, a_pod, a_pod_group, a_port, a_term, an_object
 from berth.testing.plugin_check import check_plugin
 from berth.testing.world import PodOutcome, World, a_world
 from berth.testing.world_api import ApiCall, WorldApi
@@ -19,6 +19,7 @@ __all__ = [
     "a_container",
     "a_node",
     "a_pod",
+    "a_pod_group",
     "a_port",
     "a_term",
     "a_world",

@@ -15,6 +15,7 @@ from berth.api.pod import (
     ContainerPort,
     Pod,
     PodSchedulingGate,
+    PodSchedulingGroup,
     PodSpec,
     PodStatus,
     ResourceRequirements,
@@ -76,6 +77,7 @@ def a_pod(
     tolerations: Iterable[Toleration] = (),
     gates: Iterable[str] = (),
     nominated: str = "",
+    group: str = "",
     metadata: Mapping[str, Any] | None = None,
     spec: Mapping[str, Any] | None = None,
     status: Mapping[str, Any] | None = None,
@@ -103,11 +105,13 @@ def a_pod(
         tolerations: the taints that it tolerates.
         gates: names of scheduling gates.
         nominated: its nominated node.
+        group: the name of its PodGroup.
         metadata: other fields of its metadata.
         spec: other fields of its spec.
         status: other fields of its status.
     """
     only = a_container(cpu=cpu, memory=memory, requests=requests, limits=limits, ports=ports)
+    member = PodSchedulingGroup(pod_group_name=group) if group else None
     return Pod(
         metadata=ObjectMeta(
             name=name,
@@ -124,7 +128,7 @@ def a_pod(
             node_selector=None if node_selector is None else dict(node_selector),
             tolerations=tuple(tolerations),
             scheduling_gates=tuple(PodSchedulingGate(name=gate) for gate in gates),
-            **{"affinity": an_affinity(required, preferred), **(spec or {})},
+            **{"affinity": an_affinity(required, preferred), "scheduling_group": member, **(spec or {})},
         ),
         status=PodStatus(nominated_node_name=nominated, **(status or {})),
     )
@@ -215,6 +219,33 @@ def a_node(
             **(status or {}),
         ),
     )
+
+
+def a_pod_group(
+    name: str = "job",
+    *,
+    namespace: str = "default",
+    min_count: int | None = None,
+    topology_key: str = "",
+    metadata: Mapping[str, Any] | None = None,
+    spec: Mapping[str, Any] | None = None,
+    version: str = "v1beta1",
+) -> dict[str, Any]:
+    """The manifest of a PodGroup. The world needs the gate `GenericWorkload`.
+
+    Args:
+        name: its name.
+        namespace: its namespace.
+        min_count: makes it a gang. Without it, the policy is basic.
+        topology_key: the node label whose value all members must share.
+        metadata: other fields of its metadata, named as in JSON.
+        spec: the same for its spec.
+        version: `v1alpha2` for Kubernetes 1.36.
+    """
+    policy = {"basic": {}} if min_count is None else {"gang": {"minCount": min_count}}
+    constraints = {"schedulingConstraints": {"topology": [{"key": topology_key}]}} if topology_key else {}
+    fields = {"metadata": metadata or {}, "spec": {"schedulingPolicy": policy, **constraints, **(spec or {})}}
+    return an_object(f"scheduling.k8s.io/{version}", "PodGroup", name, namespace=namespace, **fields)
 
 
 def an_object(api_version: str, kind: str, name: str, *, namespace: str = "", **fields: Any) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, parse_time
+from berth.api.json_objects import JsonObject, parse_time, section
 from berth.api.pod import Pod
 from berth.cluster.kinds import NODE, POD
 from berth.cluster.objects import Kind
@@ -122,6 +122,10 @@ class World:
             nominated=stored.status.nominated_node_name or None,
         )
 
+    def get(self, obj: AnyObject) -> dict[str, Any]:
+        """The manifest of an object now, such as a PodGroup with its conditions. Raises `ApiError` if it is gone."""
+        return manifest_of(self._store.get(key_of(obj)))
+
     def update(self, *objects: AnyObject) -> None:
         """Create or replace objects, all before the next attempt. A bound pod keeps its node."""
         for each in objects:
@@ -201,7 +205,8 @@ def _inform(scheduler: Scheduler, events: deque[CoreEvent], key: ObjectKey, obj:
             if kind in (POD, NODE) and scheduler.needs_raw_json:
                 decoded = replace(decoded, raw=msgspec.json.encode(obj))
             has_ended = kind is POD and decoded.status.phase in ("Succeeded", "Failed")
-            events.append(ObjectDeleted(kind, decoded) if is_gone or has_ended else ObjectUpdated(kind, decoded))
+            if kind is POD or kind.field_selector in ("", f"status.phase={section(obj, 'status').get('phase')}"):
+                events.append(ObjectDeleted(kind, decoded) if is_gone or has_ended else ObjectUpdated(kind, decoded))
 
 
 def a_world(
@@ -211,17 +216,20 @@ def a_world(
     config: Mapping[str, Any] | Path | str | None = None,
     now: str = "2030-01-07T12:00:00Z",
     kubernetes: str | None = None,
+    gates: Mapping[str, bool] | None = None,
 ) -> World:
     """A cluster with a scheduler that has all default plugins and yours. It needs no closing.
 
     Args:
         objects: nodes, pods, and manifests of any kind.
         plugins: your classes. Without *config*, each is enabled at all its points, with weight 1. One with
-            `sort_key` replaces PrioritySort, and one with `protect` DefaultPreemption.
+            `sort_key` replaces PrioritySort, one with `protect` DefaultPreemption, and one with
+            `generate_placements` TopologyPlacementGenerator.
         args: arguments by plugin name, as in the configuration file. Not together with *config*.
         config: a configuration file, or its fields. It may also enable installed plugins.
         now: the time at the start; the default is a Monday.
         kubernetes: a version such as `"1.36"`; the default is the newest.
+        gates: feature gates. If a plugin has a method for placements, the gates for these are on by default.
 
     Raises:
         ValueError: a class is no valid plugin.
@@ -229,4 +237,4 @@ def a_world(
     """
     start = parse_time(now)
     start_s = start.replace(tzinfo=start.tzinfo or UTC).timestamp()
-    return World(world_config(plugins, args or {}, config, kubernetes), objects, start_s)
+    return World(world_config(plugins, args or {}, config, kubernetes, gates or {}), objects, start_s)

@@ -17,7 +17,12 @@ from berth.plugins.registry import IN_TREE
 from berth.runtime.plugin_sources import find_plugins
 from berth.v1 import Plugin
 
-_REPLACES: Final = {"sort_key": "PrioritySort", "protect": "DefaultPreemption"}
+_REPLACES: Final = {
+    "sort_key": "PrioritySort",
+    "protect": "DefaultPreemption",
+    "generate_placements": "TopologyPlacementGenerator",
+}
+_PLACEMENT_GATES: Final = {"GenericWorkload": True, "GangScheduling": True, "TopologyAwareWorkloadScheduling": True}
 
 
 def world_config(
@@ -25,6 +30,7 @@ def world_config(
     args: Mapping[str, Any],
     config: Mapping[str, Any] | Path | str | None,
     kubernetes: str | None,
+    gates: Mapping[str, bool],
 ) -> EffectiveConfig:
     """See `a_world` for the arguments."""
     classes: dict[str, PluginClass] = {}
@@ -35,14 +41,16 @@ def world_config(
         raise ValueError("a_world got both args and config: want the arguments in the pluginConfig of config")
     if unknown := sorted(args.keys() - classes.keys() - IN_TREE.keys()):
         raise ValueError(f"args has the key {unknown[0]!r}: want the name of a plugin, with its arguments as the value")
+    if any(point.startswith("placement") for each in classes.values() for point in each.points):
+        gates = {**_PLACEMENT_GATES, **gates}
     if isinstance(config, Path | str):
-        return _load(config, classes, kubernetes)
+        return _load(config, classes, kubernetes, gates)
     fields = {"profiles": [_profile(classes, args)]} if config is None else config
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "config.json")
         file.write_bytes(msgspec.json.encode({"apiVersion": API_VERSION, "kind": KIND, **fields}))
         try:
-            return _load(file, classes, kubernetes)
+            return _load(file, classes, kubernetes, gates)
         except ConfigError as error:
             raise ConfigError(replace(fault, place="") for fault in error.faults) from None
 
@@ -62,14 +70,16 @@ def _profile(classes: Mapping[str, PluginClass], args: Mapping[str, Any]) -> dic
     return {"plugins": sets, "pluginConfig": [{"name": name, "args": given} for name, given in args.items()]}
 
 
-def _load(file: Path | str, classes: Mapping[str, PluginClass], kubernetes: str | None) -> EffectiveConfig:
+def _load(
+    file: Path | str, classes: Mapping[str, PluginClass], kubernetes: str | None, gates: Mapping[str, bool]
+) -> EffectiveConfig:
     """Plugins get no time limit, so that a debugger can stop in them."""
 
     def find(wanted: set[str]) -> dict[str, PluginClass]:
         installed = find_plugins(options, wanted - classes.keys())
         return {**{name: replace(each, limits=NO_LIMITS) for name, each in installed.items()}, **classes}
 
-    options = RunOptions(config=str(file))
+    options = RunOptions(config=str(file), feature_gates=dict(gates))
     effective = ConfigLoader(options, IN_TREE, find).for_server(kubernetes)
     if effective.config.extenders:
         raise ConfigError([other("extenders", "a world makes no HTTP requests: want no extenders")])

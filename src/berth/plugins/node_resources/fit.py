@@ -7,7 +7,7 @@ Source: k8s pkg/scheduler/framework/plugins/noderesources/fit.go.
 """
 
 from collections.abc import Hashable, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
@@ -44,6 +44,9 @@ from berth.plugins.node_resources.shortages import (
 )
 from berth.plugins.node_resources.strategies import make_strategy
 
+if TYPE_CHECKING:
+    from berth.framework.group_interface import Assignments, PodGroupInfo
+
 _FULL: Final = 2**62  # more than any node offers, and far enough from overflow to add a pod's request
 _REQUESTS: Final = StateKey[list[Request]]("PreFilterNodeResourcesFit", missing=f"error {NOT_FOUND}")
 _SCORED: Final = StateKey[ScoredRequests]("PreScoreNodeResourcesFit")
@@ -54,6 +57,7 @@ class NodeResourcesFit:
 
     name = "NodeResourcesFit"
     scope = Scope.ROW
+    can_estimate = True
 
     def __init__(self, args: NodeResourcesFitArgs | None, handle: Handle) -> None:
         """Build the plugin.
@@ -137,6 +141,12 @@ class NodeResourcesFit:
         requested[requested < 0] = _FULL  # as in `_score_of_node`
         requested += scored.column
         return self._strategy.of_nodes(allocatable, requested, scored.weights)
+
+    def score_placements(self, group: "PodGroupInfo", candidates: "Sequence[Assignments]") -> Scores:
+        from berth.plugins.node_resources.placement_scores import placement_scores  # noqa: PLC0415 - only for groups
+
+        del group
+        return placement_scores(self._table, self._scored, candidates)
 
     def _score_of_node(self, scored: ScoredRequests, row: int) -> int:
         """Score one node. If the sum of its requests overflows 64 bits, the node counts as full.

@@ -22,6 +22,7 @@ from berth.scheduling.filters import CycleError
 from berth.scheduling.groups.commit import GroupCommits
 from berth.scheduling.groups.decision import Cause, Decision, Leaf, RootDecision
 from berth.scheduling.groups.group_search import GroupSearch
+from berth.scheduling.groups.group_tree import invalid_tree
 from berth.scheduling.groups.member_checks import disagreement
 from berth.scheduling.groups.member_extenders import GroupConsultation
 from berth.scheduling.groups.rests import BRIEF_LOOK_AHEAD_STEPS, Rests
@@ -71,6 +72,8 @@ class GroupAttempts:
         self, entry: GroupEntry, leaves: list[Leaf], start_s: float, progress: Progress, lines: ExtenderLines | None
     ) -> RootDecision | None:
         """None if the attempt waits for an extender."""
+        if (groups := self._parts.cluster.groups) and (refusal := invalid_tree(groups, entry.root, leaves)):
+            return refusal
         if invalid := disagreement(entry.root, leaves, self._parts.features):
             return _failed(leaves, *invalid)
         cycle = partial(self._cycle, entry, leaves, progress)

@@ -27,7 +27,7 @@ from berth.scheduling.trial import Trial
 
 _BUDGET_STEPS: Final = 512  # plus two per member
 _LOOK_AHEAD_STEPS: Final = 400  # plus one per member
-_FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, because it gives upstream's texts
+FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, because it gives upstream's texts
 _ROOM_FILTERS: Final = SPEC_FILTERS | {"DynamicResources"}
 
 
@@ -88,7 +88,7 @@ class GroupSearch:
 
     def upper_bounds(self, leaf: Leaf, row_sets: Sequence[Rows]) -> list[int]:
         """For each set of rows, the most queued members that could fit there."""
-        return self._bounds(leaf, self.cluster.table.live_rows()).most(row_sets).tolist() if row_sets else []
+        return self.bounds(leaf, self.cluster.table.live_rows()).most(row_sets).tolist() if row_sets else []
 
     def may_fit(self, leaf: Leaf) -> bool:
         """False if the bounds prove that the cluster has no room."""
@@ -99,10 +99,10 @@ class GroupSearch:
         rows = self.cluster.table.live_rows() if rows is None else rows
         if refusal := self._refusal(leaf):
             return refusal
-        decision = self.greedy.run(leaf, leaf.members, rows) if len(leaf.members) <= _FEW_STEPS else None
+        decision = self.greedy.run(leaf, leaf.members, rows) if len(leaf.members) <= FEW_STEPS else None
         if decision and (decision.status.code is not Code.UNSCHEDULABLE or not leaf.members):
             return decision
-        bounds = self._bounds(leaf, rows)
+        bounds = self.bounds(leaf, rows)
         most = bounds.most([rows]).item()
         if most < self.needed(leaf):
             decision = self._without_room(leaf, bounds, most, decision)
@@ -138,7 +138,7 @@ class GroupSearch:
         cause = Cause("quorum", f"{ready} of {leaf.min_count} members can be scheduled", leaf.scheduled, leaf.min_count)
         return Decision(leaf, unschedulable(GROUP_UNSCHEDULABLE, *status.reasons).by(status.plugin), cause=cause)
 
-    def _bounds(self, leaf: Leaf, rows: Rows) -> Bounds:
+    def bounds(self, leaf: Leaf, rows: Rows) -> Bounds:
         if leaf not in self._specs:
             self._specs[leaf] = by_spec(leaf.members)
         bounds = Bounds(self.finder.profile, self.cluster.table, self._specs[leaf], rows)
@@ -146,7 +146,7 @@ class GroupSearch:
         return bounds
 
     def _without_room(self, leaf: Leaf, bounds: Bounds, most: int, decision: Decision | None) -> Decision:
-        if decision is None and most + len(bounds.specs) <= _FEW_STEPS:
+        if decision is None and most + len(bounds.specs) <= FEW_STEPS:
             decision = self.greedy.run(leaf, leaf.members, bounds.rows)
         if decision is None:  # for equal members, upstream's run would stop at these numbers
             status = final(self.greedy.feasible(leaf, most, self.needed(leaf) - most - 1), 0)

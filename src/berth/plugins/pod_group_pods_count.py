@@ -1,0 +1,22 @@
+"""PodGroupPodsCount: prefers the placements that take the most members.
+
+Source: k8s pkg/scheduler/framework/plugins/podgrouppodscount.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from berth.framework.group_interface import Assignments, PodGroupInfo
+from berth.framework.interface import MAX_NODE_SCORE, Scores
+
+
+class PodGroupPodsCount:
+    """Scheduled members count too."""
+
+    name = "PodGroupPodsCount"
+    can_estimate = True
+
+    def score_placements(self, group: PodGroupInfo, candidates: Sequence[Assignments]) -> Scores:
+        counts = [len(group.scheduled) + len(each.pods) for each in candidates]
+        return np.array(counts, dtype=np.int64) * MAX_NODE_SCORE // max(1, *counts)
