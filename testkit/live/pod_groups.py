@@ -8,7 +8,7 @@ from typing import Any, Self
 
 import yaml
 from testkit.live.manifests import a_pod
-from testkit.servers.client import ApiClient
+from testkit.servers.client import ApiClient, collection_path
 
 from berth.api.json_objects import JsonObject
 
@@ -99,7 +99,9 @@ def members(form: GroupForm, group: str, count: int, **fields: Any) -> list[Json
 
 def install_crd(api: ApiClient) -> None:
     """Returns when the custom resource is served."""
-    api.create(yaml.safe_load(_CRD.read_text(encoding="utf-8")))
+    crd = yaml.safe_load(_CRD.read_text(encoding="utf-8"))
+    if all(each["metadata"]["name"] != crd["metadata"]["name"] for each in api.items(collection_path(crd))):
+        api.create(crd)
     api.wait_for(f"/apis/{CustomGroups.api_version}", lambda found: bool(found["resources"]))
     api.wait_for(CustomGroups.path, lambda _: True)
 

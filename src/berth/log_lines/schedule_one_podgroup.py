@@ -12,7 +12,7 @@ _LOG = logging.getLogger(__name__)
 
 def attempt_begins(group: str, kind: str) -> None:
     if _LOG.isEnabledFor(V3):
-        pairs = {"podGroupType": kind.lower(), "podGroup": ObjectRef.of_key(group)}
+        pairs = {"podGroupType": kind, "podGroup": ObjectRef.of_key(group)}
         write(_LOG, V3, "Attempting to schedule pod group", pairs)
 
 

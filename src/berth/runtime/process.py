@@ -38,6 +38,7 @@ _LOG = logging.getLogger(__name__)
 
 _BUSY: Final = 8  # if this many pods wait for writes, events are delayed a moment
 _DRAIN_S: Final = 5.0
+_GROUP_DRAIN_S: Final = 20.0  # both together stay within the default grace period of a pod
 
 
 class Process:
@@ -110,6 +111,9 @@ class Process:
         _raise_fault((leading, *background), stopping=stop.is_set())
 
     async def _drain(self) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_GROUP_DRAIN_S):
+                await self._loop.finish_groups()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_DRAIN_S):
                 await self._loop.drain()

@@ -22,6 +22,7 @@ from berth.scheduling.core_events import (
     Delayed,
     ReconfigureStep,
     ScheduleOne,
+    Stopping,
     Tick,
     WriteResult,
 )
@@ -90,6 +91,13 @@ class SchedulerLoop:
             await end(*self._requests.values())
             if self._extenders is not None:
                 await self._extenders.close()
+
+    async def finish_groups(self) -> None:
+        """Start no more scheduling cycles, and wait for the groups whose first binding has been sent."""
+        self._is_draining = True
+        self._take_or_log(Stopping())
+        while self._scheduler.is_binding_group and not self._has_ended:
+            await self._clock.sleep(_DRAIN_POLL_S)
 
     async def drain(self) -> None:
         """Start no more scheduling cycles, and wait for the bindings and evictions under way."""

@@ -33,6 +33,10 @@ class Tick(msgspec.Struct, frozen=True):
     """The time `Scheduler.wake_at_s` has come."""
 
 
+class Stopping(msgspec.Struct, frozen=True):
+    """The process ends soon. No group may begin to bind its members, because it might not finish."""
+
+
 class WriteResult(enum.Enum):
     """The end of a write, after all retries."""
 
@@ -101,5 +105,5 @@ class AuditEnded(msgspec.Struct, frozen=True):
     """The self-audit has compared all kinds."""
 
 
-RareEvent = Delayed | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
+RareEvent = Delayed | Stopping | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
 CoreEvent = ObjectUpdated | ObjectDeleted | ScheduleOne | Tick | Answered | RareEvent

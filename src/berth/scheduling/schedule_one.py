@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from berth.queueing.group_entries import GroupEntry
     from berth.scheduling.extenders.consultation import Consultation
     from berth.scheduling.extenders.extender_lines import ExtenderLines
+    from berth.scheduling.groups.commit import GroupCommits
     from berth.scheduling.groups.group_cycle import GroupAttempts
 
 _LOG = logging.getLogger(__name__)
@@ -54,7 +55,16 @@ class Attempts:
         self.extenders: ExtenderLines | None = None  # None until a cycle runs with extenders in the configuration
         self._groups: GroupAttempts | None = None
 
+    @property
+    def group_commits(self) -> GroupCommits | None:
+        """None until there has been a group."""
+        if self._groups is None and not any(self._cluster.groups or ()):
+            return None
+        return self._group_attempts().commits
+
     def has_work(self) -> bool:
+        if self._queue.groups and (commits := self.group_commits) and commits.reports.has_work():
+            return True
         if self.extenders is not None and (self.extenders.has_work() or self.extenders.holds_cycles()):
             return self.extenders.has_work()
         return bool(self._queue.has_work() or self._prepared or self._evictions.given_up or self._paused.lines)
@@ -63,6 +73,9 @@ class Attempts:
         if self._evictions.given_up:
             for instruction in self._evictions.given_up.popleft():
                 self._parts.tasks.emit(instruction)
+            return
+        if self._queue.groups and (commits := self.group_commits) and commits.reports.has_work():
+            commits.reports.report_next()
             return
         paused, start_s = self._paused, self._observer.stopwatch()
         if resumed := self.extenders and self.extenders.resume():

@@ -32,6 +32,7 @@ from berth.scheduling.core_events import (
     ObjectUpdated,
     RareEvent,
     ScheduleOne,
+    Stopping,
     Tick,
 )
 from berth.scheduling.event_handlers import EventHandlers
@@ -134,6 +135,9 @@ class Scheduler:
                 self._parts.notices.append(event)
             case Delayed():
                 self._tasks.binding_writes.discard(event.id)
+            case Stopping():
+                if commits := self._attempts.group_commits:
+                    commits.stop()
             case Difference():
                 self._audit.mend(event)
             case AuditEnded():
@@ -145,6 +149,12 @@ class Scheduler:
     def has_work(self) -> bool:
         """True if a `ScheduleOne` is due. False while many bindings wait, so that a slow server cannot fill memory."""
         return len(self._tasks.binding_writes) < MAX_BINDINGS and self._attempts.has_work()
+
+    @property
+    def is_binding_group(self) -> bool:
+        """True if the end of the process would leave a group partly bound."""
+        commits = self._attempts.group_commits
+        return commits is not None and commits.is_sending
 
     @property
     def is_reconfiguring(self) -> bool:
@@ -209,6 +219,8 @@ class Scheduler:
         if now_s >= self._leftover_flush_at_s:
             self._leftover_flush_at_s = (now_s // _LEFTOVER_FLUSH_S + 1) * _LEFTOVER_FLUSH_S
             _guarded(self._parts.queue.flush_unschedulable_leftover)
+            if commits := self._attempts.group_commits:
+                _guarded(commits.reports.find_unmarked)
 
 
 def _guarded(flush: Callable[[], None]) -> None:

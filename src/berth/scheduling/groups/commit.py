@@ -21,11 +21,7 @@ _INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of 
 
 
 class GroupCommits:
-    """A form of groups must be switched on.
-
-    Attributes:
-        running: the groups whose members are being bound.
-    """
+    """A form of groups must be switched on."""
 
     def __init__(self, parts: Parts, bindings: Bindings) -> None:
         if parts.queue.groups is None or parts.cluster.groups is None:
@@ -33,7 +29,7 @@ class GroupCommits:
         self._parts, self._bindings = parts, bindings
         self._queue, self._groups = parts.queue.groups, parts.cluster.groups
         self.reports = GroupReports(parts, self._queue, self._groups)
-        self.running: dict[GroupBinding, None] = {}
+        self._running: dict[GroupBinding, None] = {}
 
     def submit(self, entry: GroupEntry, decision: RootDecision, start_s: float) -> None:
         """The assignments of *decision* are assumed and reserved. *start_s* is the stopwatch at the attempt's start."""
@@ -42,7 +38,7 @@ class GroupCommits:
         if decision.assignments:
             binding = GroupBinding(parts, self._bindings, self.reports, self._groups, entry)
             binding.start(decision, self._queue, start_s)
-            self.running[binding] = None
+            self._running[binding] = None
             parts.tasks.start(self._bind(binding))
         for key, status in decision.composites.items():
             if group := self._groups.get(GroupKey(key)):
@@ -55,11 +51,19 @@ class GroupCommits:
         self._queue.finish(entry, _retry(decision), decision.rejecting_plugins)
         observer.group_attempt_finished(_result(decision), entry.profile, algorithm_s, observer.stopwatch() - start_s)
 
+    @property
+    def is_sending(self) -> bool:
+        return any(binding.is_sending for binding in self._running)
+
+    def stop(self) -> None:
+        for binding in self._running:
+            binding.stop()
+
     async def _bind(self, binding: GroupBinding) -> None:
         try:
             await binding.run()
         finally:
-            del self.running[binding]
+            del self._running[binding]
 
     async def _tell(self, failures: list[tuple[Group, PodInfo, Failure]]) -> None:
         """As a task, it follows the group's own report, which so need not wait behind those of a thousand members."""

@@ -12,6 +12,7 @@ from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
 from berth.framework.status import Status, error
 from berth.framework.unfinished import Progress
+from berth.log_lines.schedule_one_podgroup import attempt_begins
 from berth.queueing.group_entries import GroupEntry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import Bindings
@@ -21,6 +22,7 @@ from berth.scheduling.failures import Failure
 from berth.scheduling.filters import CycleError
 from berth.scheduling.groups.commit import GroupCommits
 from berth.scheduling.groups.decision import Cause, Decision, Leaf, RootDecision
+from berth.scheduling.groups.group_reports import name_of
 from berth.scheduling.groups.group_search import GroupSearch
 from berth.scheduling.groups.group_tree import invalid_tree
 from berth.scheduling.groups.member_checks import disagreement
@@ -36,7 +38,7 @@ class GroupAttempts:
 
     def __init__(self, parts: Parts, bindings: Bindings, resume: Callable[[GroupEntry], None]) -> None:
         self._parts, self._resume = parts, resume
-        self._commits = GroupCommits(parts, bindings)
+        self.commits = GroupCommits(parts, bindings)
         self._rests = Rests()
 
     def attempt(
@@ -49,6 +51,7 @@ class GroupAttempts:
         if not has_waited and any(member.is_large for member in entry.members):
             self._parts.tasks.start(self._prepare(entry, self._parts.profiles.by_name[entry.profile]))
             return
+        attempt_begins(name_of(entry.root), "compositepodgroup" if entry.root.children else "podgroup")
         leaves = self._leaves(entry)
         try:
             decision = self._decide(entry, leaves, start_s, progress, lines)
@@ -59,7 +62,7 @@ class GroupAttempts:
             self._parts.profiles.finders[entry.profile].forget()
             decision = _failed(leaves, error(f"{type(fault).__name__}: {fault}"))
         if decision is not None:
-            self._commits.submit(entry, decision, start_s)
+            self.commits.submit(entry, decision, start_s)
 
     def _leaves(self, entry: GroupEntry) -> list[Leaf]:
         groups = self._parts.cluster.groups
