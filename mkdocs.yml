@@ -92,6 +92,7 @@ nav:
           - plugins/DynamicResources.md
           - plugins/DefaultPreemption.md
           - plugins/NodeResourcesBalancedAllocation.md
+          - plugins/Coscheduling.md
           - plugins/GangScheduling.md
           - plugins/TopologyPlacementGenerator.md
           - plugins/PodGroupPodsCount.md

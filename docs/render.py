@@ -106,7 +106,7 @@ def arguments() -> str:
     """The arguments of each plugin, and the objects in them."""
     given = [{each["name"]: each["args"] for each in config["profiles"][0]["pluginConfig"]} for config in _in_use()]
     sections = [
-        _section(kind, [args[plugin] for args in given], f"Arguments of [{plugin}](../plugins/{plugin}.md).")
+        _section(kind, [args.get(plugin, {}) for args in given], f"Arguments of [{plugin}](../plugins/{plugin}.md).")
         for plugin, kind in plugin_args.ARGS_BY_PLUGIN.items()
     ]
     strategies = [args["NodeResourcesFit"]["scoringStrategy"] for args in given]

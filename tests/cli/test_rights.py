@@ -6,9 +6,11 @@ from pathlib import Path
 
 import pytest
 import yaml
-from deploy.render import HERE
+from deploy.render import CHART, HERE
+from e2e import helm
 from testkit.builders.config import names, with_profile
 from testkit.drivers.bundled_plugins import examples
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
 
 from berth.cli.doctor import doctor
 
@@ -25,6 +27,32 @@ def granted(manifests: str) -> set[tuple[str, ...]]:
 def test_the_default_configuration_needs_the_rights_of_the_chart(capsys: pytest.CaptureFixture[str]) -> None:
     assert doctor(["--rbac", "--authentication-skip-lookup"]) == 0  # for the lookup, the chart binds an existing role
     assert granted(capsys.readouterr().out) == granted((HERE / "replacement" / "berth.yaml").read_text("utf-8"))
+
+
+WITH_GROUPS = {
+    "built in": {"podGroups": {"builtIn": True}},
+    "by flags": {"extraArgs": [BuiltInGroups().gates_flag("TopologyAwareWorkloadScheduling", "CompositePodGroup")]},
+    "Coscheduling by a profile": {"config": {"profiles": [COSCHEDULING_PROFILE]}},
+    "Coscheduling by both": {"podGroups": {"coscheduling": True}, "config": {"profiles": [COSCHEDULING_PROFILE]}},
+    "Coscheduling added to profiles": {
+        "podGroups": {"coscheduling": True},
+        "config": {"profiles": [{"plugins": {"multiPoint": {"enabled": names("PodState")}}}]},
+    },
+}
+
+
+@pytest.mark.parametrize("values", WITH_GROUPS.values(), ids=WITH_GROUPS)
+def test_pod_groups_need_the_rights_of_the_chart(
+    values: object, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "values").write_text(json.dumps(values))
+    options = (f"--values={tmp_path}/values", "--set=operator.enabled=false", "--kube-version=1.37.0")
+    text = helm.render(CHART, "berth", "kube-system", *options)
+    found = {each["kind"]: each for each in yaml.safe_load_all(text)}
+    (tmp_path / "config").write_text(found["ConfigMap"]["data"]["config.yaml"])
+    flags = found["Deployment"]["spec"]["template"]["spec"]["containers"][0]["args"]
+    assert doctor(["--rbac", "--authentication-skip-lookup", *flags, f"--config={tmp_path}/config"]) == 0
+    assert granted(capsys.readouterr().out) == granted(text)
 
 
 def test_features_that_are_off_need_no_rights(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -47,12 +47,14 @@ def a_sandbox(folder: Path, *flags: str) -> Iterator[Sandbox]:
 
 
 def test_it_serves_nodes_and_a_kubeconfig_until_it_is_asked_to_end(tmp_path: Path) -> None:
-    with a_sandbox(tmp_path, "--nodes=3", "--kubernetes=1.36") as it:
+    with a_sandbox(tmp_path, "--nodes=3", "--kubernetes=1.36", "--pod-groups") as it:
         assert it.lines[0].startswith("API server at http://127.0.0.1:")
         assert it.lines[0].endswith(" with 3 hollow nodes; Ctrl-C ends it\n")
         assert it.lines[1] == f"  kubectl --kubeconfig {it.kubeconfig} get nodes\n"
         assert it.lines[2].startswith(f"  {sys.executable} -m berth run --kubeconfig {it.kubeconfig} ")
         assert sandbox([f"--kubeconfig={it.kubeconfig}"]) == 1, "it would take the kubeconfig of one that runs"
+        assert it.lines[2].endswith(" --feature-gates=GenericWorkload=true,GangScheduling=true\n")
+        assert it.get("/apis/scheduling.k8s.io/v1alpha2/podgroups")["items"] == []
         assert it.get("/version")["minor"] == "36"
         assert len(it.get("/api/v1/nodes")["items"]) == 3
         it.process.send_signal(signal.SIGINT)

@@ -19,6 +19,7 @@ from berth.config.decode import StrictDecoder
 from berth.config.encode import encode_config, to_yaml
 from berth.config.plugin_args import (
     ARGS_BY_PLUGIN,
+    CoschedulingArgs,
     DefaultPreemptionArgs,
     InterPodAffinityArgs,
     UtilizationShapePoint,
@@ -36,6 +37,7 @@ PLACES: dict[type[msgspec.Struct], tuple[Callable[[dict[str, Any]], dict[str, An
     KubeSchedulerConfiguration: (lambda fields: a_document(podMaxBackoffSeconds=2**40, **fields), ""),
     ClientConnection: (lambda fields: a_document(clientConnection=fields), "clientConnection."),
     KubeSchedulerProfile: (lambda fields: with_profile(**fields), "profiles[0]."),
+    CoschedulingArgs: (lambda fields: with_args("Coscheduling", fields), f"{ARGS}."),
     DefaultPreemptionArgs: (lambda fields: with_args("DefaultPreemption", fields), f"{ARGS}."),
     InterPodAffinityArgs: (lambda fields: with_args("InterPodAffinity", fields), f"{ARGS}."),
     TopologySpreadConstraint: (

@@ -103,7 +103,7 @@ ACCEPTED = {
         profiles: [{plugins: {score: {disabled: [{name: Trimaran}]}}}]
         """,
     "arguments for a plugin of elsewhere that is not used": """
-        profiles: [{pluginConfig: [{name: Coscheduling, args: {permitWaitingTimeSeconds: 10}}]}]
+        profiles: [{pluginConfig: [{name: NetworkOverhead, args: {weightsName: UserDefined}}]}]
         """,
     "no preemption, and its arguments": """
         profiles:
@@ -234,8 +234,8 @@ REFUSED = {
         'ScorePlugin "NodeResourceFit" does not exist',
     ),
     "a plugin of elsewhere": (
-        "profiles: [{schedulerName: gang, plugins: {multiPoint: {enabled: [{name: Coscheduling}]}}}]",
-        'creating profile for scheduler name gang: PreFilterPlugin "Coscheduling" does not exist',
+        "profiles: [{schedulerName: gang, plugins: {multiPoint: {enabled: [{name: CapacityScheduling}]}}}]",
+        'creating profile for scheduler name gang: PreFilterPlugin "CapacityScheduling" does not exist',
     ),
     "a plugin at a point where it has nothing to do": (
         "profiles: [{plugins: {filter: {enabled: [{name: ImageLocality}]}}}]",

@@ -40,6 +40,7 @@ MINOR = "1.37"
 EXAMPLE = re.compile(r"```yaml\n(.*?)```.*?```text\n(.*?)```", re.DOTALL)
 OF_PLACEMENTS = ("TopologyPlacementGenerator", "PodGroupPodsCount")
 OF_GROUPS = (
+    "Coscheduling",
     "GangScheduling",
     *OF_PLACEMENTS,
 )

@@ -23,6 +23,7 @@ EPHEMERAL_STORAGE: Final = "ephemeral-storage"
 PODS: Final = "pods"
 HUGE_PAGES_PREFIX: Final = "hugepages-"
 DEVICE_CLASS_PREFIX: Final = "deviceclass.resource.kubernetes.io/"
+_BYTE_UNITS: Final = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
 _QUOTA_PREFIX: Final = "requests."
 _SCALAR_PREFIXES: Final = (HUGE_PAGES_PREFIX, "attachable-volumes-")
 
@@ -142,6 +143,16 @@ def has_pod_level_requests(pod: Pod) -> bool:
 def amount(name: str, nano: int) -> int:
     """Thousandths of a core for CPU, whole units for all other resources."""
     return milli(nano) if name == CPU else whole(nano)
+
+
+def quantity_text(resource: str, amount: int) -> str:
+    """A result of `amount` for messages. Large numbers of bytes are rounded down."""
+    if resource == CPU:
+        return f"{amount}m" if amount % 1000 else str(amount // 1000)
+    for unit, size in () if is_extended(resource) else _BYTE_UNITS:
+        if amount >= 100 * size or (amount and not amount % size):
+            return f"{amount // size}{unit}"
+    return str(amount)
 
 
 @lru_cache(maxsize=4096)

@@ -139,13 +139,14 @@ async def _groups_and_rights(session: Api, options: RunOptions, scheduler: Sched
     served = [kind for kind in readers if discovery.serves(kind.group_version, kind.plural)]
     for kind, names in readers.items():
         if kind not in served:
-            verdict = _NOTE if IN_TREE.keys() >= set(names) else _WRONG
+            verdict = _NOTE if IN_TREE.keys() - {"Coscheduling"} >= set(names) else _WRONG
             yield verdict, f"{kind.group_version} has no resource {kind.plural}; watched by {', '.join(names)}"
     is_complete = True
     for right in (*rights_to_schedule(scheduler, served), *rights_to_serve(options)):
         if denied := [verb for verb in right.verbs if not await _may(session, verb, right)]:
             is_complete = False
-            yield _WRONG, f"may not {' or '.join(denied)} {_target(right)}; needed for {right.purpose}"
+            verdict = _NOTE if right.is_optional else _WRONG
+            yield verdict, f"may not {' or '.join(denied)} {_target(right)}; needed for {right.purpose}"
     if is_complete:
         yield _OK, "the account has all rights"
 

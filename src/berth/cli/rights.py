@@ -3,6 +3,8 @@
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
+from berth.api.groups import PodGroup
+from berth.cluster.group_kinds import SUCCEEDED_POD
 from berth.cluster.objects import Kind
 from berth.config.options import RunOptions
 from berth.config.types import LeaderElection
@@ -19,16 +21,17 @@ class Right(NamedTuple):
     purpose: str
     namespace: str = ""
     name: str = ""
+    is_optional: bool = False
 
 
 def readers_by_kind(scheduler: Scheduler) -> dict[Kind[Any], list[str]]:
-    """The names of the plugins that watch each kind."""
+    """The names of the plugins that watch each kind, or of the feature gate."""
     readers: dict[Kind[Any], set[str]] = {}
     for profile in scheduler.profiles.values():
         for name, plugin in profile.plugins.items():
             for kind in plugin.kinds() if isinstance(plugin, Lookups) else ():
                 readers.setdefault(kind, set()).add(name)
-    return {kind: sorted(names) for kind, names in readers.items()}
+    return {kind: sorted(readers.get(kind, ["GenericWorkload"])) for kind in scheduler.kinds}
 
 
 def rights_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iterator[Right]:
@@ -40,7 +43,13 @@ def rights_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iter
     yield Right(("create", "patch"), "events.k8s.io", "events", "events about pods")
     readers, profiles = readers_by_kind(scheduler), scheduler.profiles.values()
     for kind in kinds:
-        yield Right(("list", "watch"), kind.group_version.rpartition("/")[0], kind.plural, ", ".join(readers[kind]))
+        group = kind.group_version.rpartition("/")[0]
+        if kind is not SUCCEEDED_POD:
+            yield Right(("list", "watch"), group, kind.plural, ", ".join(readers[kind]))
+        if issubclass(kind.type, PodGroup):
+            yield Right(("patch",), group, f"{kind.plural}/status", "the conditions of groups")
+    if SUCCEEDED_POD in readers:  # some form of groups is on
+        yield Right(("create",), "", "pods/eviction", "groups with berth.dev/partly-bound: Evict", is_optional=True)
     if any(plugin.name != "DynamicResources" for profile in profiles for plugin in profile.post_filter):
         yield Right(("delete",), "", "pods", "preemption")
     if any("VolumeBinding" in profile.plugins for profile in profiles):

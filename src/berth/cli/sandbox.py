@@ -11,6 +11,7 @@ from pathlib import Path
 
 from berth.cli.invocation import typed
 from berth.config.options import MAX_PORT
+from berth.config.versions import row_of
 from berth.sandbox.api_server import ServerOptions
 from berth.sandbox.kubeconfig import check_replaceable
 from berth.sandbox.nodes.hollow import zoned_nodes
@@ -37,6 +38,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--nodes", type=_count, default=50, help="how many hollow nodes (default: %(default)s)")
     parser.add_argument("--port", type=_port, default=0, help="of the API server on loopback (default: a free one)")
     parser.add_argument("--kubernetes", choices=("1.36", "1.37"), default="1.37", help="the version it speaks for")
+    parser.add_argument("--pod-groups", action="store_true", help="serve the PodGroups of scheduling.k8s.io")
     parser.add_argument("--tls", action="store_true", help="serve HTTPS")
     parser.add_argument(
         "--kubeconfig", type=Path, default=Path(".berth/kubeconfig"), help="where to write one (default: %(default)s)"
@@ -58,9 +60,14 @@ def _port(text: str) -> int:
     return number
 
 
+def _gates_for_groups(minor: str) -> str:
+    known = (gate for gate in ("GenericWorkload", "GangScheduling") if gate in row_of(minor).gates)
+    return "--feature-gates=" + ",".join(f"{gate}=true" for gate in known)
+
+
 async def _serve(options: argparse.Namespace) -> None:
     sandbox_options = SandboxOptions(
-        server=ServerOptions(port=options.port, minor=options.kubernetes),
+        server=ServerOptions(port=options.port, minor=options.kubernetes, pod_groups=options.pod_groups),
         nodes=tuple(zoned_nodes(options.nodes)) if options.nodes else (),
         kubeconfig=options.kubeconfig,
         tls=options.tls,
@@ -68,9 +75,10 @@ async def _serve(options: argparse.Namespace) -> None:
 
     def ready(endpoint: Endpoint) -> None:
         print(f"API server at {endpoint.url} with {options.nodes} hollow nodes; Ctrl-C ends it", flush=True)
+        gates = [_gates_for_groups(options.kubernetes)] if options.pod_groups else []
         file = str(options.kubeconfig)
         print(f"  {shlex.join(['kubectl', '--kubeconfig', file, 'get', 'nodes'])}", flush=True)
-        print(f"  {typed('run', '--kubeconfig', file, '--leader-elect=false', '--secure-port=0')}", flush=True)
+        print(f"  {typed('run', '--kubeconfig', file, '--leader-elect=false', '--secure-port=0', *gates)}", flush=True)
 
     task = asyncio.ensure_future(serve(sandbox_options, ready))
     for number in (signal.SIGINT, signal.SIGTERM):

@@ -10,6 +10,7 @@ import msgspec
 from berth.api.pod import TopologySpreadConstraint
 from berth.config.faults import Fault, invalid
 from berth.config.plugin_args import (
+    CoschedulingArgs,
     DefaultPreemptionArgs,
     InterPodAffinityArgs,
     UtilizationShapePoint,
@@ -54,6 +55,27 @@ BOUNDS: dict[type[msgspec.Struct], tuple[Bounds, ...]] = {
     ),
     ClientConnection: (Bounds(attribute="burst", key="burst", least=0, detail="must be non-negative"),),
     KubeSchedulerProfile: (_PERCENTAGE,),
+    CoschedulingArgs: (
+        Bounds(
+            attribute="permit_waiting_time_seconds",
+            key="permitWaitingTimeSeconds",
+            least=0,
+            detail="must be greater than 0",
+        ),
+        Bounds(
+            attribute="pod_group_backoff_seconds",
+            key="podGroupBackoffSeconds",
+            least=0,
+            detail="must be greater than 0",
+        ),
+        Bounds(
+            attribute="pod_group_reject_percentage",
+            key="podGroupRejectPercentage",
+            least=0,
+            most=100,
+            detail="must be between 0 and 100",
+        ),
+    ),
     DefaultPreemptionArgs: (
         Bounds(
             attribute="min_candidate_nodes_percentage",

@@ -63,6 +63,17 @@ class ScoringStrategy(ArgsStruct, frozen=True):
     """The line for `RequestedToCapacityRatio`. Not allowed with the other types."""
 
 
+class CoschedulingArgs(ArgsStruct, frozen=True):
+    """The arguments of the plugin of this name in kubernetes-sigs/scheduler-plugins."""
+
+    permit_waiting_time_seconds: Int64 = 60
+    """Time limit for retrying the bindings of a group without `scheduleTimeoutSeconds`. 0 counts as 60."""
+    pod_group_backoff_seconds: Int64 = 0
+    """Least time between a failed attempt of a group and its next one."""
+    pod_group_reject_percentage: Int32 = 10
+    """No effect, because no member holds room while it waits for the others."""
+
+
 class DefaultPreemptionArgs(ArgsStruct, frozen=True):
     """The number of nodes that preemption examines: the larger of a percentage and an absolute number."""
 
@@ -134,6 +145,7 @@ class VolumeBindingArgs(ArgsStruct, frozen=True):
 
 
 ARGS_BY_PLUGIN: dict[str, type[ArgsStruct]] = {
+    "Coscheduling": CoschedulingArgs,
     "DefaultPreemption": DefaultPreemptionArgs,
     "DynamicResources": DynamicResourcesArgs,
     "InterPodAffinity": InterPodAffinityArgs,

@@ -21,6 +21,7 @@ from berth.config.faults import Fault, duplicate, forbidden, invalid, not_suppor
 from berth.config.features import FeatureGates
 from berth.config.plugin_args import (
     ARGS_BY_PLUGIN,
+    CoschedulingArgs,
     DefaultPreemptionArgs,
     DynamicResourcesArgs,
     InterPodAffinityArgs,
@@ -201,6 +202,7 @@ def _volume_binding(args: VolumeBindingArgs, path: str, gates: FeatureGates) -> 
 
 
 _CHECKS: dict[type, Callable[[Any, str], list[Fault]]] = {
+    CoschedulingArgs: out_of_bounds,
     DefaultPreemptionArgs: _default_preemption,
     InterPodAffinityArgs: out_of_bounds,
     NodeAffinityArgs: _node_affinity,

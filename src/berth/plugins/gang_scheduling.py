@@ -16,7 +16,7 @@ class GangScheduling:
     """Enforces the minimum of gangs."""
 
     name = "GangScheduling"
-    idle_points = ("preEnqueue", "permit")
+    idle_points: tuple[str, ...] = ("preEnqueue", "permit")
 
     def __init__(self, handle: Handle) -> None:
         self._stops_early = handle.behaviours.gang_stops_early

@@ -41,6 +41,12 @@ def _without_arguments(make: Callable[[Handle], Plugin]) -> PluginFactory:
     return factory
 
 
+def _coscheduling(args: Any, handle: Handle) -> Plugin:
+    from berth.plugins.coscheduling import Coscheduling  # noqa: PLC0415 - for a lighter start
+
+    return Coscheduling(args, handle)
+
+
 def _gang_scheduling(_args: Any, handle: Handle) -> Plugin:
     from berth.plugins.gang_scheduling import GangScheduling  # noqa: PLC0415 - for a lighter start
 
@@ -60,6 +66,7 @@ def _topology_placement_generator(_args: Any, handle: Handle) -> Plugin:
 
 
 IN_TREE: Final[PluginRegistry] = {
+    "Coscheduling": _coscheduling,
     DefaultBinder.name: _without_arguments(DefaultBinder),
     DefaultPreemption.name: DefaultPreemption,
     DynamicResources.name: DynamicResources,

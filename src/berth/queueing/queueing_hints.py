@@ -77,7 +77,9 @@ def collect_hints(
     defaults = [Registration(ClusterEvent(resource, Action.ALL)) for resource in resources]
     hints: list[PluginHint] = [(EXTENDER, each) for each in defaults] if extenders else []
     for plugin in plugins:
-        if not (isinstance(plugin, _REJECTING) or hasattr(plugin, "generate_placements")):
+        if not (
+            isinstance(plugin, _REJECTING) or hasattr(plugin, "generate_placements") or hasattr(plugin, "pre_place")
+        ):
             continue
         own = list(plugin.events_to_register() if isinstance(plugin, EnqueueExtensions) else defaults)
         of_nodes = {action for each in own if each.event.resource == Resource.NODE for action in each.event.action}

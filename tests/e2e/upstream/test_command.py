@@ -36,5 +36,10 @@ SELECTED: Mapping[str, tuple[Sequence[str], set[str]]] = {
 
 @pytest.mark.parametrize(("words", "want"), SELECTED.values(), ids=SELECTED.keys())
 def test_the_command_line_selects(words: Sequence[str], want: set[str]) -> None:
-    found = [spec for chosen in selections_of(parse(words)) for spec in SPECS if re.search(chosen.focus, spec) and not re.search(chosen.skip, spec)]
+    found = [
+        spec
+        for chosen in selections_of(parse(words))
+        for spec in SPECS
+        if re.search(chosen.focus, spec) and not re.search(chosen.skip, spec)
+    ]
     assert sorted(found) == sorted(want)

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 from msgspec.structs import replace
 
-from berth.api.requests import CPU, is_extended
+from berth.api.requests import quantity_text
 from berth.cluster.nodes import NodeTable
 from berth.cluster.pods import PodInfo
 from berth.framework.cycle_state import CycleState
@@ -19,7 +19,6 @@ from berth.scheduling.groups.bounds import Bounds, Shape, counted_requests, free
 from berth.scheduling.groups.decision import Cause, Leaf
 
 _MAX_DETAIL: Final = 400  # characters; a pod may name thousands of resources
-_BYTE_UNITS: Final = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
 
 
 def lack_of_member(profile: Profile, table: NodeTable, state: CycleState, failure: Failure) -> str:
@@ -32,7 +31,7 @@ def lack_of_member(profile: Profile, table: NodeTable, state: CycleState, failur
     if fit_error.nodes is not None and len(rows := fit_error.nodes.rows_from("NodeResourcesFit")):
         for resource, amount in counted_requests(profile, state).items():
             if (free := free_amounts(table, resource, rows).max().item()) < amount:
-                most = _quantity(resource, free)
+                most = quantity_text(resource, free)
                 return f"needs {_amount(resource, amount)}, but the most left on a suitable node is {most}{detail}"
     return f"fits on no node{detail}"
 
@@ -54,7 +53,7 @@ def cause_of_bounds(leaf: Leaf, bounds: Bounds, most: int) -> Cause:
             least = int(bounds.running_sums(resource)[needed - leaf.scheduled - 1])
             if (free := sum(bounds.usable(resource, bounds.rows).tolist())) < least:
                 lack = f"together they need {_amount(resource, least)}, but suitable nodes have"
-                return Cause("room", f"{start}; {lack} {_quantity(resource, free)} left", placed, needed)
+                return Cause("room", f"{start}; {lack} {quantity_text(resource, free)} left", placed, needed)
     shape = max(left_out, key=left_out.__getitem__)
     return Cause("room", f"{start}; {_lack_of_shape(bounds, shape)}", placed, needed, shape.members[0].key)
 
@@ -76,13 +75,4 @@ def _lack_of_shape(bounds: Bounds, shape: Shape) -> str:
 
 
 def _amount(resource: str, amount: int) -> str:
-    return f"{_quantity(resource, amount)} {resource}"
-
-
-def _quantity(resource: str, amount: int) -> str:
-    if resource == CPU:
-        return f"{amount}m" if amount % 1000 else str(amount // 1000)
-    for unit, size in () if is_extended(resource) else _BYTE_UNITS:
-        if amount >= 100 * size or (amount and not amount % size):
-            return f"{amount // size}{unit}"
-    return str(amount)
+    return f"{quantity_text(resource, amount)} {resource}"

@@ -5,7 +5,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``submitPodGroupAlgorithmRes
 
 from typing import Final
 
-from berth.cluster.groups import Group, GroupKey
+from berth.cluster.groups import Form, Group, GroupKey
 from berth.cluster.pods import PodInfo
 from berth.framework.status import Code, Status, unschedulable
 from berth.log_lines import schedule_one_podgroup as log_lines
@@ -86,7 +86,7 @@ class GroupCommits:
         for member in members:
             own = decision.failures.get(member.uid)
             if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
-                told = own.status
+                told = _with_rejection(own.status, group, member) if status.rejected and not nominations else own.status
             elif status.ok:  # it is being bound, or is left for the next attempt
                 continue
             elif member.uid in fitting and status.rejected and nominations is None:
@@ -102,6 +102,14 @@ class GroupCommits:
             return
         cause = cause or Cause("room" if status.rejected else "error", status.message)
         self.reports.waits(group, profile, cause, status, is_late=status.ok or group.runs or not group.missing)
+
+
+def _with_rejection(own: Status, group: Group, member: PodInfo) -> Status:
+    """Add the message that Coscheduling's PostFilter has in scheduler-plugins."""
+    if group.form is not Form.CUSTOM or not own.rejected or not group.missing:
+        return own
+    cause = f"Pod {member.pod.metadata.name} is unschedulable even after PostFilter"
+    return unschedulable(f"{own.message} PodGroup {name_of(group)} gets rejected due to {cause}")
 
 
 def _retry(decision: RootDecision) -> Retry:

@@ -117,7 +117,7 @@ class GroupBinding:
             await self._changed
         if not (self._had_bound_members or self._is_stopping):
             for group in (each for each in self._unreported if each.key in self._at[_Stage.BOUND]):
-                due_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(group))
+                due_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(self._parts, group, self._profile))
                 self._tasks.start(evict_if_asked(self._parts, group, self._profile, due_s))
 
     def _complete(self, *stages: _Stage) -> set[GroupKey]:
@@ -153,7 +153,7 @@ class GroupBinding:
         if not self._at[_Stage.REFUSED]:
             return
         now_s, complete = self._tasks.now_s, self._complete(_Stage.BOUND)
-        self._give_up_at_s = min(self._give_up_at_s, now_s + patience_s(self._root))
+        self._give_up_at_s = min(self._give_up_at_s, now_s + patience_s(self._parts, self._root, self._profile))
         is_partly_bound = self._at[_Stage.BOUND] or any(group.bound for group in self._children)
         may_retry = is_partly_bound and now_s < self._give_up_at_s and not self._is_stopping
         for member in self._members(_Stage.REFUSED):

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from berth.cluster.groups import Group
+from berth.cluster.groups import Form, Group
 from berth.scheduling.assembly import Parts
 from berth.scheduling.core_events import WriteResult
 from berth.scheduling.groups.group_reports import record_event
@@ -14,9 +14,12 @@ _LONGEST_PATIENCE_S: Final = 900  # as the longest wait in Permit
 _EVICTION_RETRY_S: Final = 30.0
 
 
-def patience_s(group: Group) -> float:
+def patience_s(parts: Parts, group: Group, profile: str) -> float:
     """The time for which refused members keep their nodes."""
-    return min(max(0, group.spec.timeout_s or 0) or _PATIENCE_S, _LONGEST_PATIENCE_S)
+    found = parts.profiles.by_name.get(profile)
+    plugin = found.plugins.get("Coscheduling") if found and group.form is Form.CUSTOM else None
+    default_s: int = getattr(plugin, "patience_s", _PATIENCE_S)
+    return min(max(0, group.spec.timeout_s or 0) or default_s, _LONGEST_PATIENCE_S)
 
 
 async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float) -> None:
