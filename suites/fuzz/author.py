@@ -10,6 +10,8 @@ import random
 from collections.abc import Callable, Sequence
 from typing import Any, Final, TypeVar
 
+from testkit.builders.costly_selectors import COSTLY
+
 from berth.api.json_objects import JsonObject
 
 T = TypeVar("T")
@@ -120,6 +122,7 @@ class Author:
             " && ".join(["true"] * self.many(1500)),
             f"[{', '.join(['1'] * self.many(3000))}].all(x, x == 1)",
             "[1, 2, 3, 4, 5, 6, 7, 8, 9].all(a, " * loops + "true" + ")" * loops,
+            COSTLY[self.one_of("growing lists", "Unicode classes", "loops with sums")](self.one_of(3, 9, 20)),
             "(" * levels + "true" + ")" * levels,
             f'quantity("{"1" * self.many(5000)}").isGreaterThan(quantity("1"))',
             f'isSemver("{"1" * self.many(5000)}.0.0")',

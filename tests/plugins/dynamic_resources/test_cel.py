@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from testkit.builders.costly_selectors import COSTLY, repeated
 
 from berth.api.dra import Device, DeviceAttribute, DeviceCapacity
 from berth.plugins.dynamic_resources.cel import CelDevice, ExpressionError
@@ -92,7 +93,7 @@ def test_a_selector_can_ask_for(expression: str) -> None:
 
 FAILURES = {
     "computed domains without end": (
-        f"{[*range(99)]}.all(a, {[*range(99)]}.all(b, size(device.attributes[string(a * 100 + b)]) == 0))",
+        f"{[*range(9)]}.all(a, {[*range(9)]}.all(b, size(device.attributes[string(a * 100 + b)]) == 0))",
         "CEL runtime error: the expression reads more than 16 domains that the device lacks",
     ),
     "a missing attribute": (f'{OWN}.nothing == "x"', "CEL runtime error: no such key: nothing"),
@@ -118,6 +119,10 @@ FAILURES = {
     "a version with more than 64 bits": (f'semver("1.{"1" * 5000}.1") == semver("1.0.0")', "must fit 64 bits"),
     "more steps than the budget has": (
         "[1, 2, 3, 4, 5, 6, 7, 8, 9, 10].all(a, " * 6 + "true" + ")" * 6,
+        "CEL runtime error: cost limit exceeded: an estimated",
+    ),
+    "more iterations than the evaluator allows": (
+        repeated(101, "true"),
         "CEL runtime error: Iteration budget exceeded",
     ),
     "an expression of many levels": ("(" * 4000 + "true" + ")" * 4000, "Expression recursion limit exceeded"),
@@ -192,3 +197,39 @@ def test_the_cache_of_results_is_bounded() -> None:
     cel_device = CelDevice("gpu.example.com", DEVICE)
     assert [number for number in range(100) if cel_device.matches(f"{OWN}.index == {number}")] == [3]
     assert len(cel_device._results) <= 64
+
+
+@pytest.mark.parametrize("family", COSTLY)
+def test_a_costly_selector_is_refused_before_it_runs(family: str) -> None:
+    is_exponential = "bind" in COSTLY[family](1) or "types" in family
+    with pytest.raises(ExpressionError, match=r"want at most (20 ms|3000 terms)"):
+        CelDevice("d", DEVICE).matches(COSTLY[family](13 if is_exponential else 99))
+
+
+LARGEST = Device(attributes={f"d{n % 3}/a{n}": DeviceAttribute(string_value="x" * 64) for n in range(32)})
+UUID = "^GPU-[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$"
+AFFORDABLE = {
+    "a pattern on all attributes": (
+        "device.attributes.exists(d, device.attributes[d].exists(n, device.attributes[d][n].matches('^(a|h)100-.*$')))"
+    ),
+    "a pattern with counts": f"device.attributes.d0.a0.matches('{UUID}')",
+    "a list of patterns": r"['a\\d+', 'b{2}', 'c'].exists(p, device.attributes.d0.a0.matches(p))",
+    "a pattern from an attribute": "device.driver.matches('^' + device.attributes.d0.a0 + '$')",
+    "a thousand names": f"device.attributes.d0.a0 in {[f'n{n}' for n in range(1000)]}",
+    "hundreds of comparisons": " || ".join(f'device.attributes["d0"].a0 == "{n}"' for n in range(250)),
+    "a chain of text functions": (
+        "device.attributes.d0.a0.lowerAscii().replace('_', '-').split('-').exists(part, part.trim() in ['a', 'b'])"
+    ),
+    "pairs of attributes": "cel.bind(d, device.attributes.d0, d.exists(a, d.exists(b, d[a] != d[b])))",
+}
+
+
+@pytest.mark.parametrize("case", AFFORDABLE)
+def test_a_plausible_selector_runs_on_the_largest_device(case: str) -> None:
+    assert not CelDevice("d", LARGEST).matches(AFFORDABLE[case])
+
+
+def test_a_long_selector_is_compiled_in_steps() -> None:
+    device, expression = CelDevice("in-steps", DEVICE), "false || " * 50 + "device.driver == 'in-steps'"
+    assert len(list(iter(lambda: device.compile_step(expression), False))) > 3
+    assert device.matches(expression)

@@ -254,6 +254,8 @@ _FUNCTIONS: Final = (
     _Function("sets.equivalent", (_L, _L), _B, lambda a, b: _contains(a, b) and _contains(b, a), is_method=False),
 )
 
+PYTHON_FUNCTIONS: Final = frozenset(each.name for each in _FUNCTIONS)
+
 MAPS: Final[Mapping[str, Callable[[Any], Any]]] = {
     "attributes": _attribute,
     "capacity": lambda capacity: quantity(capacity.value),
@@ -283,6 +285,12 @@ _VARIABLES: Final = {
     "device.capacity": cel.Type.Map(cel.Type.STRING, cel.Type.Map(cel.Type.STRING, _CHECK_TYPES[_Q])),
 }
 _HAS_FIELD: Final = re.compile(r"\bhas\(\s*device\s*\.\s*(?:driver|attributes|capacity|allowMultipleAllocations)\s*\)")
+
+
+def parse(expression: str) -> bytes:
+    """The serialized syntax tree, without a check of types. Raises `RuntimeError`."""
+    parsed = _environment(frozenset({"device"}), is_for_check=False).compile(expression, disable_check=True)
+    return bytes(parsed.serialize())
 
 
 def result_type(expression: str) -> str:

@@ -235,7 +235,10 @@ class DeviceSearch:
         if request.device_class is None or (info.device.binding_conditions and not self._features.binding_conditions):
             return False
         spec, detailed = request.spec, self._features.detailed_errors
-        index, self._next_selector = self._next_selector, 0
+        index = self._next_selector
+        if spec.selectors and (cel := spec.selectors[index].cel) and info.cel.compile_step(cel.expression):
+            return None
+        self._next_selector = 0
         of_class, claim = request.device_class.spec.selectors, f"claim {self._claim_keys[request.claim]}"
         if not index and not selects(of_class, info, f"class {spec.device_class_name}", detailed=detailed):
             return False

@@ -1,0 +1,44 @@
+"""Families of CEL selectors whose cost grows with one number."""
+
+from collections.abc import Callable, Mapping
+
+
+def ones(count: int) -> str:
+    return f"[{','.join('1' * count)}]"
+
+
+def repeated(count: int, body: str) -> str:
+    """Runs *body* count² times."""
+    return f"{ones(count)}.all(a, {ones(count)}.all(b, {body}))"
+
+
+def grown(times: int, first: str, step: str, end: str = "size(x) > 0") -> str:
+    """Applies *step* to the variable x again and again."""
+    return f"cel.bind(x, {first}, " + f"cel.bind(x, {step}, " * times + end + ")" * (times + 1)
+
+
+COSTLY: Mapping[str, Callable[[int], str]] = {
+    "loops with sums": lambda n: repeated(n, "+".join("ab" * 10) + " > 0"),
+    "loops with errors": lambda n: repeated(n, "quantity('x').sign() > 0"),
+    "loops with missing keys": lambda n: repeated(n, "device.attributes.d.none == 1 || true"),
+    "loops with patterns": lambda n: repeated(n, "!device.driver.matches('^.a.*b[^0-9]+...')"),
+    "loops with time zones": lambda n: repeated(n, "timestamp(a).getHours('No/Where') > 0"),
+    "a long map": lambda n: f"{ones(10 * n)}.map(x, x).size() > 0",
+    "growing lists": lambda n: grown(n, "[1]", "x + x + x"),
+    "nested lists": lambda n: grown(n, "[1]", "[x, x, x]", "x == x"),
+    "nested types": lambda n: grown(n, "1", "{x: {x: x}}", "true"),
+    "nested types in empty loops": lambda n: "[]" + ".map(x, {x: {x: x}})" * n + ".size() == 0",
+    "nested types, used often": lambda n: grown(n, "1", "{x: {x: x}}", " || ".join(["size(x) < 0"] * 100)),
+    "growing texts": lambda n: grown(n, "'abc'", "x + x + x"),
+    "replacements": lambda n: grown(n, "'aa'", "x.replace('', x)"),
+    "joins": lambda n: grown(n, "'abc'", "x.split('').join(x)"),
+    "formats": lambda n: grown(n, "'abc'", "'%s%s%s'.format([x, x, x])"),
+    "searches": lambda n: grown(n, "'aaa'", "x + x + x", "(x + x).lastIndexOf(x + 'b') < 0"),
+    "sets": lambda n: grown(n, "[1]", "x + x + x", "!sets.intersects(x, x.map(y, 2))"),
+    "all matches": lambda n: grown(n, "'abc'", "x + x + x", "x.findAll('').size() > 0"),
+    "Unicode classes": lambda n: rf"!device.driver.matches(r'\pL{{{n}}}')",
+    "repeated groups": lambda n: f"'{'a' * 64}'.find('(a?|.){{{5 * n}}}') != ''",
+    "computed patterns": lambda n: rf"!device.driver.matches('\\' + 'pL{{' + '{n}' + '}}')",
+    "many terms": lambda n: "||".join(["1==2"] * 10 * n),
+    "many macros": lambda n: "&&".join(["[1].all(x,true)"] * 5 * n),
+}
