@@ -19,8 +19,9 @@ from testkit.drivers.extender_world import GPU, ExtenderWorld, with_extender
 
 from berth.api.dra import DeviceRequest
 from berth.api.pod import Pod
-from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.cluster.kinds import DEVICE_CLASS, NODE, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.config.types import KubeSchedulerConfiguration
+from berth.plugins.default_preemption import ranking
 from berth.plugins.dynamic_resources.device_search import DeviceSearch
 from berth.scheduling.core_events import ScheduleOne
 from berth.scheduling.observer import Observer
@@ -174,3 +175,24 @@ def test_the_answer_of_an_extender_outlives_a_pause() -> None:
     world.put(RESOURCE_SLICE, a_slice("shared", "d", all_nodes=True))
     assert world.reply(silence="no answer") == []
     assert list(world.placements()) == ["p"]
+
+
+def test_other_pods_go_on_while_preemption_sorts_many_pods(monkeypatch: pytest.MonkeyPatch) -> None:
+    sort = ranking.Ranking._sort
+
+    def counted(*arguments: Any) -> None:
+        EXAMINED.append(None)
+        sort(*arguments)
+
+    monkeypatch.setattr(ranking.Ranking, "_sort", counted)
+    monkeypatch.setattr(ranking, "_PODS_PER_CYCLE", 20)
+    world = DeviceWorld(0, 0)
+    for number in range(60):
+        world.put(NODE, a_node(f"full-{number}", cpu="2"))
+        world.add(a_pod(f"low-{number}", cpu="2", on=f"full-{number}", priority=-number))
+    world.add(preemptor := a_pod("preemptor", cpu="2", priority=9))
+    world.add(small := a_pod("small"))
+    world.run(until=lambda: world.cluster.is_assumed(small.uid))
+    assert preemptor.uid in world.queue._in_flight.paused
+    world.run()
+    assert world.cluster.nominations.node_of(preemptor.uid) == "full-59"

@@ -94,6 +94,7 @@ class ProtectingAdapter(Adapter):
         return super().pre_enqueue(pod) if status.ok and hasattr(self.plugin, "pre_enqueue") else status
 
     def post_filter(self, state: CycleState, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult:
+        self._ranking.catch_up(state.progress)
         view = self._view(state, pod)
         try:
             self._ranking.protect(pod.priority, self._link.clock(), lambda names: self._ask(view, names))

@@ -1,4 +1,4 @@
-"""Long work of a filter: the cycle ends, the work goes on between other pods, and the cycle runs again."""
+"""Long work of a plugin: the cycle ends, the work goes on between other pods, and the cycle runs again."""
 
 from collections.abc import Container, Hashable, Iterator
 from typing import Any

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import permutations
 from typing import Any
 
 import pytest
@@ -320,3 +321,21 @@ def test_hint_for_claims_looks_also_at_claims_made_for_the_pod() -> None:
     event = ClusterEvent(Resource.PERSISTENT_VOLUME_CLAIM, Action.ADD)
     answers = [hinted(plugin, event, cluster, pod, None, a_claim(name)) for name in ("data", "web-scratch", "other")]
     assert answers == [Hint.QUEUE, Hint.QUEUE, Hint.SKIP]
+
+
+@pytest.mark.parametrize("order", list(permutations(["pod", "claim", "volume", "node"])), ids="-".join)
+def test_volumes_are_counted_as_objects_arrive(order: tuple[str, ...]) -> None:
+    cluster, names = a_cluster(), [f"n{number}" for number in range(150)]
+    attached = started(NodeVolumeLimits, a_handle(cluster))._attached
+    for kind in order:
+        for name in names:
+            if kind == "pod":
+                cluster.add_pod(a_pod_with(claim(name), name=name, on=name))
+            elif kind == "node":
+                cluster.set_node(a_node(name))
+                with_objects(cluster, a_csi_node(name, {"d": 1}))
+            else:
+                with_objects(cluster, a_claim(name, volume=name) if kind == "claim" else a_volume(name, driver="d"))
+        assert len(attached._changed_pods) + len(attached._changed_nodes) <= 128
+    attached.update()
+    assert attached.used("d", NodeView(cluster.table.live_rows())).tolist() == [1] * 150

@@ -87,6 +87,7 @@ class DefaultPreemption:
         key = self.name, pod.priority, frozenset(self._preemptions.stuck), self._ranking.epoch
         message = statuses.cached_message(key)
         if message is None:
+            self._ranking.catch_up(state.progress)
             found = self.dry_run(pod, statuses, rows)
             if len(found.candidates):
                 return self._choose(state, pod, found)

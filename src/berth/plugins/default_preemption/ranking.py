@@ -6,7 +6,8 @@ changed, and only when it is needed.
 Source: k8s pkg/scheduler/util/utils.go, ``MoreImportantPod``.
 """
 
-from collections.abc import Collection
+from collections import deque
+from collections.abc import Collection, Iterator
 from datetime import datetime
 from functools import lru_cache
 from typing import Final
@@ -22,11 +23,13 @@ from berth.cluster.node_view import MovablePods
 from berth.cluster.nodes import NodeTable
 from berth.cluster.pod_classes import PodClasses
 from berth.cluster.pods import PodInfo
+from berth.framework.unfinished import Progress, Unfinished
 
 NOT_STARTED: Final = 2**62
 """Later than any real start time."""
 
 _NO_POD: Final = 2**63 - 1  # the priority of unused cells
+_PODS_PER_CYCLE: Final = 1500  # up to 10 µs each
 _FIRST_WIDTH: Final = 8
 
 
@@ -63,6 +66,7 @@ class Ranking:
         self._starts_us: Amounts = np.zeros((0, _FIRST_WIDTH), dtype=np.int64)
         self._numbers: NDArray[np.intp] = np.zeros((0, _FIRST_WIDTH), dtype=np.intp)
         self._mark: Mark | None = None
+        self._outdated: dict[int, None] = {}  # rows
 
     def below(self, priority: int, rows: Rows, excluded: Collection[PodUid] = ()) -> RankedPods:
         """The pods of *rows* with a lower priority. The result is valid until the cluster changes."""
@@ -80,7 +84,25 @@ class Ranking:
     def _evictable(self, priority: int, rows: Rows, /) -> Mask:
         return self._priorities[rows] < priority
 
+    def catch_up(self, progress: Progress | None) -> None:
+        """If many pods must be sorted, raise `Unfinished`, so that this is done between other pods."""
+        if progress is None or self in progress.kept:  # once per attempt, because pods keep coming
+            return
+        self._note_changes()
+        if self in progress.ahead or self._table.pod_count[list(self._outdated)].sum() > _PODS_PER_CYCLE:
+            progress.kept[self] = True
+            raise Unfinished(self, self._sort_in_steps())
+
     def _update(self) -> None:
+        self._note_changes()
+        deque(self._sort_in_steps(), maxlen=0)
+
+    def _sort_in_steps(self) -> Iterator[None]:
+        while self._outdated:
+            self._sort(self._outdated.popitem()[0])
+            yield
+
+    def _note_changes(self) -> None:
         table = self._table
         changed = table.pods_changed_since(self._mark)
         if changed is None:
@@ -88,8 +110,7 @@ class Ranking:
             self._reset()
         self._mark = table.pods_mark()
         self._grow(len(table.live))
-        for row in changed.tolist():
-            self._sort(row)
+        self._outdated.update(dict.fromkeys(reversed(changed.tolist())))
 
     def _reset(self) -> None:
         self.classes = PodClasses()

@@ -329,6 +329,7 @@ class AttachedVolumes:
         )
 
     def _pod_changed(self, old: PodOnRow | None, new: PodOnRow | None) -> None:
+        self._keep_up()
         if user := new or old:
             self._changed_pods[user] = None
 
@@ -355,6 +356,7 @@ class AttachedVolumes:
         self._changed_nodes.update(dict.fromkeys(self._attached_to.get(name, ())))
 
     def _users_changed(self, claim: str) -> None:
+        self._keep_up()
         self._changed_pods.update(dict.fromkeys(self._table.volumes.users(claim)))
 
     def _class_changed(self, old: StorageClass | None, new: StorageClass | None) -> None:
@@ -371,11 +373,13 @@ class AttachedVolumes:
         return self._objects.get(PERSISTENT_VOLUME, claim.spec.volume_name)
 
     def _csi_node_changed(self, old: CsiNode | None, new: CsiNode | None) -> None:
+        self._keep_up()
         self._changed_nodes.update((node.metadata.name, None) for node in (old, new) if node is not None)
 
     def _attachment_changed(self, old: VolumeAttachment | None, new: VolumeAttachment | None) -> None:
         if old is not None and new is not None and old.spec == new.spec:
             return
+        self._keep_up()
         if old is not None:
             self._attachments[old.spec.node_name].pop(old.metadata.name, None)
         if new is not None:
@@ -386,6 +390,11 @@ class AttachedVolumes:
         self._changed_nodes.update((each.spec.node_name, None) for each in (old, new) if each is not None)
 
     # -- updating ----------------------------------------------------------------------------------------------------
+
+    def _keep_up(self) -> None:
+        """Count in batches, or the next pod with a volume would pay for all changes since the last one."""
+        if len(self._changed_pods) + len(self._changed_nodes) >= _BATCH:
+            self.update()
 
     def _grow(self, capacity: int) -> None:
         for driver, column in self._limits.items():
@@ -485,6 +494,7 @@ class AttachedVolumes:
             column[row] += sign * many
 
 
+_BATCH: Final = 128
 _NO_VOLUMES: Final = frozenset[CountedVolume]()
 _NOWHERE: Final[Mapping[int, int]] = {}
 
