@@ -1,16 +1,20 @@
-"""Measures the CPU time of the search for one large gang. Needs no server.
+"""Measures the CPU time of a large gang's attempt, from the queue to the instructions. Needs no server.
 
 python -m bench.group_decisions --nodes 5000 --members 1000
 """
 
 import argparse
+import gc
 import time
 from collections.abc import Iterator, Sequence
 
-from testkit.builders.groups import a_member, members_of
+from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.group_search import SearchWorld, apart, nodes_with
 
+from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.cluster.group_kinds import POD_GROUP
+from berth.scheduling.core_events import ScheduleOne
 from berth.testing.builders import a_node
 
 
@@ -25,20 +29,36 @@ def gangs(size: int) -> Iterator[tuple[str, list[Pod]]]:
     yield "the last is too large", [*members_of("g", size - 1, cpu="1"), a_member("last", cpu="999")]
 
 
+def with_gang(nodes: list[Node], members: list[Pod]) -> SearchWorld:
+    world = SearchWorld(nodes).add(*members)
+    world.put(POD_GROUP, a_group("g", len(members)))
+    return world
+
+
+def attempt_ms(world: SearchWorld) -> float:
+    gc.collect()
+    start_s = time.process_time()
+    while world.scheduler.has_work:
+        world.send(ScheduleOne())
+    return (time.process_time() - start_s) * 1000
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(prog="bench.group_decisions", description="The cost of deciding one gang.")
     parser.add_argument("--nodes", type=int, default=5000, help="%(default)s if absent")
     parser.add_argument("--members", type=int, default=1000, help="%(default)s if absent")
     options = parser.parse_args(arguments)
     last = a_node("gpu", pods=str(options.members), resources={"example.com/gpu": str(options.members - 1)})
-    world = SearchWorld([*nodes_with(*[16] * (options.nodes - 1)), last])
-    print(f"{'':24}{'ms of CPU':>10}{'steps':>8}  result")
+    nodes = [*nodes_with(*[16] * (options.nodes - 1)), last]
+    attempt_ms(with_gang(nodes[:1], members_of("g", 1)))  # imports the code of groups
+    print(f"{'ms of CPU':24}{'attempt':>10}{'again':>10}{'placed':>8}")
     for name, members in gangs(options.members):
-        with world.search(leaf := world.leaf(members)) as search:
-            start_s = time.process_time()
-            decision = search.place(leaf)
-            spent_ms = (time.process_time() - start_s) * 1000
-        print(f"{name:24}{spent_ms:10.1f}{search.greedy.steps:8}  {decision.status.code.label} by {decision.method}")
+        world = with_gang(nodes, members)
+        first_ms, again = attempt_ms(world), ""
+        if not world.bindings:
+            world.queue.activate(members[:1])
+            again = f"{attempt_ms(world):.1f}"
+        print(f"{name:24}{first_ms:10.1f}{again:>10}{len(world.bindings):8}", flush=True)
 
 
 if __name__ == "__main__":
