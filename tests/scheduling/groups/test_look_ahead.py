@@ -10,6 +10,7 @@ from testkit.drivers.group_search import SearchWorld, apart, near, nodes_of, nod
 from berth.api.dra import DeviceRequest
 from berth.api.pod import Pod, PodResourceClaim
 from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.testing.builders import a_pod
 
 
 def sized(*cpus: int) -> list[Pod]:
@@ -70,6 +71,15 @@ def test_a_complete_search_proves_that_there_is_no_room() -> None:
     cause = SearchWorld(nodes_with(4, 4)).decide(sized(3, 3, 2)).cause
     assert cause is not None
     assert (cause.kind, cause.is_proven) == ("room", True)
+
+
+@pytest.mark.parametrize("size", [3, 100])
+def test_a_member_that_fits_nowhere_alone_ends_the_search(size: int) -> None:
+    world = SearchWorld(nodes_with(8)).add(a_pod("db", on="n0", labels={"role": "db"}))
+    cause = world.decide([a_member("shy", spec=apart("db", "host")), *members_of("g", size)]).cause
+    assert cause is not None
+    assert (cause.member, cause.is_proven) == ("default/shy", True)
+    assert world.steps < 10
 
 
 def test_a_hard_puzzle_ends_with_the_budget_and_says_so() -> None:

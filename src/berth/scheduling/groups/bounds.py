@@ -9,7 +9,9 @@ from typing import Final
 import msgspec
 import numpy as np
 from msgspec.structs import replace
+from numpy.typing import NDArray
 
+from berth.api.pod_affinity import AffinityTerm
 from berth.cluster.columns import ABSENT, Amounts, Indices, Rows, distinct
 from berth.cluster.node_view import NodeView
 from berth.cluster.nodes import NodeTable
@@ -27,6 +29,7 @@ SPEC_FILTERS: Final = frozenset(
 
 MAX_SHAPES: Final = 16  # each costs a run of the filters; the members of rarer shapes count as fitting
 MAX_TERMS: Final = 4  # per list of a pod's affinity terms; a pod may have thousands
+_MAX_REQUIREMENTS: Final = 8  # per term
 _UNLIMITED: Final = 2**31
 _ROUNDING: Final = 1 + 1e-9  # sums are floats, because they may exceed 64 bits
 
@@ -99,9 +102,18 @@ def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: R
     return shape
 
 
+def short_terms(terms: Sequence[AffinityTerm]) -> list[AffinityTerm]:
+    """The terms that are cheap enough to match against every member."""
+
+    def size(term: AffinityTerm) -> int:
+        return sum(len(each.requirements or ()) for each in (term.selector, term.namespace_selector))
+
+    return [term for term in terms[:MAX_TERMS] if size(term) <= _MAX_REQUIREMENTS]
+
+
 def _key_that_parts(members: list[PodInfo]) -> str:
     """The topology key of an anti-affinity term that selects all *members*."""
-    for term in members[0].affinity_terms.required_anti[:MAX_TERMS]:
+    for term in short_terms(members[0].affinity_terms.required_anti):
         is_own_namespace = members[0].pod.metadata.namespace in term.namespaces
         if is_own_namespace and all(term.selector.matches(each.pod.metadata.labels) for each in members):
             return term.topology_key
@@ -141,7 +153,7 @@ class Bounds:
         slots = sum(each.slots[rows] for each in self.shapes if each.members[0].asked.get(resource))
         return np.where(slots, free, 0)
 
-    def running_sums(self, resource: str) -> np.typing.NDArray[np.float64]:
+    def running_sums(self, resource: str) -> NDArray[np.float64]:
         """Shape (members,): the smallest request, the sum of the two smallest ones, and so on."""
         amounts = [float(max(members[0].asked.get(resource, 0), 0)) for members in self.specs]
         return np.sort(np.repeat(amounts, list(map(len, self.specs)))).cumsum()

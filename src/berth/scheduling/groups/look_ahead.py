@@ -19,14 +19,14 @@ from berth.cluster.columns import ABSENT, Mask
 from berth.cluster.pods import PodInfo
 from berth.scheduling.failures import Failure
 from berth.scheduling.find_nodes import Found
-from berth.scheduling.groups.bounds import MAX_TERMS, SPEC_FILTERS, Bounds, free_amounts
+from berth.scheduling.groups.bounds import MAX_TERMS, SPEC_FILTERS, Bounds, Shape, free_amounts, short_terms
 from berth.scheduling.groups.causes import unproven
 from berth.scheduling.groups.decision import Assignment, Decision
 from berth.scheduling.groups.greedy import Greedy, is_rejected_by
 
 _SMALL: Final = 32  # members; in a larger group, backtracking would never get back to the first choices
 _REORDERINGS: Final = 3
-_REPAIR_NODES: Final = 3
+_BACKTRACKING: Final = (("repair", 1, 3), ("backtracking", _SMALL, None))  # name, changed choices, nodes per member
 _MAX_COMPARED_NODES: Final = 64
 
 
@@ -42,12 +42,14 @@ class LookAhead:
         self._plugins = set(failed.rejecting_plugins)
         self._is_complete = True  # False if backtracking may have missed a placement
         self._topology_keys = _topology_keys(bounds)
-        self._near, self._domain_room = _room_by_domain(bounds)
+        self._wanting = _wanted_by_shape(bounds)
+        self._near, self._domain_room = _room_by_domain(bounds, self._wanting)
 
     def search(self) -> Decision:
         """A decision that is on the trial, or else the failed one with a better cause."""
         is_small = len(self._leaf.members) <= _SMALL
-        if is_small and len(self._leaf.members) - self._count_hopeless() < self._needed:
+        suspects = [each for each in self._leaf.members if is_small or each.uid in self._failed.failures]
+        if len(self._leaf.members) - self._count_hopeless(suspects[:_SMALL]) < self._needed:
             return replace(self._failed, limiting_plugins=frozenset(self._plugins))
         order = self._hardest_first()
         for method, members, packs, alternative in self._runs(order):
@@ -60,9 +62,7 @@ class LookAhead:
             self._plugins |= last.rejecting_plugins
             if last.cause and len(last.assignments) > len(self._best.assignments):
                 self._best = last
-        for method, changes, width in (
-            (("repair", 1, _REPAIR_NODES), ("backtracking", _SMALL, None)) if is_small else ()
-        ):
+        for method, changes, width in _BACKTRACKING if is_small else ():
             if found := self._backtrack(order, (), changes, width):
                 return replace(found, method=method)
         cause = self._best.cause
@@ -73,11 +73,11 @@ class LookAhead:
     def _is_spent(self) -> bool:
         return self._greedy.steps >= self._last_step or self._greedy.must_end
 
-    def _count_hopeless(self) -> int:
+    def _count_hopeless(self, members: Sequence[PodInfo]) -> int:
         """Try each member alone. Count the members that fit nowhere, and that no other member can help."""
         plugins, hopeless = self._greedy.profile.plugins, 0
         in_tree = frozenset(name for name, plugin in plugins.items() if not hasattr(plugin, "points"))
-        for member in self._leaf.members:
+        for member in members:
             if self._is_spent():
                 break
             _, found = self._greedy.find(member, self._rows)
@@ -95,7 +95,7 @@ class LookAhead:
 
     def _hardest_first(self) -> list[PodInfo]:
         """Members come after the members that their affinity needs. Then few nodes and large requests go first."""
-        bounds, depths = self._bounds, _affinity_depths(self._bounds)
+        bounds, depths = self._bounds, _affinity_depths(self._wanting)
         free = {name: 1 + free_amounts(self._table, name, self._rows).sum(dtype=float) for name in bounds.resources}
         num_nodes = {spec: np.count_nonzero(shape.slots) for spec, shape in self._shapes.items()}
         numbers = {members[0].spec_template: number for number, members in enumerate(bounds.specs)}
@@ -209,36 +209,31 @@ def _topology_keys(bounds: Bounds) -> list[str] | None:
     return keys if len(keys) <= MAX_TERMS else None
 
 
-def _wants(member: PodInfo, other: PodInfo) -> bool:
-    meta = other.pod.metadata
-    return matches_all(member.affinity_terms.required[:MAX_TERMS], meta.namespace, meta.labels)
+def _wanted_by_shape(bounds: Bounds) -> dict[Shape, set[PodUid]]:
+    """The shapes whose required affinity selects members, with these members."""
+    found = {}
+    for shape in bounds.shapes:
+        terms = short_terms(shape.members[0].affinity_terms.required)
+        others = (each.pod.metadata for members in bounds.specs for each in members)
+        if terms and (wanted := {PodUid(it.uid) for it in others if matches_all(terms, it.namespace, it.labels)}):
+            found[shape] = wanted
+    return found
 
 
-def _wanted_by_shape(bounds: Bounds) -> Iterator[tuple[int, set[PodUid]]]:
-    """The index of each shape whose required affinity selects members, with these members."""
-    for index, shape in enumerate(bounds.shapes):
-        others = (each for members in bounds.specs for each in members)
-        sample = shape.members[0]
-        if sample.affinity_terms.required and (wanted := {each.uid for each in others if _wants(sample, each)}):
-            yield index, wanted
-
-
-def _affinity_depths(bounds: Bounds) -> dict[PodUid, int]:
+def _affinity_depths(wanting: dict[Shape, set[PodUid]]) -> dict[PodUid, int]:
     """The number of members that must be placed in a chain before each member. Members without any are left out."""
     depths: dict[PodUid, int] = {}
-    wanting = list(_wanted_by_shape(bounds))
     for _ in wanting:
-        for index, wanted in wanting:
+        for shape, wanted in wanting.items():
             depth = 1 + min(depths.get(uid, 0) for uid in wanted)
-            depths.update((each.uid, depth) for each in bounds.shapes[index].members if each.uid not in wanted)
+            depths.update((each.uid, depth) for each in shape.members if each.uid not in wanted)
     return depths
 
 
-def _room_by_domain(bounds: Bounds) -> tuple[set[PodUid], NDArray[np.float64]]:
+def _room_by_domain(bounds: Bounds, wanting: dict[Shape, set[PodUid]]) -> tuple[set[PodUid], NDArray[np.float64]]:
     """The members that affinity ties together, and by row the slots for them in the row's domain."""
     near, room = set[PodUid](), np.zeros(len(bounds.table.live))
-    for index, wanted in _wanted_by_shape(bounds):
-        shape = bounds.shapes[index]
+    for shape, wanted in wanting.items():
         near.update(wanted, (each.uid for each in shape.members))
         codes = bounds.table.label(shape.members[0].affinity_terms.required[0].topology_key).codes
         slots = np.minimum(shape.slots, 1) if shape.apart_by else shape.slots
