@@ -56,6 +56,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         world = with_gang(nodes, members)
         first_ms, again = attempt_ms(world), ""
         if not world.bindings:
+            world.tick(1)
             world.queue.activate(members[:1])
             again = f"{attempt_ms(world):.1f}"
         print(f"{name:24}{first_ms:10.1f}{again:>10}{len(world.bindings):8}", flush=True)

@@ -116,3 +116,14 @@ def test_slow_plugins_end_an_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(NodePorts, "pre_filter", real)
     world.tick(61)
     assert num_assumed(world) == 20
+
+
+def test_a_changed_number_is_not_written_to_every_member_each_time() -> None:
+    world, patches = with_gang(members_of("g", 100, cpu="1")), []
+    for cpu, after_s in ((30, 0), (31, 5), (32, 5), (33, 100)):
+        world.tick(after_s)
+        world.set_node(a_node("n1", cpu=str(cpu)))
+        world.asked()
+        patches.append(len(world.patches_sent))
+    assert patches == [100, 100, 100, 200]
+    assert "34 scheduled" in world.message("g-99")

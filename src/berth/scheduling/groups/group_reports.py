@@ -6,6 +6,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``updatePodGroupCondition``.
 """
 
 import math
+import re
 from collections import deque
 from datetime import UTC, datetime
 from typing import Final
@@ -34,6 +35,8 @@ _LONGEST_BACKOFF_S: Final = 300.0
 _RENEW_S: Final = 1800.0  # API servers keep an event for an hour
 _MAX_TEXT: Final = 4000  # characters; two such texts fit into a condition
 _FEW_MEMBERS: Final = 16  # more members get no event for each change of a number
+_RETELL_PER_MEMBER_S: Final = 1.0  # their writes would use up the rate limit of other pods
+_NUMBER: Final = re.compile(r"\d+")
 _UNSCHEDULABLE: Final = unschedulable()
 _SCHEDULED: Final = Condition(status="True", reason="Scheduled")
 
@@ -53,6 +56,16 @@ class _Report(msgspec.Struct, eq=False):
     said: str = ""  # in the last warning
     said_at_s: float = -math.inf
     told: dict[PodUid, tuple[str, str | None]] = {}  # the last message and nomination of each pending member
+    told_at_s: float = -math.inf  # the last time at which all members got their present messages
+
+    def may_skip(self, uid: PodUid, message: str, nominated: str | None, now_s: float) -> bool:
+        """True if a member of a large group was lately told the same, apart from numbers."""
+        size, last = len(self.group.pending), self.told.get(uid)
+        if now_s >= self.told_at_s + size * _RETELL_PER_MEMBER_S:
+            self.told_at_s = now_s
+        if last is None or size <= _FEW_MEMBERS or now_s == self.told_at_s:
+            return False
+        return last[1] == nominated and (last[0] == message or _NUMBER.split(last[0]) == _NUMBER.split(message))
 
 
 class GroupReports:
@@ -103,9 +116,11 @@ class GroupReports:
         pod = self._parts.cluster.pending(member)
         if pod is None:
             return
-        told = self._report(group, pod.spec.scheduler_name).told
+        report = self._report(group, pod.spec.scheduler_name)
         message, nominated = news = failure.status.message, failure.nominated_node_name
-        is_news, told[pod.uid] = told.get(pod.uid) != news, news
+        if report.may_skip(pod.uid, message, nominated, self._tasks.now_s):
+            return
+        is_news, report.told[pod.uid] = report.told.get(pod.uid) != news, news
         if is_news:
             self._tasks.emit(failed_scheduling(pod, message))
         is_shown = any(each.message == message for each in pod.status.conditions)
