@@ -11,7 +11,7 @@ from pathlib import Path
 
 from berth.cli.invocation import typed
 from berth.config.options import MAX_PORT
-from berth.config.versions import row_of
+from berth.config.versions import ROWS
 from berth.sandbox.api_server import ServerOptions
 from berth.sandbox.kubeconfig import check_replaceable
 from berth.sandbox.nodes.hollow import zoned_nodes
@@ -61,7 +61,8 @@ def _port(text: str) -> int:
 
 
 def _gates_for_groups(minor: str) -> str:
-    known = (gate for gate in ("GenericWorkload", "GangScheduling") if gate in row_of(minor).gates)
+    (row,) = (each for each in ROWS if each.minor == minor)
+    known = (gate for gate in ("GenericWorkload", "GangScheduling") if gate in row.gates)
     return "--feature-gates=" + ",".join(f"{gate}=true" for gate in known)
 
 
