@@ -130,6 +130,7 @@ class Groups:
 
     Attributes:
         kinds: from `built_in_kinds`. Empty if the built-in form is off.
+        epoch: grows with each change of an object.
         changed: the keys of changed groups. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
     """
@@ -139,6 +140,7 @@ class Groups:
         self._groups: dict[GroupKey, Group] = {}
         self._label_profiles: frozenset[str] = frozenset()
         self._arrivals = count()
+        self.epoch = 0
         self.changed: dict[GroupKey, None] = {}
         self.lost: list[tuple[GroupKey, PlacedPod]] = []
         self._kind_of: dict[Form, Kind[Any]] = {
@@ -269,6 +271,7 @@ class Groups:
     def _object_changed(self, form: Form, old: Any, new: Any) -> None:
         meta = (new or old).metadata
         group = self._ensure(form, meta.namespace, meta.name)
+        self.epoch += 1
         old_parent = group.spec.parent
         group.object, group.spec = new, self._spec_of(new)
         if new is None:

@@ -10,7 +10,8 @@ Caches compare pods in these ways:
     `spec_template`  spec                                                 hints that read only the spec
     `template`       namespace, labels, owners, spec                      all other cached hints
     `label_set`      namespace, labels                                    counts of the pods that a selector matches
-    `class_key`      `label_set`, deletion, resources, ports, affinity    pods on nodes, in what-ifs
+    `class_key`      `label_set`, deletion, resources, ports, affinity,   pods on nodes, in what-ifs
+                     group, priority
     signature        the fields that the plugins of a profile read        cached filter results and scores
 
 The spec never includes node name and volumes: the volume of the service account has another name in each pod. A pod
@@ -311,4 +312,6 @@ class PodInfo:
     def class_key(self) -> Hashable:
         terminating, taken = self.pod.metadata.deletion_timestamp is not None, tuple(self.taken.items())
         own = self.uid if self.volumes else ""
-        return self.label_set, terminating, taken, self.host_ports, self.affinity_terms.carried, own
+        spec, terms = self.pod.spec, self.affinity_terms.carried
+        group = spec.scheduling_group or spec.scheduler_name  # a label names a group only in some profiles
+        return self.label_set, terminating, taken, self.host_ports, terms, own, group, self.priority

@@ -36,6 +36,7 @@ from berth.framework.interface import (
 )
 from berth.framework.status import SKIP, SUCCESS, Code, PluginError, Status, unschedulable
 from berth.framework.user_calls import BackgroundCall, Limits, PreEnqueueFailed
+from berth.plugins.default_preemption.plugin import whole_units
 
 if TYPE_CHECKING:
     from berth.extending.placement_answers import PlacementAnswers
@@ -185,7 +186,7 @@ class Adapter:
             if type(victim) is not Pod or info_of(victim).uid not in there:
                 raise wrong_answer("post_filter", victim, f"only pods of node {answer.node_name}")
         victims = dict.fromkeys(there[info_of(each).uid] for each in answer.pods)
-        ordered = tuple(sorted(victims, key=lambda each: -each.priority))
+        ordered = whole_units(self._link.handle.cluster, tuple(sorted(victims, key=lambda each: -each.priority)))
         return Eviction(preemptor=pod, node_name=answer.node_name, victims=ordered, plugin=self.name)
 
     # -- scores ---------------------------------------------------------------------------------------------------

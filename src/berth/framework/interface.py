@@ -166,6 +166,7 @@ class Eviction(msgspec.Struct, frozen=True, kw_only=True, eq=False):
     node_name: str
     victims: tuple[PodInfo, ...]
     plugin: str
+    violations: int = 0  # victims that exceed a disruption budget
 
 
 class PostFilterResult(NamedTuple):

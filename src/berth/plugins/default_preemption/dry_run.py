@@ -7,7 +7,7 @@ fits beside a pod, this pod is a victim.
 Source: k8s pkg/scheduler/framework/plugins/defaultpreemption/default_preemption.go, ``SelectVictimsOnDomain``.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import Final
 
@@ -48,6 +48,14 @@ class DryRun(msgspec.Struct, frozen=True, eq=False):
         """int64, shape (nodes,): the number of victims that violate a budget."""
         return self.ranked.count(self.is_victim & self.violates_budget)
 
+    def sizes(self, victims: Indices) -> Amounts:
+        """int64: the number of pods that each of the *victims* stands for."""
+        return np.ones(len(victims), dtype=np.int64)
+
+    def broken_gangs(self) -> Amounts:
+        """int64, shape (nodes,): the number of gangs that fall below their minimum."""
+        return np.zeros(len(self.ranked.rows), dtype=np.int64)
+
     def victims(self, node: int) -> tuple[PodInfo, ...]:
         """The victims on one node, most important first."""
         pods = self.ranked.pods
@@ -58,22 +66,32 @@ class DryRun(msgspec.Struct, frozen=True, eq=False):
 def select_victims(ranked: RankedPods, statuses: NodeStatuses, budgets: Iterable[PodDisruptionBudget]) -> DryRun:
     pods = ranked.pods
     violates_budget = _violations(budgets, pods)
-    num_pods = np.bincount(pods.nodes, minlength=len(ranked.rows))
-    nodes, empty = np.flatnonzero(num_pods), np.flatnonzero(num_pods == 0)
-    rejected = [(NO_VICTIMS, empty)] if len(empty) else []
+    what_if, nodes, rejected = remove_all(ranked, statuses, np.arange(len(ranked.rows)))
     is_victim = np.zeros(len(pods), dtype=np.bool_)
-    if len(pods):
-        what_if, order = statuses.what_if(ranked.rows, pods), np.arange(len(pods))
-        what_if.move(order, -1)
-        results = what_if.run(nodes)
-        reasons = distinct(results[results != 0])[::-1]  # errors are negative; this keeps them in the order of nodes
-        rejected += [(what_if.status(each), nodes[results == each]) for each in reasons.tolist()]
-        nodes = nodes[results == 0]
+    if what_if is not None:
+        order = np.arange(len(pods))
         if np.count_nonzero(violates_budget):
             order = np.argsort(2 * pods.nodes + ~violates_budget, kind="stable")
-        _reprieve(what_if, nodes, num_pods, order, is_victim)
+        _reprieve(what_if, nodes, np.bincount(pods.nodes), order, is_victim)
     has_victims = ranked.count(is_victim)[nodes] > 0
     return DryRun(ranked, is_victim, violates_budget, rejected, nodes[has_victims], nodes[~has_victims])
+
+
+def remove_all(
+    ranked: RankedPods, statuses: NodeStatuses, nodes: Indices
+) -> tuple[WhatIfFilters | None, Indices, list[tuple[Status, Indices]]]:
+    """A what-if without the ranked pods, the *nodes* where the preemptor then fits, and the others by reason."""
+    has_pods = np.bincount(ranked.pods.nodes, minlength=len(ranked.rows))[nodes] > 0
+    nodes, empty = nodes[has_pods], nodes[~has_pods]
+    rejected = [(NO_VICTIMS, empty)] if len(empty) else []
+    if not len(nodes):
+        return None, nodes, rejected
+    what_if = statuses.what_if(ranked.rows, ranked.pods)
+    what_if.move(np.arange(len(ranked.pods)), -1)
+    results = what_if.run(nodes)
+    reasons = distinct(results[results != 0])[::-1]  # errors are negative; this keeps them in the order of nodes
+    rejected += [(what_if.status(each), nodes[results == each]) for each in reasons.tolist()]
+    return what_if, nodes[results == 0], rejected
 
 
 def _reprieve(what_if: WhatIfFilters, nodes: Indices, num_pods: Amounts, order: Indices, is_victim: Mask) -> None:
@@ -95,6 +113,18 @@ def _violations(budgets: Iterable[PodDisruptionBudget], pods: MovablePods) -> Ma
     Source: k8s pkg/scheduler/framework/preemption/util.go, ``FilterPodsWithPDBViolation``.
     """
     violates: Mask = np.zeros(len(pods), dtype=np.bool_)
+    for budget, covered in covered_by(budgets, pods):
+        nodes = pods.nodes[covered]
+        per_node = np.bincount(nodes)
+        earlier_on_node = np.arange(len(nodes)) - (np.cumsum(per_node) - per_node)[nodes]
+        violates[covered[earlier_on_node >= budget.status.disruptions_allowed]] = True
+    return violates
+
+
+def covered_by(
+    budgets: Iterable[PodDisruptionBudget], pods: MovablePods
+) -> Iterator[tuple[PodDisruptionBudget, Indices]]:
+    """Each budget that covers some of the *pods*, with these pods."""
     namespaces = {sample.pod.metadata.namespace for sample in pods.samples}
     for budget in budgets:
         if budget.metadata.namespace not in namespaces:
@@ -102,11 +132,8 @@ def _violations(budgets: Iterable[PodDisruptionBudget], pods: MovablePods) -> Ma
         covered = np.flatnonzero(pods.weights(partial(_covers, budget)))
         if disrupted := budget.status.disrupted_pods:  # the budget has counted these already
             covered = covered[[pods.pod(index).pod.metadata.name not in disrupted for index in covered.tolist()]]
-        nodes = pods.nodes[covered]
-        per_node = np.bincount(nodes)
-        earlier_on_node = np.arange(len(nodes)) - (np.cumsum(per_node) - per_node)[nodes]
-        violates[covered[earlier_on_node >= budget.status.disruptions_allowed]] = True
-    return violates
+        if len(covered):
+            yield budget, covered
 
 
 def _covers(budget: PodDisruptionBudget, pod: PodInfo) -> bool:

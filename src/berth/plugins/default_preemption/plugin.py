@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.cluster.cache import Cluster
 from berth.cluster.columns import Indices, Rows
 from berth.cluster.kinds import POD_DISRUPTION_BUDGET
 from berth.cluster.objects import Kind
@@ -47,7 +48,7 @@ class DefaultPreemption:
     preempts = True
 
     def __init__(self, args: DefaultPreemptionArgs | None, handle: Handle, ranking: Ranking | None = None) -> None:
-        self._table, self._objects = handle.cluster.table, handle.cluster.objects
+        self._cluster, self._table, self._objects = handle.cluster, handle.cluster.table, handle.cluster.objects
         self._preemption_backoff, self._clock = handle.cluster.preemption_backoff, handle.clock or _no_time
         self._args = args or _DEFAULT_ARGS
         self._ranking = ranking or Ranking(self._table)
@@ -84,7 +85,8 @@ class DefaultPreemption:
         rows = statuses.unschedulable_rows()
         if not len(rows):
             preemption.helps_nowhere(pod)
-        key = self.name, pod.priority, frozenset(self._preemptions.stuck), self._ranking.epoch
+        groups = self._cluster.groups
+        key = self.name, pod.priority, frozenset(self._preemptions.stuck), self._ranking.epoch, groups and groups.epoch
         message = statuses.cached_message(key)
         if message is None:
             self._ranking.catch_up(state.progress)
@@ -103,8 +105,13 @@ class DefaultPreemption:
 
     def dry_run(self, pod: PodInfo, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
-        ranked = self._ranking.below(pod.priority, rows, self._preemptions.stuck)
-        return select_victims(ranked, statuses, self._objects.list(POD_DISRUPTION_BUDGET))
+        groups, budgets = self._cluster.groups, self._objects.list(POD_DISRUPTION_BUDGET)
+        if groups is None or not any(group.placed for group in groups):
+            return select_victims(self._ranking.below(pod.priority, rows, self._preemptions.stuck), statuses, budgets)
+        from berth.plugins.default_preemption import victim_units  # noqa: PLC0415 - for a lighter start
+
+        units = victim_units.victim_units(self._cluster, groups, self._ranking, pod.priority)
+        return victim_units.select_units(units, statuses, budgets, rows)
 
     def _why_not_eligible(self, pod: Pod) -> str:
         """The reason if the pod must not preempt on any node; empty if it may."""
@@ -121,20 +128,15 @@ class DefaultPreemption:
         name = pod.pod.status.nominated_node_name
         if not name or statuses.get(name).code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return None
-        row = self._table.row_of(name)
-        there = () if row is None else self._table.pods(row).values()
-        victims = tuple(other for other in there if self._is_terminating_victim(pod, other))
-        return self._eviction(pod, name, victims) if victims else None
-
-    def _is_terminating_victim(self, pod: PodInfo, other: PodInfo) -> bool:
-        return other.priority < pod.priority and _is_preempted(other.pod) and other.uid not in self._preemptions.stuck
+        victims = terminating_victims(self._cluster, name, pod.priority)
+        return Eviction(preemptor=pod, node_name=name, victims=victims, plugin=self.name) if victims else None
 
     def _choose(self, state: CycleState, pod: PodInfo, found: DryRun) -> PostFilterResult:
         review, rows = state.get(REVIEW_VICTIMS), found.ranked.rows
+        violations = found.violations()
         if review is None:  # the dry run covers all nodes anyway, so by default the best of all is chosen
             node = pick_candidate(found, found.candidates if self._args == _DEFAULT_ARGS else self._sampled(pod, found))
-            return self._evict(pod, self._table.name(rows.item(node)), found.victims(node))
-        violations = found.violations()
+            return self._evict(pod, self._table.name(rows.item(node)), found.victims(node), violations.item(node))
         offered: dict[str, Victims] = {
             self._table.name(rows.item(node)): Victims(found.victims(node), violations.item(node))
             for node in self._sampled(pod, found).tolist()
@@ -145,8 +147,10 @@ class DefaultPreemption:
             return _failed(error(str(fault)))
         if not left:
             return _failed(unschedulable("no candidate node for preemption"))
-        node_name = pick_reviewed(left)
-        return self._evict(pod, node_name, left[node_name].pods)
+        node_name = pick_reviewed(
+            {name: Victims(whole_units(self._cluster, each.pods), each.violations) for name, each in left.items()}
+        )
+        return self._evict(pod, node_name, left[node_name].pods, left[node_name].violations)
 
     def _sampled(self, pod: PodInfo, found: DryRun) -> Indices:
         index_of = {row: index for index, row in enumerate(found.ranked.rows.tolist())}
@@ -154,16 +158,16 @@ class DefaultPreemption:
         offset = zlib.crc32(pod.uid.encode()) % len(order)
         return sample_candidates(found, order[offset:] + order[:offset], num_candidates(self._args, len(order)))
 
-    def _evict(self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...]) -> PostFilterResult:
+    def _evict(self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...], violations: int) -> PostFilterResult:
+        victims = whole_units(self._cluster, victims)
         self._preemption_backoff.evicted_for(pod.pod)
         text = f"preemption: found a potential placement for pod on node {node_name}, preempting {len(victims)} victims"
         preemption.node_chosen(pod, node_name)
-        eviction = self._eviction(pod, node_name, victims)
+        eviction = Eviction(
+            preemptor=pod, node_name=node_name, victims=victims, plugin=self.name, violations=violations
+        )
         status = Status(Code.SUCCESS, (text,)) if self._has_success_message else SUCCESS
         return PostFilterResult(status, node_name, eviction)
-
-    def _eviction(self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...]) -> Eviction:
-        return Eviction(preemptor=pod, node_name=node_name, victims=victims, plugin=self.name)
 
     def _errors(self, found: DryRun) -> list[str]:
         errors = [status.message for status, _ in found.rejected if status.code is Code.ERROR]
@@ -172,6 +176,27 @@ class DefaultPreemption:
             for row in found.ranked.rows[found.without_victims].tolist()
         ]
         return errors
+
+
+def whole_units(cluster: Cluster, victims: tuple[PodInfo, ...]) -> tuple[PodInfo, ...]:
+    """The victims, and the members of groups that must be evicted with them."""
+    if cluster.groups is None:
+        return victims
+    from berth.plugins.default_preemption.victim_units import with_whole_groups  # noqa: PLC0415 - for a lighter start
+
+    return with_whole_groups(cluster.groups, victims)
+
+
+def terminating_victims(cluster: Cluster, node_name: str, priority: int) -> tuple[PodInfo, ...]:
+    """The preempted pods on a node that a preemptor with this priority must wait for."""
+    row = cluster.table.row_of(node_name)
+    there = () if row is None else cluster.table.pods(row).values()
+    victims = (pod for pod in there if _is_preempted(pod.pod) and pod.uid not in cluster.preemptions.stuck)
+    if cluster.groups is None:
+        return tuple(pod for pod in victims if pod.priority < priority)
+    from berth.plugins.default_preemption.victim_units import membership  # noqa: PLC0415 - for a lighter start
+
+    return tuple(pod for pod in victims if membership(cluster.groups, pod).priority < priority)
 
 
 def _is_preempted(pod: Pod) -> bool:
