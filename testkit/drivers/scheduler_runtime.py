@@ -148,7 +148,7 @@ class Notes(Observer):
     def attempt_finished(self, result: str, _profile: str, _seconds: float) -> None:
         self.ends.append(result)
 
-    def preemption_executed(self, ok: bool, _seconds: float) -> None:
+    def preemption_executed(self, ok: bool, _seconds: float, _preemptor: str = "pod") -> None:
         self.evictions.append(ok)
 
     def claim_created(self, ok: bool) -> None:

@@ -174,6 +174,14 @@ class Cluster:
             raise CacheError(f"pod {_named(info)} wasn't assumed so cannot be forgotten")
         self._displace(placed)
 
+    def hide(self, pod: PodInfo) -> None:
+        """Take a pod off its node, for the filters only. `show` must undo this within the cycle."""
+        self.table.remove_pod(pod.uid, pod.pod.spec.node_name)
+
+    def show(self, pod: PodInfo) -> None:
+        """The opposite of `hide`. Either may come first."""
+        self.table.add_pod(pod, pod.pod.spec.node_name)
+
     def add_pod(self, pod: Pod) -> None:
         """Record that the API server shows *pod* bound: a new pod, or one of ours confirmed.
 

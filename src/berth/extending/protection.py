@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Sequence
 from numbers import Real
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import numpy as np
 from msgspec import Meta
@@ -23,6 +23,9 @@ from berth.framework.status import PluginError, Status
 from berth.framework.user_calls import Limits
 from berth.plugins.default_preemption.plugin import DefaultPreemption
 from berth.plugins.default_preemption.ranking import Ranking
+
+if TYPE_CHECKING:
+    from berth.framework.group_interface import GroupPostFilterResult, UnfitGroup
 
 
 class PreemptionArgs(Args, frozen=True):
@@ -101,6 +104,12 @@ class ProtectingAdapter(Adapter):
         except PluginError as fault:
             raise PluginError(f'running PostFilter plugin "{self.name}": {fault}') from fault
         return self._preemption.post_filter(state, pod, statuses)
+
+    def pod_group_post_filter(self, group: "UnfitGroup") -> "GroupPostFilterResult":
+        """The member with the lowest priority stands for the group."""
+        view = self._view(CycleState(), min(group.members, key=lambda member: member.priority))
+        self._ranking.protect(group.priority, self._link.clock(), lambda names: self._ask(view, names))
+        return self._preemption.pod_group_post_filter(group)
 
     def _ask(self, pod: Pod, class_names: list[str]) -> dict[str, float]:
         def ask() -> dict[str, float]:

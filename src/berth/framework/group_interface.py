@@ -3,16 +3,21 @@
 Source: k8s staging/src/k8s.io/kube-scheduler/framework/interface.go.
 """
 
-from collections.abc import Callable, Sequence
-from typing import Protocol
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple, Protocol
 
 import msgspec
 
-from berth.cluster.columns import Rows
-from berth.cluster.groups import Group
+from berth.api.meta import PodUid
+from berth.cluster.columns import Amounts, Indices, Rows
+from berth.cluster.groups import Group, Groups
+from berth.cluster.node_view import MovablePods
 from berth.cluster.pods import PodInfo
-from berth.framework.interface import Plugin, PostFilterResult, Scores
+from berth.cluster.preemption_rounds import PreemptionRound
+from berth.framework.cycle_state import CycleState
+from berth.framework.interface import NodeStatuses, Plugin, Scores
 from berth.framework.status import Status
+from berth.framework.unfinished import Progress
 
 
 class PodGroupInfo(msgspec.Struct, frozen=True, kw_only=True):
@@ -67,8 +72,103 @@ class PlacementFeasiblePlugin(Plugin, Protocol):
         """Success, wait if the remaining members may still suffice, or unschedulable."""
 
 
+class MemberShape(msgspec.Struct, frozen=True, eq=False):
+    """Members with one spec.
+
+    Attributes:
+        feasible, statuses: the results of Filter for one of them alone.
+        slots: the most such members on each live row, if the pods at the given indices were removed.
+    """
+
+    count: int
+    feasible: Rows
+    statuses: NodeStatuses
+    slots: Callable[[MovablePods, Indices], Amounts]
+
+
+class GroupFit(msgspec.Struct, frozen=True, eq=False):
+    """A decision that was undone again.
+
+    Attributes:
+        members: the members that fit, with the names of their nodes. Empty if they are too few.
+        holds: runs Filter and Reserve for them again, on the same nodes. True if all pass.
+    """
+
+    status: Status
+    members: tuple[PodInfo, ...]
+    holds: Callable[[], bool]
+
+
+class UnfitGroup(Protocol):
+    """A group that did not fit. Its methods see the cluster as it is at the call, and leave it unchanged.
+
+    Attributes:
+        members: the queued members. At least ``needed`` of them must fit.
+        states: the states of the members that were tried.
+        nominated: the nominated nodes of the members. They hold no room during the cycle.
+        round: the preemption under way.
+        topology_key: the node label whose value all members must share, or empty.
+    """
+
+    groups: Groups
+    root: Group
+    leaves: list[Group]
+    members: list[PodInfo]
+    needed: int
+    priority: int
+    states: dict[PodUid, CycleState]
+    nominated: dict[PodUid, str]
+    round: PreemptionRound | None
+    topology_key: str
+    progress: Progress | None
+
+    @property
+    def steps(self) -> int:
+        """The work of PodGroupPostFilter so far. The cycle of an ordinary pod is one step."""
+
+    def spend(self, steps: int) -> None:
+        """Count work of the plugin itself."""
+
+    def shapes(self) -> list[MemberShape]:
+        """The most frequent shapes."""
+
+    def may_repel(self, pod: PodInfo) -> bool:
+        """True if *pod* may keep members off other nodes than its own, by anti-affinity or by a shared claim."""
+
+    def most(self, rows: Rows) -> int:
+        """A cheap upper bound for the members that fit on *rows*."""
+
+    def place(self, rows: Rows) -> GroupFit:
+        """Decide again, on *rows*. Raises `PluginError` if a plugin fails."""
+
+    def fits(self, member: PodInfo) -> bool:
+        """True if the member passes the filters on the node that it names."""
+
+    def is_ruled_out(self, member: PodInfo, node_name: str) -> bool:
+        """True if no eviction can make the node suit the member."""
+
+
+class GroupPostFilterResult(NamedTuple):
+    """The result of PodGroupPostFilter. The status is success if the group may fit soon.
+
+    Attributes:
+        nominations: the new nodes of the members. The other members lose their nominations.
+        victims: the pods that must end first, terminating ones included.
+        violations: the number of victims that exceed a disruption budget.
+        disruptions: the number of evicted units that belong to groups.
+        is_ongoing: True if these victims were chosen in an earlier attempt.
+    """
+
+    status: Status
+    nominations: Mapping[PodUid, str] = {}
+    victims: tuple[PodInfo, ...] = ()
+    violations: int = 0
+    disruptions: int = 0
+    is_ongoing: bool = False
+
+
 class PodGroupPostFilterPlugin(Plugin, Protocol):
     """Tries to make room when a group does not fit."""
 
-    def pod_group_post_filter(self, group: PodGroupInfo, decide: Callable[[], Status]) -> PostFilterResult:
+    def pod_group_post_filter(self, group: UnfitGroup) -> GroupPostFilterResult:
         """The next plugin runs only if the status is unschedulable."""

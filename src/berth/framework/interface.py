@@ -167,6 +167,8 @@ class Eviction(msgspec.Struct, frozen=True, kw_only=True, eq=False):
     victims: tuple[PodInfo, ...]
     plugin: str
     violations: int = 0  # victims that exceed a disruption budget
+    preemptor_type: str = "pod"
+    group_uid: str = ""  # set if the preemptor stands for its group
 
 
 class PostFilterResult(NamedTuple):

@@ -17,6 +17,8 @@ def exponential(start: float, factor: float, count: int) -> tuple[float, ...]:
 EXTENSION_POINT: Final = exponential(0.0001, 2, 12)
 ATTEMPT: Final = exponential(0.001, 2, 15)
 VICTIMS: Final = exponential(1, 2, 7)
+GROUP_VICTIMS: Final = exponential(1, 2, 11)
+PREEMPTION: Final = exponential(0.001, 2, 16)
 SLI: Final = exponential(0.01, 2, 20)
 ATTEMPTS: Final = exponential(1, 2, 5)
 PLUGIN: Final = exponential(0.00001, 1.5, 20)

@@ -11,6 +11,7 @@ class GroupFamilies:
     """They are registered at the start if the gate GenericWorkload is on, else with the first group."""
 
     def __init__(self, registry: MetricRegistry) -> None:
+        self._preemption(registry)
         self.attempts = registry.counter(
             "scheduler_podgroup_schedule_attempts_total",
             "Attempts to schedule pod groups: scheduled, unschedulable, waiting_on_preemption or error.",
@@ -43,4 +44,33 @@ class GroupFamilies:
         )
         self.waiting = registry.gauge(
             "berth_pod_groups_waiting", "Pod groups that wait, by the cause, such as quorum, room or bind.", ("cause",)
+        )
+
+    def _preemption(self, registry: MetricRegistry) -> None:
+        self.preemption_attempts = registry.counter(
+            "scheduler_workload_preemption_attempts_total", "Pod groups for which preemption was tried.", ("result",)
+        )
+        self.preemption_victims = registry.histogram(
+            "scheduler_workload_preemption_victims", "Number of pods that a pod group evicts.", buckets.GROUP_VICTIMS
+        )
+        self.disruptions = registry.histogram(
+            "scheduler_preemption_workload_disruptions",
+            "Number of whole groups and single members that a pod group evicts.",
+            buckets.GROUP_VICTIMS,
+            ("preemptor",),
+        )
+        self.violations = registry.counter(
+            "scheduler_preemption_pdb_violations_total", "Victims that exceed a disruption budget.", ("preemptor",)
+        )
+        self.evaluation_duration = registry.histogram(
+            "scheduler_preemption_evaluation_duration_seconds",
+            "Time in seconds of the search for victims.",
+            buckets.PREEMPTION,
+            ("preemptor", "result"),
+        )
+        self.execution_duration = registry.histogram(
+            "scheduler_preemption_execution_duration_seconds",
+            "Time in seconds of the deletion of the victims.",
+            buckets.PREEMPTION,
+            ("preemptor", "result"),
         )

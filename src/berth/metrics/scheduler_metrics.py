@@ -367,15 +367,29 @@ class SchedulerMetrics(Observer):
 
     # -- preemption -----------------------------------------------------------------------------------------------
 
-    def preemption_attempted(self) -> None:
-        self._cycle.preemption_attempts[()].inc()
+    def preemption_evaluated(self, preemptor: str, result: str, seconds: float) -> None:
+        if preemptor == "pod":
+            self._cycle.preemption_attempts[()].inc()
+        else:
+            self._groups.preemption_attempts[result,].inc()
+        if self._has_groups():
+            self._groups.evaluation_duration[preemptor, result].observe(seconds)
 
-    def preemption_chosen(self, victims: int) -> None:
-        self._cycle.preemption_victims[()].observe(victims)
+    def victims_chosen(self, preemptor: str, victims: int, violations: int, disruptions: int) -> None:
+        (self._cycle if preemptor == "pod" else self._groups).preemption_victims[()].observe(victims)
+        if disruptions:
+            self._groups.disruptions[preemptor,].observe(disruptions)
+        if violations and self._has_groups():
+            self._groups.violations[preemptor,].value += violations
 
-    def preemption_executed(self, ok: bool, seconds: float) -> None:
+    def _has_groups(self) -> bool:
+        return "_groups" in vars(self)
+
+    def preemption_executed(self, ok: bool, seconds: float, preemptor: str = "pod") -> None:
+        result = "success" if ok else "error"
+        if self._has_groups():
+            self._groups.execution_duration[preemptor, result].observe(seconds)
         if self._cycle.preemption_executions is not None and self._cycle.preemption_duration is not None:
-            result = "success" if ok else "error"
             self._cycle.preemption_executions[result,].inc()
             self._cycle.preemption_duration[result,].observe(seconds)
 

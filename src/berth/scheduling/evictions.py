@@ -24,7 +24,7 @@ from berth.cluster.pods import PodInfo
 from berth.framework.interface import Eviction
 from berth.framework.status import unschedulable
 from berth.log_lines import preemption
-from berth.plugins.default_preemption.plugin import DISRUPTION_TARGET, PREEMPTION_BY_SCHEDULER
+from berth.plugins.default_preemption.plugin import DISRUPTION_TARGET, PREEMPTION_BY_SCHEDULER, whole_units
 from berth.queueing.entries import QueueEntry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import Bindings
@@ -83,13 +83,13 @@ class Evictions:
             if known is None or known.eviction.node_name != eviction.node_name:
                 self._terminating[entry.uid] = _Terminating(eviction)
             return False
-        self._parts.observer.preemption_chosen(len(eviction.victims))
-        displaced = [other for other in self._ours_on(eviction.node_name) if other.priority < entry.info.priority]
-        for other in displaced:
-            self._retry_elsewhere(other)
+        # If a deletion on another node fails, the last victim stays. So the next attempt chooses its group again.
+        victims.sort(key=lambda victim: victim.pod.spec.node_name == eviction.node_name)
+        self._parts.observer.victims_chosen("pod", len(eviction.victims), eviction.violations, 0)
+        displaced = self.displace(eviction.node_name, entry.info.priority)
         self._cluster.preemptions.started(entry.uid)
         self.running += 1
-        self._tasks.start(self._preempt(_Preemption(entry, failure, eviction, victims, [it.pod for it in displaced])))
+        self._tasks.start(self._preempt(_Preemption(entry, failure, eviction, victims, displaced)))
         return True
 
     async def _preempt(self, work: _Preemption) -> None:
@@ -120,22 +120,24 @@ class Evictions:
         self._tasks.emit(failed_scheduling(pod, work.failure.status.message))
         preemption.begins(pod, eviction.node_name, len(eviction.victims), len(work.victims))
         await self._tasks.write(work.failure.patch(pod, urgent=True))
-        ok = await self._clear_nominations(work.displaced)
+        ok = await self.clear_nominations(work.displaced)
         *others, last = work.victims  # the last deletion wakes the preemptor, so it follows all others
-        fault = await self._evict_all(eviction, others, stop_early=False)
+        has_begun = bool(others) and self._cluster.pending(pod) is not None
+        fault = await self.evict_all(eviction, others, stop_early=False)
         if fault is None:
             self._cluster.preemptions.reached_last(pod.uid, last.uid)
             newest = self._cluster.newest(last.pod)
             if newest is None or newest.metadata.deletion_timestamp is not None:
                 self._cluster.preemptions.pod_terminates(last.uid)
-            fault = await self._evict(eviction, last)
+            ends_unit = has_begun and len(whole_units(self._cluster, (last,))) > 1
+            fault = await self._evict(eviction, last, anyway=ends_unit)
         ok &= fault is None
         preemption.ended(pod, eviction.node_name, ok=ok)
         return ok
 
     async def _evict_then_report(self, work: _Preemption) -> bool:
         failure, pod = work.failure, self._cluster.pending(work.entry.pod) or work.entry.pod
-        fault = await self._evict_all(work.eviction, work.victims, stop_early=True)
+        fault = await self.evict_all(work.eviction, work.victims, stop_early=True)
         if fault is not None:
             message = f"preemption: {fault}"
             if failure.fit_error is not None:
@@ -144,14 +146,14 @@ class Evictions:
         self._tasks.emit(failed_scheduling(pod, failure.status.message))
         self._tasks.emit(Write(0, failure.patch(pod, urgent=fault is None)))
         if fault is None:
-            await self._clear_nominations(work.displaced)
+            await self.clear_nominations(work.displaced)
         return fault is None
 
-    async def _clear_nominations(self, pods: Sequence[Pod]) -> bool:
+    async def clear_nominations(self, pods: Sequence[Pod]) -> bool:
         writes = [self._tasks.write(_clear_nomination(pod)) for pod in pods]
         return {(await write).result for write in writes} <= {WriteResult.OK, WriteResult.GONE}
 
-    async def _evict_all(self, eviction: Eviction, victims: Sequence[PodInfo], *, stop_early: bool) -> str | None:
+    async def evict_all(self, eviction: Eviction, victims: Sequence[PodInfo], *, stop_early: bool) -> str | None:
         """Evict in parallel. Returns the first error; with *stop_early*, it cancels the other evictions."""
 
         async def evict(victim: PodInfo) -> None:
@@ -166,15 +168,17 @@ class Evictions:
             await task
         return faults[0] if faults else None
 
-    async def _evict(self, eviction: Eviction, victim: PodInfo) -> str | None:
-        """Evict one victim. Returns the error, or None."""
+    async def _evict(self, eviction: Eviction, victim: PodInfo, *, anyway: bool = False) -> str | None:
+        """Evict one victim; with *anyway*, even if the preemptor is gone. Returns the error, or None."""
         preemptor = eviction.preemptor.pod
         if self._cancel_binding(eviction, victim):
             self._tasks.emit(_preempted(eviction, victim.pod, " (in kube-scheduler memory)."))
             return None
-        if self._cluster.pending(preemptor) is None:
+        if self._cluster.pending(preemptor) is None and not (anyway or eviction.group_uid):
             return None
-        answer = await self._tasks.write(_disruption_target(victim.pod, preemptor.spec.scheduler_name))
+        if self._cluster.placed(victim.uid) is None and self._cluster.group_of(victim.pod):
+            return None  # it is gone, or was released with the other members
+        answer = await self._tasks.write(_disruption_target(victim.pod, eviction))
         if is_marked := answer.result is WriteResult.OK:
             answer = await self._tasks.write(DeletePod(victim.pod))
         if answer.result is WriteResult.OK:
@@ -208,9 +212,16 @@ class Evictions:
 
     # -- nominations ----------------------------------------------------------------------------------------------
 
+    def displace(self, node_name: str, priority: int) -> list[Pod]:
+        """End the nominations below *priority* on a node. Returns these pods for `clear_nominations`."""
+        displaced = [other for other in self._ours_on(node_name) if other.priority < priority]
+        for other in displaced:
+            self._retry_elsewhere(other)
+        return [other.pod for other in displaced]
+
     def node_deleted(self, name: str) -> None:
         for info in self._ours_on(name):
-            self._give_up(info, name, f"node {name} is gone")
+            self.give_up(info, name, f"node {name} is gone")
 
     def check_deadlines(self) -> None:
         """Give up nominations whose victims take too long, and retry the pods that may preempt again."""
@@ -221,17 +232,17 @@ class Evictions:
             if not left or cluster.pending(eviction.preemptor.pod) is None or self._nominations.node_of(uid) is None:
                 del self._terminating[uid]
             elif terminating.deadline_s is None:
-                terminating.deadline_s = now_s + self._parts.settings.victim_patience_s + max(map(_grace_s, left))
+                terminating.deadline_s = now_s + self._parts.settings.victim_patience_s + max(map(grace_s, left))
             elif now_s >= terminating.deadline_s:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
-                self._give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
+                self.give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
         self._queue.activate(cluster.preemption_backoff.ended(now_s))
 
     def _ours_on(self, node_name: str) -> list[PodInfo]:
         profiles = self._parts.profiles.by_name
         return [info for info in self._nominations.pods_on(node_name) if info.pod.spec.scheduler_name in profiles]
 
-    def _give_up(self, info: PodInfo, node_name: str, reason: str) -> None:
+    def give_up(self, info: PodInfo, node_name: str, reason: str) -> None:
         self._terminating.pop(info.uid, None)
         pod = self._cluster.pending(info.pod) or info.pod
         note = f"Nomination for node {node_name} given up: {reason}"
@@ -256,12 +267,13 @@ def _clear_nomination(pod: Pod) -> PatchPodStatus:
     return PatchPodStatus(pod, nominated_node_name="", urgent=True)
 
 
-def _disruption_target(victim: Pod, scheduler_name: str) -> PatchPodStatus:
+def _disruption_target(victim: Pod, eviction: Eviction) -> PatchPodStatus:
+    scheduler_name = eviction.preemptor.pod.spec.scheduler_name
     condition = Condition(
         type=DISRUPTION_TARGET,
         status="True",
         reason=PREEMPTION_BY_SCHEDULER,
-        message=f"{scheduler_name}: preempting to accommodate a higher priority pod",
+        message=f"{scheduler_name}: preempting to accommodate a higher priority {eviction.preemptor_type}",
         observed_generation=victim.metadata.generation,
     )
     return PatchPodStatus(victim, condition, urgent=True, only_as_leader=True)
@@ -270,12 +282,13 @@ def _disruption_target(victim: Pod, scheduler_name: str) -> PatchPodStatus:
 def _preempted(eviction: Eviction, victim: Pod, suffix: str = "") -> RecordEvent:
     """The event names only the preemptor's uid, because the preemptor may belong to another tenant."""
     preemptor = eviction.preemptor.pod
-    note = f"Preempted by pod {preemptor.uid} on node {eviction.node_name}{suffix}"
+    uid = eviction.group_uid or preemptor.uid
+    note = f"Preempted by {eviction.preemptor_type} {uid} on node {eviction.node_name}{suffix}"
     return RecordEvent(
         victim, "Normal", "Preempted", "Preempting", note, preemptor.spec.scheduler_name, may_repeat=False
     )
 
 
-def _grace_s(victim: PodInfo) -> int:
+def grace_s(victim: PodInfo) -> int:
     seconds = victim.pod.spec.termination_grace_period_seconds
     return _DEFAULT_GRACE_S if seconds is None else seconds

@@ -63,13 +63,13 @@ class Observer(QueueObserver):
     def claim_created(self, ok: bool) -> None:
         """The creation of a ResourceClaim for extended resources ended."""
 
-    def preemption_attempted(self) -> None:
-        """PostFilter ran in a profile with DefaultPreemption, or with a plugin that preempts like it."""
+    def preemption_evaluated(self, preemptor: str, result: str, seconds: float) -> None:
+        """DefaultPreemption, or a plugin that preempts like it, looked for victims for a ``pod`` or a ``podgroup``."""
 
-    def preemption_chosen(self, victims: int) -> None:
-        """A preemption begins."""
+    def victims_chosen(self, preemptor: str, victims: int, violations: int, disruptions: int) -> None:
+        """A preemption begins. See `GroupPostFilterResult` for the numbers."""
 
-    def preemption_executed(self, ok: bool, seconds: float) -> None:
+    def preemption_executed(self, ok: bool, seconds: float, preemptor: str = "pod") -> None:
         """All victims of a preemption were deleted, or a deletion failed."""
 
     def plugin_failed(self, plugin: str, point: str, kind: str, message: str, /) -> None:

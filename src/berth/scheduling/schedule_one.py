@@ -115,7 +115,7 @@ class Attempts:
         if self._groups is None:
             from berth.scheduling.groups.group_cycle import GroupAttempts  # noqa: PLC0415 - for a lighter start
 
-            self._groups = GroupAttempts(self._parts, self._bindings, self._prepared.append)
+            self._groups = GroupAttempts(self._parts, self._bindings, self._evictions, self._prepared.append)
         return self._groups
 
     def _extender_lines(self) -> ExtenderLines | None:
@@ -250,9 +250,9 @@ def _post_filter(finder: NodeFinder, state: CycleState, pod: PodInfo, fit_error:
         return Failure(unschedulable(fit_error.message), fit_error)
     start_s = steps.now()
     result = run_post_filter(profile, state, pod, finder.statuses(state, pod, fit_error))
-    steps.ran("PostFilter", result.status.code.label, start_s)
+    end_s = steps.ran("PostFilter", result.status.code.label, start_s)
     if any(hasattr(each, "preempts") for each in profile.post_filter):
-        steps.observer.preemption_attempted()
+        steps.observer.preemption_evaluated("pod", result.status.code.label, end_s - start_s)
     log_lines.post_filter_ended(pod, result.status.message, is_error=result.status.code is Code.ERROR)
     fit_error = fit_error.with_post_filter_message(result.status.message)
     status = unschedulable(fit_error.message)

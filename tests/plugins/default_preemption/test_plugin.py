@@ -14,14 +14,14 @@ from testkit.fakes.plugins import Filter, profile_of
 
 from berth.api import policy
 from berth.api.meta import Condition, ObjectMeta, PodUid
-from berth.api.pod import Pod, PodSchedulingGroup
+from berth.api.pod import Pod
 from berth.api.policy import PodDisruptionBudget, PodDisruptionBudgetSpec, PodDisruptionBudgetStatus
 from berth.api.selectors import LabelSelector, Selector, compile_label_selector
 from berth.cluster.kinds import POD_DISRUPTION_BUDGET
 from berth.config.plugin_args import DefaultPreemptionArgs
 from berth.framework.cycle_state import CycleState
 from berth.framework.interface import PostFilterResult
-from berth.framework.status import SUCCESS, Code, unresolvable, unschedulable
+from berth.framework.status import SUCCESS, Code, unresolvable
 from berth.plugins.default_preemption.pick_node import num_candidates
 from berth.plugins.default_preemption.plugin import DefaultPreemption
 from berth.plugins.node_resources.fit import NodeResourcesFit
@@ -229,12 +229,6 @@ def test_a_nominated_pod_may_evict_others_though(case: Case) -> None:
 def test_the_success_message_depends_on_the_version(minor: str, text: str) -> None:
     case = Case([running(f"p{i}", "n1", start=i + 1) for i in range(4)], nodes=["n1"], minor=minor)
     assert (case.run().status.code, case.run().status.message) == (Code.SUCCESS, text)
-
-
-def test_group_members_do_not_preempt_if_the_group_does() -> None:
-    asker = a_pod("asker", priority=HIGH, cpu="3", spec={"scheduling_group": PodSchedulingGroup(pod_group_name="g")})
-    case = Case([running("a", "n1", cpu="4")], asker, ["n1"], minor="1.36", gates={"WorkloadAwarePreemption": True})
-    assert case.run().status == unschedulable("preemption: not eligible due to workload aware preemption enabled")
 
 
 def test_the_selector_of_a_budget_is_read_once_and_only_if_its_pods_may_go(monkeypatch: pytest.MonkeyPatch) -> None:

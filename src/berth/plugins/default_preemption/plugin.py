@@ -11,7 +11,7 @@ pkg/scheduler/framework/preemption/preemption.go; KEP-4832.
 import zlib
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -32,10 +32,13 @@ from berth.plugins.default_preemption.pick_node import num_candidates, pick_cand
 from berth.plugins.default_preemption.ranking import Ranking
 from berth.plugins.helpers.event_objects import assigned_pod, required
 
+if TYPE_CHECKING:
+    from berth.framework.group_interface import GroupPostFilterResult, UnfitGroup
+
 DISRUPTION_TARGET: Final = "DisruptionTarget"
 PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
 
-_NEVER: Final = "Never"
+NEVER: Final = "Never"
 _NOT_HELPFUL: Final = unresolvable("Preemption is not helpful for scheduling")
 _DEFAULT_ARGS: Final = DefaultPreemptionArgs()
 _WAITING: Final = unresolvable("waiting for the preemption for this pod to be finished")
@@ -50,11 +53,10 @@ class DefaultPreemption:
     def __init__(self, args: DefaultPreemptionArgs | None, handle: Handle, ranking: Ranking | None = None) -> None:
         self._cluster, self._table, self._objects = handle.cluster, handle.cluster.table, handle.cluster.objects
         self._preemption_backoff, self._clock = handle.cluster.preemption_backoff, handle.clock or _no_time
-        self._args = args or _DEFAULT_ARGS
+        self._handle, self._args = handle, args or _DEFAULT_ARGS
         self._ranking = ranking or Ranking(self._table)
         self._preemptions = handle.cluster.preemptions
         self._is_async = handle.gates.enabled("SchedulerAsyncPreemption")
-        self._refuses_group_members = handle.gates.enabled("WorkloadAwarePreemption")
         self._has_success_message = handle.behaviours.preemption_success_message
         self._assigned_pod = assigned_pod(handle.behaviours)
 
@@ -103,6 +105,11 @@ class DefaultPreemption:
         preemption.no_candidate(pod)
         return _failed(unschedulable(message), "")
 
+    def pod_group_post_filter(self, group: "UnfitGroup") -> "GroupPostFilterResult":
+        from berth.plugins.default_preemption import group_preemptor  # noqa: PLC0415 - for a lighter start
+
+        return group_preemptor.preempt_for_group(self._handle, self._ranking, group, self._clock())
+
     def dry_run(self, pod: PodInfo, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
         groups, budgets = self._cluster.groups, self._objects.list(POD_DISRUPTION_BUDGET)
@@ -115,9 +122,7 @@ class DefaultPreemption:
 
     def _why_not_eligible(self, pod: Pod) -> str:
         """The reason if the pod must not preempt on any node; empty if it may."""
-        if self._refuses_group_members and pod.spec.scheduling_group is not None:
-            return "not eligible due to workload aware preemption enabled"
-        if pod.spec.preemption_policy == _NEVER:
+        if pod.spec.preemption_policy == NEVER:
             return "not eligible due to preemptionPolicy=Never."
         if self._preemption_backoff.must_wait(pod, self._clock()):
             return "not eligible for now, because the API server refused to bind the pod."

@@ -17,6 +17,7 @@ from berth.api.meta import PodUid
 from berth.api.policy import PodDisruptionBudget
 from berth.cluster.cache import Cluster
 from berth.cluster.columns import Amounts, Indices, Mask, Rows
+from berth.cluster.group_kinds import POD_GROUP_V1ALPHA2
 from berth.cluster.groups import Form, Group, Groups
 from berth.cluster.node_view import MovablePods
 from berth.cluster.pods import PodInfo
@@ -52,9 +53,11 @@ def _membership(groups: Groups, group: Group | None, own_priority: int) -> Membe
     if group is None or group.object is None:
         return Membership(own_priority)
     line = [group] if groups.root(group) is group else [each for each in groups.ancestry(group) if each.object]
-    priority = own_priority if line[-1].spec.priority is None else line[-1].spec.priority
+    priority = line[-1].spec.priority or 0
     if whole := next((each for each in reversed(line) if each.spec.disrupts_all), None):
         return Membership(priority, 2 if whole.form is Form.COMPOSITE else 1, whole, whole)
+    if group.form is Form.CUSTOM or group.kind is POD_GROUP_V1ALPHA2:
+        priority = own_priority  # in these APIs, members may differ from their group
     if group.spec.is_gang and not group.missing:
         return Membership(priority, 1, None, group, group.scheduled + len(group.succeeded) - group.spec.min_count)
     return Membership(priority, 1)

@@ -83,6 +83,7 @@ class GroupCommits:
         cause = decision.cause if status.ok else decision.cause or root.cause
         self._report(group, members[0].pod.spec.scheduler_name, status, cause)
         fitting, nominations, failures = {it.member.uid for it in decision.assignments}, root.nominations, []
+        before = decision.before_post_filter
         for member in members:
             own = decision.failures.get(member.uid)
             if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
@@ -91,8 +92,10 @@ class GroupCommits:
                 continue
             elif member.uid in fitting and status.rejected and nominations is None:
                 told = unschedulable(GROUP_UNSCHEDULABLE, status.message)
-            else:
+            elif member.uid in fitting or not status.rejected or not (before and before.rejected):
                 told = status
+            else:
+                told = before
             failures.append((group, member, Failure(told, nominated_node_name=(nominations or {}).get(member.uid, ""))))
         return failures
 

@@ -84,6 +84,7 @@ class Decision(msgspec.Struct, frozen=True, eq=False):
         cause: None if no member has failed.
         method: the part of the search that decided.
         limiting_plugins: plugins that limit the room for the group, even if they have rejected no member.
+        before_post_filter: the status for members that were not tried, if PodGroupPostFilter has run.
     """
 
     leaf: Leaf
@@ -94,6 +95,7 @@ class Decision(msgspec.Struct, frozen=True, eq=False):
     cause: Cause | None = None
     method: str = "greedy"
     limiting_plugins: frozenset[str] = frozenset()
+    before_post_filter: Status | None = None
 
     @property
     def rejecting_plugins(self) -> frozenset[str]:

@@ -7,26 +7,31 @@ import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from berth.api.quantity import QuantityError
 from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
-from berth.framework.status import Status, error
+from berth.framework.status import Code, Status, error
 from berth.framework.unfinished import Progress
 from berth.log_lines.schedule_one_podgroup import attempt_begins
 from berth.queueing.group_entries import GroupEntry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import Bindings
+from berth.scheduling.evictions import Evictions
 from berth.scheduling.extenders.consultation import Consultation
 from berth.scheduling.extenders.extender_lines import ExtenderLines
 from berth.scheduling.failures import Failure
 from berth.scheduling.filters import CycleError
 from berth.scheduling.groups.commit import GroupCommits
 from berth.scheduling.groups.decision import Cause, Decision, Leaf, RootDecision
+from berth.scheduling.groups.group_evictions import GroupEvictions
 from berth.scheduling.groups.group_reports import name_of
 from berth.scheduling.groups.group_search import GroupSearch
 from berth.scheduling.groups.group_tree import invalid_tree
 from berth.scheduling.groups.member_checks import disagreement
 from berth.scheduling.groups.member_extenders import GroupConsultation
+from berth.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
 from berth.scheduling.groups.rests import BRIEF_LOOK_AHEAD_STEPS, Rests
 from berth.scheduling.groups.root_search import place_root
 
@@ -36,9 +41,12 @@ _LOG = logging.getLogger(__name__)
 class GroupAttempts:
     """If an entry has waited in flight, it is passed to *resume*, and must then be given to `attempt` again."""
 
-    def __init__(self, parts: Parts, bindings: Bindings, resume: Callable[[GroupEntry], None]) -> None:
+    def __init__(
+        self, parts: Parts, bindings: Bindings, evictions: Evictions, resume: Callable[[GroupEntry], None]
+    ) -> None:
         self._parts, self._resume = parts, resume
         self.commits = GroupCommits(parts, bindings)
+        self._evictions = GroupEvictions(parts, evictions)
         self._rests = Rests()
 
     def attempt(
@@ -97,11 +105,28 @@ class GroupAttempts:
             decision = place_root(search, entry.root, leaves)
             if decision.status.ok:
                 search.keep()
-                return decision
+                return replace(
+                    decision, nominations=self._evictions.kept_nominations(entry, decision, search.greedy.nominated)
+                )
+            return self._post_filter(entry, search, decision, progress)
+
+    def _post_filter(
+        self, entry: GroupEntry, search: GroupSearch, decision: RootDecision, progress: Progress
+    ) -> RootDecision:
+        """A search that finds victims causes no rest, because the group must be tried as soon as they are gone."""
+        groups = self._parts.cluster.groups
+        if groups is None or decision.status.code is not Code.UNSCHEDULABLE:
             self._start_rest(entry, search)
-            if search.greedy.extenders:
-                search.greedy.extenders.is_what_if = True
             return decision
+        if search.greedy.extenders:
+            search.greedy.extenders.is_what_if = True
+        last_round = self._evictions.rounds.get(entry.root.key)
+        result = run_pod_group_post_filter(GroupWhatIf(search, groups, entry.root, decision, last_round, progress))
+        if result.status.ok:
+            self._evictions.start(entry, result)
+        if result.is_ongoing or not result.victims:
+            self._start_rest(entry, search)
+        return after_post_filter(decision, result)
 
     def _start_rest(self, entry: GroupEntry, search: GroupSearch) -> None:
         work = search.greedy.steps, search.looked_ahead_steps, search.greedy.elapsed_s

@@ -26,7 +26,7 @@ from berth.scheduling.assembly import Parts
 from berth.scheduling.core_events import WriteResult
 from berth.scheduling.failures import Failure, failed_scheduling
 from berth.scheduling.groups.decision import Cause
-from berth.scheduling.instructions import PatchObject, RecordEvent, Write
+from berth.scheduling.instructions import PatchObject, PatchPodStatus, RecordEvent, Write
 from berth.scheduling.tasks import Tasks, TimedWait
 
 _REST_S: Final = 1.0  # between two sentences about the same kind of cause
@@ -167,6 +167,9 @@ class GroupReports:
                 self.waits(group, profile, Cause(wait.reason.value, wait.message), is_late=group.runs)
         news = wait.message if len(wait.pods) <= _FEW_MEMBERS else wait.reason.value, None
         for pod in wait.pods:
+            if self._parts.cluster.nominations.node_of(pod.uid):  # it has preempted, but cannot use the room now
+                self._parts.cluster.nominations.delete(pod.uid)
+                self._tasks.emit(Write(0, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
             told = self._report(self._groups.of(pod) or wait.root, profile).told
             if told.get(pod.uid) != news:
                 told[pod.uid] = news

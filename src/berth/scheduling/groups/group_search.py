@@ -28,7 +28,7 @@ from berth.scheduling.trial import Trial
 _BUDGET_STEPS: Final = 512  # plus two per member
 _LOOK_AHEAD_STEPS: Final = 400  # plus one per member
 FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, because it gives upstream's texts
-_ROOM_FILTERS: Final = SPEC_FILTERS | {"DynamicResources"}
+ROOM_FILTERS: Final = SPEC_FILTERS | {"DynamicResources"}
 
 
 class GroupSearch:
@@ -53,7 +53,7 @@ class GroupSearch:
         self.trial = Trial(cluster, finder.profile, finder.steps)
         self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
         self.look_ahead_steps, self.looked_ahead_steps = _LOOK_AHEAD_STEPS + len(members), 0
-        self._last_step = _BUDGET_STEPS + 2 * len(members)
+        self.renew_budget()
         self._specs: dict[Leaf, list[list[PodInfo]]] = {}
 
     def __enter__(self) -> Self:
@@ -78,6 +78,10 @@ class GroupSearch:
     def is_spent(self) -> bool:
         """True if callers should try no further sets of nodes."""
         return self.greedy.steps - self.looked_ahead_steps >= self._last_step or self.greedy.must_end
+
+    def renew_budget(self) -> None:
+        """Preemption decides again, and counts its own steps."""
+        self._last_step = self.greedy.steps - self.looked_ahead_steps + _BUDGET_STEPS + 2 * len(self._members)
 
     def spend(self, steps: int) -> None:
         self.greedy.steps += steps
@@ -160,7 +164,7 @@ class GroupSearch:
         if not failed.assignments and len(failed.failures) == len(failed.leaf.members):
             return True
         are_equal = len(self._specs[failed.leaf]) == 1 and self.greedy.num_alternatives == 1
-        return are_equal and any(is_rejected_by(each, _ROOM_FILTERS) for each in failed.failures.values())
+        return are_equal and any(is_rejected_by(each, ROOM_FILTERS) for each in failed.failures.values())
 
     def _look_ahead(self, bounds: Bounds, failed: Decision) -> Decision:
         """Its steps are counted apart, so that one set of nodes cannot use up the greedy runs on the others."""

@@ -1,0 +1,124 @@
+"""Puts units back beside a group whose members have found their nodes. The other units are the victims.
+
+A what-if sees one node at a time, and members depend on each other. So these pods really leave the table of nodes.
+"""
+
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import ExitStack
+from typing import Final, Self
+
+import msgspec
+
+from berth.cluster.cache import Cluster
+from berth.cluster.pods import PodInfo
+from berth.framework.group_interface import GroupFit, UnfitGroup
+from berth.plugins.default_preemption.victim_units import Membership
+
+_MOVES_PER_STEP: Final = 32
+_MOST_STEPS: Final = 4000  # for victims on other nodes than those of the members that they repel
+
+
+class Unit(msgspec.Struct, eq=False):
+    """Pods that are evicted together.
+
+    Attributes:
+        node_rank: the position of its node in the order of losses.
+        is_likely: True if a dry run for one member has chosen it.
+        running: the number of pods that are not terminating.
+        budgets: the numbers of the disruption budgets, once for each running pod that they cover.
+    """
+
+    membership: Membership
+    start_us: int
+    node_rank: int
+    pods: list[PodInfo] = []
+    is_likely: bool = False
+    running: int = 0
+    budgets: list[int] = []
+
+
+class Removal:
+    """A block in which units are off their nodes. Its end puts all of them back."""
+
+    def __init__(self, cluster: Cluster, group: UnfitGroup) -> None:
+        self.cluster, self._group = cluster, group
+        self._off: dict[Unit, None] = {}
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *fault: object) -> None:
+        self.take_only(())
+
+    def take_only(self, units: Iterable[Unit]) -> None:
+        wanted = dict.fromkeys(units)
+        self.put_back([unit for unit in self._off if unit not in wanted])
+        self.take([unit for unit in wanted if unit not in self._off])
+
+    def take(self, units: Sequence[Unit]) -> None:
+        for unit in units:
+            self._off[unit] = None
+            for pod in unit.pods:
+                self.cluster.hide(pod)
+        self._group.spend(2 * sum(len(unit.pods) for unit in units) // _MOVES_PER_STEP)
+
+    def put_back(self, units: Sequence[Unit]) -> None:
+        for unit in units:
+            del self._off[unit]
+            for pod in unit.pods:
+                self.cluster.show(pod)
+
+
+def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: GroupFit) -> list[Unit] | None:
+    """The *units* that must go for *fit*. Earlier ones are reprieved first. None if the search is too long."""
+    removal.take_only(units)
+    victims = _victims_beside_members(removal, group, units, fit.members)
+    if len(victims) == len(units) or fit.holds():
+        return victims
+    chosen = set(victims)
+    others = [unit for unit in units if unit not in chosen]
+    removal.take(others)
+    blocks, last_step = [others], group.steps + _MOST_STEPS
+    while blocks:  # the group fits without these blocks
+        if group.steps > last_step:
+            return None
+        removal.put_back(block := blocks.pop())
+        if not fit.holds():
+            removal.take(block)
+            if half := len(block) // 2:
+                blocks += block[half:], block[:half]
+            else:
+                victims += block
+    return victims
+
+
+def _victims_beside_members(
+    removal: Removal, group: UnfitGroup, units: Sequence[Unit], members: Sequence[PodInfo]
+) -> list[Unit]:
+    """Put back each unit, unless it makes a member fail on one of the unit's own nodes."""
+    cluster, victims = removal.cluster, []
+    samples: dict[str, dict[Hashable, PodInfo]] = {}
+
+    def fits_last(member: PodInfo) -> bool:
+        cluster.hide(member)
+        try:
+            return group.fits(member)
+        finally:
+            cluster.show(member)
+
+    with ExitStack() as shown:
+        for member in members:
+            cluster.show(member)
+            shown.callback(cluster.hide, member)
+            samples.setdefault(member.pod.spec.node_name, {})[member.spec_template, member.volumes] = member
+        for unit in units:
+            removal.put_back([unit])
+            names = dict.fromkeys(pod.pod.spec.node_name for pod in unit.pods)
+            beside = (member for name in names for member in samples.get(name, {}).values())
+            if failing := next((member for member in beside if not fits_last(member)), None):
+                removal.take([unit])
+                if fits_last(failing):
+                    victims.append(unit)
+                else:  # the cause is on another node
+                    removal.put_back([unit])
+    return victims

@@ -1,0 +1,312 @@
+"""`VictimSearch`: finds the victims for a whole group, without any effect.
+
+Dry runs rank the nodes by the loss for one member. On the best nodes, units are taken off in the order of their loss
+until the group fits. Then units are reprieved. Of several such plans, the one with the smallest loss wins.
+
+Source of the reprieve: k8s pkg/scheduler/framework/preemption/podgrouppreemption.go.
+"""
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache, partial
+from itertools import islice
+from typing import Final, NamedTuple
+
+import msgspec
+import numpy as np
+
+from berth.cluster.cache import Cluster
+from berth.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, distinct
+from berth.cluster.groups import Group
+from berth.cluster.kinds import POD_DISRUPTION_BUDGET
+from berth.cluster.pods import PodInfo
+from berth.framework.group_interface import GroupFit, UnfitGroup
+from berth.framework.status import Status, unschedulable
+from berth.plugins.default_preemption.dry_run import covered_by
+from berth.plugins.default_preemption.group_reprieve import Removal, Unit, reprieve
+from berth.plugins.default_preemption.pick_node import PRIORITY_OFFSET, losses_of
+from berth.plugins.default_preemption.victim_units import VictimUnits, select_units
+
+_FEW_PODS: Final = 500  # so many are taken off all at once, as upstream does
+_MANY_PODS: Final = 10_000  # the most to take off beyond the best nodes
+_MOST_DOMAINS: Final = 8
+_ENOUGH_STEPS: Final = 600  # with a plan in hand
+_MOST_STEPS: Final = 3000
+_DRY_RUN_PODS_PER_STEP: Final = 1000
+
+
+class Loss(NamedTuple):
+    """The smaller tuple is better. Victims that are terminating anyway do not count."""
+
+    unplaced: int
+    violations: int
+    highest_priority: int
+    broken_gangs: int
+    sum_of_priorities: int
+    num_pods: int
+    negated_start_us: int
+
+
+class VictimPlan(msgspec.Struct, frozen=True, eq=False):
+    """Without the *units*, the *members* have passed all filters on the nodes that they name."""
+
+    members: tuple[PodInfo, ...]
+    units: Sequence[Unit]
+    loss: Loss
+
+
+class VictimSearch:
+    """Nodes are given as indices into the live rows. The *preferred* rows are searched in any case."""
+
+    def __init__(self, cluster: Cluster, group: UnfitGroup, units: VictimUnits, preferred: Iterable[int]) -> None:
+        self._table, self._group, self._units, self._removal = cluster.table, group, units, Removal(cluster, group)
+        self._rows, self._pods = units.ranked.rows, units.ranked.pods
+        self._budgets = list(cluster.objects.list(POD_DISRUPTION_BUDGET))
+        self._is_preferred = np.isin(self._rows, list(preferred))
+        self._shapes = group.shapes()
+        self._counts = np.array([shape.count for shape in self._shapes])
+        self._slots_by_ceiling: dict[int, Amounts] = {}
+        self._slots = self._slots_up_to(int(units.ranked.priorities.max()))
+        self._ranks = np.zeros_like(self._slots)  # like the slots, of the shape (shapes, nodes); equal for equal losses
+        self._is_likely: Mask = np.zeros(len(self._pods), dtype=np.bool_)  # the victims of the dry runs
+        self._covering: list[tuple[int, Indices]] = []  # by budget: the allowed disruptions, and the pods
+        self._best: VictimPlan | None = None
+        self._failure = unschedulable("no set of victims was found within the limits of the search")
+
+    def search(self) -> VictimPlan | Status:
+        everywhere, needed = np.arange(len(self._rows)), self._group.needed
+        most, is_small = self._most(self._slots, everywhere), len(self._pods) <= _FEW_PODS
+        if most < needed and not is_small:
+            return unschedulable(f"at most {most} of {needed} members fit without the pods of lower priority")
+        covering = covered_by(self._budgets, self._pods)
+        self._covering = [(budget.status.disruptions_allowed, pods) for budget, pods in covering]
+        with self._removal:
+            if most >= needed:
+                self._rank_nodes()
+                self._try_areas(everywhere, most)
+            if is_small and not (self._best and self._must_stop()):
+                self._try_like_upstream(everywhere)
+        return self._best or self._failure
+
+    def _must_stop(self) -> bool:
+        return self._group.steps > (_ENOUGH_STEPS if self._best else _MOST_STEPS)
+
+    # -- nodes ----------------------------------------------------------------------------------------------------
+
+    def _slots_up_to(self, ceiling: int) -> Amounts:
+        if ceiling not in self._slots_by_ceiling:
+            removed = np.flatnonzero(self._units.ranked.priorities <= ceiling)
+            self._slots_by_ceiling[ceiling] = np.array([shape.slots(self._pods, removed) for shape in self._shapes])
+        return self._slots_by_ceiling[ceiling]
+
+    def _most(self, slots: Amounts, nodes: Indices) -> int:
+        """An upper bound for the members on *nodes*. Members without a shape count as fitting."""
+        return len(self._group.members) - int(np.maximum(self._counts - slots[:, nodes].sum(axis=1), 0).sum())
+
+    def _rank_nodes(self) -> None:
+        """First come the nodes where a member fits already, and last those where the dry run finds no victims."""
+        for shape, ranks in zip(self._shapes, self._ranks, strict=True):
+            self._group.spend(len(self._pods) // _DRY_RUN_PODS_PER_STEP)
+            found = select_units(self._units, shape.statuses, self._budgets, shape.statuses.unschedulable_rows())
+            ranks[:] = len(ranks) + 1
+            if len(found.candidates):
+                losses = np.array(losses_of(found))[:, found.candidates]
+                order = np.lexsort(losses[::-1])
+                ranks[found.candidates[order]] = np.diff(losses[:, order], prepend=-1).any(axis=0).cumsum()
+            ranks[np.searchsorted(self._rows, shape.feasible)] = 0
+            self._is_likely |= found.is_victim
+
+    def _try_areas(self, everywhere: Indices, most: int) -> None:
+        if key := self._group.topology_key:
+            for domain in islice(self._domains(key), _MOST_DOMAINS):
+                if not self._must_stop():
+                    self._try_area(self._best_nodes(domain), self._rows[domain])
+            if self._best:
+                return
+        for nodes in self._wider_areas(everywhere):
+            self._try_area(nodes, self._rows)
+            best = self._best  # the ranks of single nodes do not show if their victims share a budget or a gang
+            is_good = best and len(best.members) >= most and not (best.loss.violations or best.loss.broken_gangs)
+            if is_good or self._must_stop():
+                return
+
+    def _domains(self, key: str) -> Iterator[Indices]:
+        """The domains that may take the group, the most promising first. Scheduled members fix the domain."""
+        column = self._table.label(key)
+        codes, ranks, slots = column.codes_of(self._rows), self._ranks.min(axis=0), self._slots.sum(axis=0)
+        order = np.lexsort((ranks, codes))
+        order = order[(codes[order] != ABSENT) & (slots[order] > 0)]
+        placed = (self._table.row_of(each.node_name) for leaf in self._group.leaves for each in leaf.placed.values())
+        if (row := next((each for each in placed if each is not None), None)) is not None:
+            order = order[codes[order] == codes[np.searchsorted(self._rows, row)]]
+        found = []
+        for nodes in np.split(order, np.flatnonzero(np.diff(codes[order])) + 1):
+            if len(nodes) and (most := self._most(self._slots, nodes)) >= self._group.needed:
+                worst = ranks[nodes[: np.searchsorted(slots[nodes].cumsum(), most) + 1]].max()
+                promise = -most, not self._is_preferred[nodes].any(), worst, ranks[nodes[:most]].mean(), nodes.min()
+                found.append((promise, nodes))
+        return (np.sort(nodes) for _, nodes in sorted(found, key=lambda pair: pair[0]))
+
+    def _best_nodes(self, nodes: Indices, times: int = 1) -> Indices:
+        """For each shape, *times* one node per member. In a small cluster, all *nodes*."""
+        if len(self._pods) <= _FEW_PODS:
+            return nodes
+        chosen = [nodes[self._is_preferred[nodes]]]
+        for ranks, slots in zip(self._ranks, self._slots, strict=True):
+            useful = nodes[slots[nodes] > 0]
+            chosen.append(useful[np.argsort(ranks[useful], kind="stable")[: times * len(self._group.members)]])
+        return distinct(np.concatenate(chosen))
+
+    def _wider_areas(self, everywhere: Indices) -> Iterator[Indices]:
+        nodes, times = self._best_nodes(everywhere), 1
+        num_pods = np.bincount(self._pods.nodes, minlength=len(everywhere))
+        yield nodes
+        while len(wider := self._best_nodes(everywhere, times := 4 * times)) > len(nodes):
+            if num_pods[wider].sum() > _MANY_PODS:
+                break
+            yield (nodes := wider)
+        if len(nodes) < len(everywhere):  # by rules between pods, a victim may be on a node that takes no member
+            related = self._pods.nodes[self._pods.weights(self._group.may_repel) > 0]
+            wider = distinct(np.concatenate((nodes, related)))
+            if len(wider) > len(nodes) and num_pods[wider].sum() - num_pods[nodes].sum() <= _MANY_PODS:
+                yield wider
+
+    # -- units ----------------------------------------------------------------------------------------------------
+
+    def _units_on(self, nodes: Indices) -> list[Unit]:
+        """The units with a pod on *nodes*, the least important first."""
+        units, ranked, pods = self._units, self._units.ranked, self._pods
+        is_in = np.isin(pods.nodes, nodes, kind="table")
+        is_in |= (units.wholes >= 0) & np.isin(units.wholes, units.wholes[is_in], kind="table")
+        indices = np.flatnonzero(is_in)
+        indices = indices[np.lexsort((ranked.starts_us[indices], units.importance[indices]))[::-1]]
+        budgets: dict[int, list[int]] = {}
+        for number, (_, covered) in enumerate(self._covering):
+            for index in covered[is_in[covered]].tolist():
+                budgets.setdefault(index, []).append(number)
+        node_ranks = self._ranks.min(axis=0).argsort(kind="stable").argsort()[pods.nodes]
+        found: dict[object, Unit] = {}
+        for index in indices.tolist():
+            pod, membership = pods.pod(index), units.memberships[pods.classes.item(index)]
+            new = Unit(membership, ranked.starts_us.item(index), node_ranks.item(index))
+            unit = found.setdefault(membership.whole or index, new)
+            unit.pods.append(pod)
+            unit.is_likely |= self._is_likely.item(index)
+            if pod.pod.metadata.deletion_timestamp is None:
+                unit.running += 1
+                unit.budgets += budgets.get(index, ())
+        return list(found.values())
+
+    def _violations(self, units: Iterable[Unit]) -> dict[Unit, int]:
+        """The pods of each unit that exceed a budget, if the units are evicted in this order."""
+        left = [allowed for allowed, _ in self._covering]
+        found = {}
+        for unit in units:
+            excess = 0
+            for budget in unit.budgets:
+                left[budget] -= 1
+                excess += left[budget] < 0
+            found[unit] = min(excess, unit.running)
+        return found
+
+    def _ordered(self, units: Sequence[Unit], ceiling: int, *, packs: bool) -> list[Unit]:
+        """The smallest loss first. If it *packs*, the order empties few nodes and breaks few gangs."""
+        units = sorted(units, key=lambda it: (not (packs or it.is_likely), it.membership.priority, it.node_rank))
+        violations, breaking = self._violations(units), _breaking(units)
+        gang_sizes = Counter(unit.membership.gang for unit in breaking for _ in unit.pods)
+
+        def loss(unit: Unit) -> tuple[bool, bool, int, tuple[int | str, ...]]:
+            gang, priority = unit.membership.gang if unit in breaking else None, unit.membership.priority
+            harm = () if gang is None else (-gang_sizes[gang], gang.key) if packs else (priority, len(unit.pods))
+            return unit.running > 0, violations[unit] > 0, max(priority, ceiling), harm
+
+        return sorted(units, key=loss)
+
+    # -- plans ----------------------------------------------------------------------------------------------------
+
+    def _try_area(self, nodes: Indices, rows: Rows) -> None:
+        """Look for victims on *nodes*, and for room on *rows*."""
+        units, wanted = self._units_on(nodes), self._most(self._slots, nodes)
+        if not units or wanted < self._group.needed:
+            return
+        priorities = sorted({unit.membership.priority for unit in units})
+        lowest = bisect_left(priorities[:-1], wanted, key=lambda each: self._most(self._slots_up_to(each), nodes))
+        spread = self._ordered(units, priorities[lowest], packs=False)
+        if (plan := self._try_order(spread, rows, wanted)) and not self._must_stop():
+            packed = self._ordered(units, plan.loss.highest_priority, packs=True)
+            if packed != spread:
+                self._try_order(packed, rows, len(plan.members))
+
+    def _try_order(self, order: list[Unit], rows: Rows, wanted: int) -> VictimPlan | None:
+        """Take off as few of the first units as needed. Bounds find the least number, and mostly that is enough."""
+        most, high = cache(partial(self._most_without, order, rows)), 1
+        while high < len(order) and most(high) < wanted:
+            high = min(2 * high, len(order))
+        wanted = min(wanted, most(high))
+        high = bisect_left(range(high), wanted, key=most)
+        fit = self._fit_without(order[:high], rows)
+        if len(fit.members) < wanted and high < len(order):
+            widest = self._fit_without(order, rows)
+            if len(widest.members) > len(fit.members):
+                high, fit = self._narrow(order, rows, high, widest)
+        return self._plan(order[:high], fit)
+
+    def _narrow(self, order: list[Unit], rows: Rows, too_few: int, fit: GroupFit) -> tuple[int, GroupFit]:
+        enough = len(order)
+        while enough - too_few > 1 and not self._must_stop():
+            middle = (too_few + enough) // 2
+            other = self._fit_without(order[:middle], rows)
+            if len(other.members) >= len(fit.members):
+                enough, fit = middle, other
+            else:
+                too_few = middle
+        return enough, fit
+
+    def _most_without(self, order: list[Unit], rows: Rows, count: int) -> int:
+        self._removal.take_only(order[:count])
+        return self._group.most(rows)
+
+    def _fit_without(self, units: list[Unit], rows: Rows) -> GroupFit:
+        self._removal.take_only(units)
+        return self._group.place(rows)
+
+    def _try_like_upstream(self, everywhere: Indices) -> None:
+        units = self._units_on(everywhere)
+        violations = self._violations(reversed(units))
+        units.sort(key=lambda unit: violations[unit] > 0)
+        fit = self._fit_without(units, self._rows)
+        if not fit.status.ok:
+            self._failure = fit.status
+        self._plan(units, fit)
+
+    def _plan(self, units: list[Unit], fit: GroupFit) -> VictimPlan | None:
+        if not fit.status.ok or (victims := reprieve(self._removal, self._group, units[::-1], fit)) is None:
+            return None
+        plan = VictimPlan(fit.members, victims, self._loss(fit, [unit for unit in victims if unit.running]))
+        if self._best is None or plan.loss < self._best.loss:
+            self._best = plan
+        return plan
+
+    def _loss(self, fit: GroupFit, units: Sequence[Unit]) -> Loss:
+        highest = max((unit.membership.priority for unit in units), default=-PRIORITY_OFFSET)
+        return Loss(
+            len(self._group.members) - len(fit.members),
+            sum(self._violations(units).values()),
+            highest,
+            len({unit.membership.gang for unit in _breaking(units)}),
+            sum((unit.membership.priority + PRIORITY_OFFSET) * unit.running for unit in units),
+            sum(unit.running for unit in units),
+            -min((unit.start_us for unit in units if unit.membership.priority == highest), default=0),
+        )
+
+
+def _breaking(units: Iterable[Unit]) -> set[Unit]:
+    """The units that leave a gang below its minimum, if all are evicted in this order."""
+    lost, found = Counter[Group](), set()
+    for unit in units:
+        if gang := unit.membership.gang:
+            lost[gang] += unit.running
+            if lost[gang] > unit.membership.spare:
+                found.add(unit)
+    return found

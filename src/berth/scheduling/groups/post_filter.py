@@ -1,0 +1,220 @@
+"""Runs PodGroupPostFilter for a group that does not fit, and answers the plugins' questions about this group.
+
+Source: k8s pkg/scheduler/framework/runtime/framework.go, ``RunPodGroupPostFilterPlugins``.
+"""
+
+from collections.abc import Sequence
+from functools import cached_property, partial
+from typing import Any, Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.groups import PodGroup
+from berth.cluster.columns import Amounts, Indices, Rows
+from berth.cluster.groups import Form, Group, Groups
+from berth.cluster.node_view import MovablePods, WhatIf
+from berth.cluster.pods import PodInfo
+from berth.cluster.preemption_rounds import PreemptionRound
+from berth.framework.cycle_state import CycleState
+from berth.framework.group_interface import GroupFit, GroupPostFilterResult, MemberShape, PodGroupPostFilterPlugin
+from berth.framework.profile import Profile
+from berth.framework.run import FAULTS, fault_text
+from berth.framework.status import Code, PluginError, Status, error, unschedulable
+from berth.framework.unfinished import Progress
+from berth.scheduling.diagnosis import fit_error_of_nodes
+from berth.scheduling.failures import Failure
+from berth.scheduling.filters import FEASIBLE, numbered_filters, run_filters
+from berth.scheduling.find_nodes import Found
+from berth.scheduling.groups.bounds import MAX_TERMS, Bounds, by_spec, counted_requests, free_amounts
+from berth.scheduling.groups.decision import Cause, RootDecision
+from berth.scheduling.groups.group_search import ROOM_FILTERS, GroupSearch
+from berth.scheduling.groups.root_search import place_root
+
+_MOST_SHAPES: Final = 8  # each costs a dry run on all nodes
+_NAMED_NODES: Final = 3
+_WHAT_IF_PODS_PER_STEP: Final = 5000
+
+
+class GroupWhatIf:
+    """Implements `berth.framework.group_interface.UnfitGroup`."""
+
+    def __init__(
+        self,
+        search: GroupSearch,
+        groups: Groups,
+        root: Group,
+        failed: RootDecision,
+        last_round: PreemptionRound | None,
+        progress: Progress | None,
+    ) -> None:
+        self.search, self._table, self._profile = search, search.cluster.table, search.finder.profile
+        self._leaves, self._first_step = [each.leaf for each in failed.leaves], search.greedy.steps
+        self.groups, self.root, self.round, self.progress = groups, root, last_round, progress
+        self.leaves = [leaf.group for leaf in self._leaves]
+        self.members = [member for leaf in self._leaves for member in leaf.members]
+        self.states = {uid: state for each in failed.leaves for uid, state in each.states.items()}
+        self.nominated = search.greedy.nominated
+        stated = root.object.spec.priority if isinstance(root.object, PodGroup) else None  # 1.36 needs a gate for it
+        self.priority = min(member.priority for member in self.members) if stated is None else stated
+        self.needed = min(search.needed(leaf) for leaf in self._leaves if leaf.members)
+        self.topology_key = root.spec.topology_key if self._profile.placement_generate else ""
+
+    @property
+    def steps(self) -> int:
+        return self.search.greedy.steps - self._first_step
+
+    def spend(self, steps: int) -> None:
+        self.search.spend(steps)
+
+    @cached_property
+    def _specs(self) -> list[list[PodInfo]]:
+        return by_spec(self.members)
+
+    def shapes(self) -> list[MemberShape]:
+        if len(self.members) <= _MOST_SHAPES and any(member.volumes for member in self.members):
+            return [self._shape([member]) for member in self.members]  # each may be tied to another node
+        return list(map(self._shape, self._specs[:_MOST_SHAPES]))
+
+    def _shape(self, members: list[PodInfo]) -> MemberShape:
+        sample, rows = members[0], self._table.live_rows()
+        state, found = self.search.greedy.find(sample, rows)
+        if isinstance(found, Found):
+            feasible, fit_error = found.rows, fit_error_of_nodes(len(rows), found.rejected())
+        elif found.fit_error is not None:
+            feasible, fit_error = rows[:0], found.fit_error
+        else:
+            raise PluginError(found.status.message)
+        statuses = self.search.finder.statuses(state, sample, fit_error)
+        slots = partial(self._slots, None if fit_error.nodes is None else state, members)
+        return MemberShape(len(members), feasible, statuses, slots)
+
+    def _slots(self, state: CycleState | None, members: list[PodInfo], pods: MovablePods, removed: Indices) -> Amounts:
+        """*state* is None if PreFilter has rejected the first member. That says nothing about the room."""
+        rows = self._table.live_rows()
+        slots = np.full(len(rows), len(members))
+        if state is None:
+            return slots
+        self.spend(1 + len(pods) // _WHAT_IF_PODS_PER_STEP)
+        what_if = WhatIf(rows, pods)
+        what_if.move(removed, -1)
+        filters = [each for each in numbered_filters(self._profile) if each[1].name in ROOM_FILTERS]
+        slots[run_filters(filters, state, members[0], what_if.at(np.arange(len(rows)))) != FEASIBLE] = 0
+        for resource, amount in counted_requests(self._profile, state).items() if slots.any() else ():
+            free = free_amounts(self._table, resource, rows)
+            slots = np.minimum(slots, what_if.track_total(free, partial(_negated_share, resource)) // amount)
+        return slots
+
+    def may_repel(self, pod: PodInfo) -> bool:
+        claims = self._claims.intersection(each.persistent_volume_claim for each in pod.volumes)
+        samples = (members[0] for members in self._specs[:_MOST_SHAPES])
+        return bool(claims) or any(_avoids(sample, pod) or _avoids(pod, sample) for sample in samples)
+
+    @cached_property
+    def _claims(self) -> set[object]:
+        return set(filter(None, (each.persistent_volume_claim for it in self.members for each in it.volumes)))
+
+    def most(self, rows: Rows) -> int:
+        bounds = Bounds(self._profile, self._table, self._specs, rows)
+        self.spend(len(bounds.shapes))
+        return int(bounds.most([rows]).item())
+
+    def place(self, rows: Rows) -> GroupFit:
+        self.search.renew_budget()
+        try:
+            decision = place_root(self.search, self.root, self._leaves, rows)
+        finally:
+            self.search.trial.undo_to(0)
+        if decision.status.code is Code.ERROR:
+            raise PluginError(decision.status.message)
+        return GroupFit(decision.status, tuple(it.pod for it in decision.assignments), partial(self._holds, decision))
+
+    def _holds(self, decision: RootDecision) -> bool:
+        try:
+            return all(self.search.redo(leaf).status.ok for leaf in decision.leaves if leaf.status.ok)
+        finally:
+            self.search.trial.undo_to(0)
+
+    def fits(self, member: PodInfo) -> bool:
+        return isinstance(self._filter(member, member.pod.spec.node_name), Found)
+
+    def is_ruled_out(self, member: PodInfo, node_name: str) -> bool:
+        if self._table.row_of(node_name) is None:
+            return True
+        found = self._filter(member, node_name)
+        counts = found.fit_error.counts if isinstance(found, Failure) and found.fit_error else ()
+        # The pod that an affinity asks for may be another member.
+        return any(it.code is not Code.UNSCHEDULABLE and it.plugin != "InterPodAffinity" for it, _ in counts)
+
+    def _filter(self, member: PodInfo, node_name: str) -> Found | Failure:
+        return self.search.greedy.find(member, np.array([self._table.row_of(node_name)], dtype=np.intp))[1]
+
+
+def _negated_share(resource: str, pod: PodInfo) -> int:
+    return -pod.taken.get(resource, 0)
+
+
+def _avoids(pod: PodInfo, other: PodInfo) -> bool:
+    terms = pod.affinity_terms.required_anti[:MAX_TERMS]
+    return any(term.selector.matches(other.pod.metadata.labels) for term in terms)
+
+
+def run_pod_group_post_filter(group: GroupWhatIf) -> GroupPostFilterResult:
+    """Stops at the first plugin that succeeds, fails, or finds the group unresolvable."""
+    steps, result = group.search.finder.steps, GroupPostFilterResult(unschedulable())
+    start_s = steps.now()
+    for plugin in _plugins(group.search.finder.profile, group.root):
+        try:
+            answer = plugin.pod_group_post_filter(group)
+        except FAULTS as fault:
+            answer = GroupPostFilterResult(error(fault_text(fault)))
+        status = answer.status
+        if hasattr(plugin, "preempts"):
+            steps.observer.preemption_evaluated("podgroup", status.code.label, steps.now() - start_s)
+        if not (status.ok or status.rejected):
+            status = error(f'error in "{plugin.name}" PodGroupPostFilter plugins: {status.message}')
+        if status.code is not Code.UNSCHEDULABLE:
+            result = answer._replace(status=status.by(plugin.name))
+            break
+        result = GroupPostFilterResult(unschedulable(*result.status.reasons, *status.reasons))
+    steps.ran("PodGroupPostFilter", result.status.code.label, start_s)
+    return result
+
+
+def _plugins(profile: Profile, root: Group) -> Sequence[PodGroupPostFilterPlugin]:
+    """Configurations that protect pods, and those for Coscheduling, name their preempting plugins at PostFilter."""
+    configured = profile.pod_group_post_filter
+    protecting: list[Any] = [it for it in profile.post_filter if hasattr(it, "preempts") and hasattr(it, "points")]
+    if not protecting and root.form is not Form.CUSTOM:
+        return configured
+    names = {each.name for each in profile.post_filter}
+    return [each for each in configured if each.name in names or not hasattr(each, "preempts")] + protecting
+
+
+def after_post_filter(failed: RootDecision, result: GroupPostFilterResult) -> RootDecision:
+    """Add the result's text to the status of each group. An error replaces them."""
+
+    def extended(status: Status) -> Status:
+        status = failed.status if status.ok else status
+        is_error = result.status.code is Code.ERROR
+        return result.status if is_error else replace(status, reasons=status.reasons + result.status.reasons)
+
+    cause = _waiting_cause(result.victims, len(result.nominations)) if result.victims else None
+    return replace(
+        failed,
+        status=extended(failed.status),
+        leaves=tuple(
+            replace(leaf, status=extended(leaf.status), cause=cause or leaf.cause, before_post_filter=leaf.status)
+            for leaf in failed.leaves
+        ),
+        composites={key: extended(status) for key, status in failed.composites.items()},
+        nominations=dict(result.nominations) if result.status.ok else None,
+    )
+
+
+def _waiting_cause(victims: Sequence[PodInfo], num_members: int) -> Cause:
+    names = sorted({victim.pod.spec.node_name for victim in victims})
+    more = f" and {len(names) - _NAMED_NODES} more" if len(names) > _NAMED_NODES else ""
+    members = "1 member waits" if num_members == 1 else f"{num_members} members wait"
+    pods = "1 victim" if len(victims) == 1 else f"{len(victims)} victims"
+    return Cause("preemption", f"{members} for the end of {pods} on {', '.join(names[:_NAMED_NODES])}{more}")
