@@ -1,12 +1,15 @@
 """Informers turn lists and watches into events, and start the self-audit."""
 
 import asyncio
+from typing import Any
 
+import pytest
 from testkit.drivers.scheduler_core import DEFAULT, a_scheduler
 from testkit.fakes.cluster_api import ClusterApi
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 
 from berth.cluster import kinds
+from berth.cluster.group_kinds import CUSTOM_POD_GROUP
 from berth.runtime.asyncio_tasks import end, run_together
 from berth.runtime.informers import Informers
 from berth.runtime.left_out import LeftOut
@@ -42,6 +45,41 @@ async def test_changes_become_events_and_a_new_uid_is_a_deletion_first() -> None
         ObjectDeleted(kinds.POD, second),
         ObjectUpdated(kinds.POD, successor),
     ]
+
+
+class LateCrd(ClusterApi):
+    is_installed = False
+
+    def _answer(self, method: str, path: str, content: Any) -> Any:
+        if self.is_installed and path == "/apis":
+            return {"groups": [{"versions": [{"groupVersion": CUSTOM_POD_GROUP.group_version}]}]}
+        if path == f"/apis/{CUSTOM_POD_GROUP.group_version}":
+            self._objects[CUSTOM_POD_GROUP.path] = {"g": {"metadata": {"name": "g"}}}
+            self._watches[CUSTOM_POD_GROUP.path] = []
+            return {"resources": [{"name": "podgroups"}]}
+        return super()._answer(method, path, content)
+
+
+class ReadsGroups:
+    name = "ReadsGroups"
+
+    def kinds(self) -> list[Any]:
+        return [CUSTOM_POD_GROUP]
+
+
+@in_virtual_time
+async def test_a_missing_crd_is_logged_once_and_read_when_it_comes(caplog: pytest.LogCaptureFixture) -> None:
+    api, events, clock = LateCrd(), list[CoreEvent](), loop_clock()
+    scheduler = a_scheduler({DEFAULT: [ReadsGroups()]})
+    informers = Informers(api, scheduler, events.append, LeftOut(print, clock.monotonic), clock)
+    informers._wanted.set()
+    task = asyncio.create_task(informers.run())
+    await asyncio.sleep(30.0)
+    assert (len(events), caplog.text.count("does not serve PodGroup")) == (0, 1)
+    api.is_installed = True
+    await asyncio.sleep(6.0)
+    assert [event.kind for event in events if isinstance(event, ObjectUpdated)] == [CUSTOM_POD_GROUP]
+    await end(task)
 
 
 @in_virtual_time

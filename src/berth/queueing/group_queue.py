@@ -338,7 +338,7 @@ class GroupQueue:
         for each in (self._active, self._paced, self._timers):
             each.remove(key)
         self._rejected.remove(key)
-        if self.reports.pop(entry.root.key, None):
+        if self.reports.pop(entry.root.key, None):  # it may be outdated
             entry.reported = None
         entry.place, entry.timer_s = place, until_s
         self._count_rejected(entry, 1)

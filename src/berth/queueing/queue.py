@@ -250,7 +250,7 @@ class SchedulingQueue:
         """Wake an entry that old plugins rejected, and gate an entry that new plugins reject."""
         if entry.key in self._unschedulable:
             self._requeue(entry, Strategy.AFTER_BACKOFF, _RECONFIGURED.label)
-        elif self._member(entry.key):
+        elif self._member(entry.key) or (self.groups and entry.key in self._active and self.groups.group_for(entry)):
             self.admit_again(entry, _RECONFIGURED.label)
         elif not self.passes_pre_enqueue(entry):
             self._remove(entry.key)

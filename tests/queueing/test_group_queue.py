@@ -1,0 +1,166 @@
+"""A group is one entry, which is woken by causes and paced."""
+
+from itertools import pairwise
+
+import pytest
+from msgspec.structs import replace
+from testkit.builders.config import a_document, decoded, with_profile
+from testkit.builders.groups import a_composite, a_custom_group, a_group, a_member, members_of
+from testkit.drivers.queued_groups import QueuedGroups
+from testkit.drivers.scheduler_core import DEFAULT, World, a_scheduler
+from testkit.live.pod_groups import COSCHEDULING_PROFILE
+
+from berth.api.groups import GROUP_LABEL
+from berth.cluster.group_kinds import COMPOSITE_POD_GROUP, CUSTOM_POD_GROUP, POD_GROUP
+from berth.queueing.group_entries import GroupEntry, Retry
+from berth.testing.builders import a_node, a_pod
+
+FIT = ["NodeResourcesFit"]
+
+
+def popped(world: World) -> GroupEntry:
+    entry = world.queue.pop()
+    assert isinstance(entry, GroupEntry)
+    return entry
+
+
+def free_nothing(world: World) -> None:
+    pod = a_pod("short", on="n1")
+    world.add(pod).delete(pod)
+
+
+def test_a_gang_is_tried_once_when_its_last_member_comes() -> None:
+    world = QueuedGroups(3)
+    world.put(POD_GROUP, a_group("g", 3))
+    assert [len(world.add(pod).run(1)) for pod in members_of("g", 3)] == [0, 0, 3]
+    assert world.attempts == {"g": 1}
+
+
+def test_groups_and_pods_share_one_order() -> None:
+    world = QueuedGroups(9)
+    world.add(a_pod("early")).tick(1)
+    world.gang("g", 2, 2)
+    world.tick(1)
+    world.add(a_pod("late")).gang("high", 2, 2, priority=5)
+    world.gang("damaged", 2, 1, on="n1")
+    world.add(a_member("new", "damaged")).run()
+    assert list(world.attempts) == ["high", "damaged", "early", "g", "late"]
+
+
+def test_a_woken_pod_in_backoff_goes_before_a_group_of_lower_priority() -> None:
+    world, blocker = QueuedGroups(2), a_pod("blocker", on="n1", cpu="2", priority=9)
+    world.add(blocker, a_pod("high", cpu="2", priority=5)).gang("g", 2, 2)
+    world.run()
+    assert world.delete(blocker).run() == {"high"}
+
+
+def test_a_hint_for_one_member_wakes_the_group_and_no_other() -> None:
+    world = QueuedGroups(1)
+    for name, cpu in (("small", "2"), ("large", "8")):
+        world.put(POD_GROUP, a_group(name, 2))
+        world.add(a_member(f"{name}-0", name, cpu="9"), a_member(f"{name}-1", name, cpu=cpu))
+        world.groups.finish(popped(world), Retry.ON_EVENT, FIT)
+    world.set_node(a_node("n2", cpu="2"))
+    assert (popped(world).root.name, world.queue.pop()) == ("small", None)
+
+
+@pytest.mark.parametrize(
+    ("retry", "after_event", "after_change", "wait_s"),
+    [
+        (Retry.ON_EVENT, True, True, 300),
+        (Retry.ON_EVENT_OR_TIMER, True, True, 1),
+        (Retry.ON_CHANGE, False, True, float("inf")),
+        (Retry.AFTER_ERROR, False, False, 1),
+    ],
+)
+@pytest.mark.parametrize("in_flight", [False, True], ids=["queued", "in flight"])
+def test_the_causes_of_the_next_attempt(
+    retry: Retry, after_event: bool, after_change: bool, wait_s: float, in_flight: bool
+) -> None:
+    woken = []
+    for cause in (free_nothing, lambda it: it.add(a_member("more")), lambda it: it.add(a_pod("other", on="n1"))):
+        world = QueuedGroups(1)
+        world.gang("g", 2, 2)
+        entry = popped(world)
+        if in_flight:
+            cause(world)
+        world.groups.finish(entry, retry, FIT)
+        if not in_flight:
+            cause(world)
+        world.tick()
+        woken.append(world.queue.has_work())
+    assert (woken, world.groups.next_timer_s - world.now_s) == ([after_event, after_change, False], wait_s)
+
+
+def test_a_stream_of_events_causes_at_most_five_attempts_a_second() -> None:
+    world, counts = QueuedGroups(1), [0]
+    world.gang("g", 2, 2)
+    for _ in range(3):
+        for _ in range(50):
+            free_nothing(world)
+            world.run(0.02)
+        counts.append(world.attempts["g"])
+    assert [after - before for before, after in pairwise(counts)] == [5, 4, 4]
+
+
+def test_a_lower_group_lets_a_paced_one_go_first() -> None:
+    world = QueuedGroups(1)
+    world.gang("high", 2, 2, priority=5)
+    for _ in range(2):
+        free_nothing(world)
+        world.run()
+    world.gang("low", 2, 2)
+    world.set_node(a_node("n2", cpu="1"))
+    assert (world.run(), world.run(0.3)) == (set(), {"high-0", "high-1"})
+
+
+def test_a_paced_incumbent_goes_before_a_single_pod() -> None:
+    world = QueuedGroups(1)
+    world.gang("g", 2, 1, on="n1")
+    world.add(a_pod("filler", cpu="1"), a_member("new", cpu="1"))
+    for _ in range(2):
+        free_nothing(world)
+        world.run()
+    world.set_node(a_node("n2", cpu="1"))
+    assert world.run() == {"new"}
+
+
+def test_a_late_member_waits_until_the_minimum_is_bound() -> None:
+    world = QueuedGroups(3)
+    world.gang("g", 2, 2)
+    world.next()
+    assert not world.add(a_member("late")).queue.has_work()
+    assert world.run() == {"g-0", "g-1", "late"}
+
+
+def test_a_large_tree_is_counted_after_a_delay() -> None:
+    world = QueuedGroups(70)
+    world.put(COMPOSITE_POD_GROUP, a_composite("top", 70))
+    for number in range(70):
+        world.gang(f"g{number}", 1, 1, parent="top")
+    assert not world.queue.has_work()
+    world.tick(0.3)
+    assert len(popped(world).members) == 70
+
+
+def test_a_reload_and_a_label_make_a_pod_a_member_and_single_again() -> None:
+    world = World(a_scheduler({DEFAULT: ()}))
+    first, second = (a_pod(name, labels={GROUP_LABEL: "g"}) for name in ("first", "second"))
+    world.add(first, a_pod("second"))
+    assert world.scheduler.kinds == ()
+    world.put(CUSTOM_POD_GROUP, a_custom_group("g", 3))
+    world.reconfigure(decoded(with_profile(**COSCHEDULING_PROFILE)))
+    world.update(second)
+    assert (world.queue.has_work(), world.scheduler.counts().members["gated"]) == (False, 2)
+    world.update(replace(second, metadata=replace(second.metadata, labels={})))
+    assert (world.place(first), world.place(second)) == ("", "A")
+    world.reconfigure(decoded(a_document()))
+    assert world.place(first) == "A"
+
+
+def test_a_standby_forgets_a_group_without_ticks_and_cycles() -> None:
+    world = QueuedGroups(1)
+    for pod in world.gang("g", 2, 2, on="n1") + world.gang("h", 2, 2):
+        world.delete(pod)
+    assert (world.groups._entries, world.groups.members.versions) == ({}, {})
+    assert world.groups.next_timer_s == float("inf")

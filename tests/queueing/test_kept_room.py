@@ -1,0 +1,74 @@
+"""A running gang keeps the room of a lost member."""
+
+from collections.abc import Callable
+
+import pytest
+from testkit.builders.groups import a_group, a_member, succeeded
+from testkit.drivers.queued_groups import QueuedGroups
+
+from berth.api.meta import Condition
+from berth.cluster.group_kinds import POD_GROUP, SUCCEEDED_POD
+from berth.cluster.kinds import POD
+from berth.testing.builders import a_node, a_pod
+
+
+def damaged() -> QueuedGroups:
+    world = QueuedGroups(2)
+    lost, _ = world.gang("g", 2, 2, on="n1")
+    assert not world.add(a_pod("filler", cpu="1")).delete(lost).run(1)
+    return world
+
+
+def test_the_replacement_gets_the_room_even_after_the_node_was_gone() -> None:
+    world = damaged()
+    world.remove_node("n1")
+    world.set_node(a_node("n1", cpu="2"))
+    assert not world.run(30)
+    assert world.add(a_member("new", cpu="1")).run() == {"new"}
+    assert not world.cluster.nominations
+
+
+def test_a_failed_attempt_of_the_gang_keeps_the_room() -> None:
+    assert not damaged().add(a_member("large", cpu="2"), a_pod("next", cpu="1")).run(1)
+
+
+def test_a_pod_of_higher_priority_may_take_the_room() -> None:
+    assert damaged().add(a_pod("high", cpu="1", priority=1)).run() == {"high"}
+
+
+ENDS: dict[str, Callable[[QueuedGroups], object]] = {
+    "five minutes pass": lambda world: world.tick(299),
+    "the member has succeeded": lambda world: world.put(SUCCEEDED_POD, succeeded(a_member("g-0"))),
+    "the minimum falls": lambda world: world.put(POD_GROUP, a_group("g", 1)),
+    "the PodGroup goes": lambda world: world.remove(POD_GROUP, a_group("g", 2)),
+    "the rest terminates": lambda world: world.terminate(a_member("g-1", on="n1", cpu="1")),
+}
+
+
+@pytest.mark.parametrize("end", ENDS)
+def test_the_room_is_freed_and_pods_are_woken(end: str) -> None:
+    world = damaged()
+    ENDS[end](world)
+    assert world.run() == {"filler"}
+
+
+def test_no_room_is_kept_above_the_minimum_or_for_a_victim() -> None:
+    world = QueuedGroups(3)
+    world.delete(world.gang("g", 2, 3, on="n1")[0])
+    marked = {"conditions": (Condition(type="DisruptionTarget", status="True", reason="PreemptionByScheduler"),)}
+    world.delete(world.update(a_member("g-1", on="n1", cpu="1", status=marked)))
+    assert not world.cluster.nominations
+
+
+def test_if_room_for_one_returns_the_oldest_gang_takes_it() -> None:
+    world = QueuedGroups(6)
+    for name in "cab":
+        world.delete(world.gang(name, 2, 2, on="n1")[0])
+    world.set_node(a_node("n1", cpu="4"))
+    assert world.add(*(a_member(f"new-{name}", name, cpu="1") for name in "abc")).run(1) == {"new-c"}
+
+
+def test_the_self_audit_accepts_stand_ins_and_waiting_members() -> None:
+    world = damaged().add(a_member("waits", "other"))
+    store = {("default", pod.metadata.name): pod for pod in world.listed.values()}
+    assert not any(world.scheduler.differences(POD, store))
