@@ -103,6 +103,17 @@ def test_a_stream_of_events_causes_at_most_five_attempts_a_second() -> None:
     assert [after - before for before, after in pairwise(counts)] == [5, 4, 4]
 
 
+def test_many_woken_groups_take_turns_with_new_pods() -> None:
+    world = QueuedGroups(1)
+    for number in range(11):
+        world.gang(f"g{number}", 2, 2)
+    world.run(0.5)
+    world.attempts.clear()
+    free_nothing(world)
+    world.add(a_pod("a"), a_pod("b")).run()
+    assert list(world.attempts)[7:] == ["g7", "a", "g8", "b", "g9", "g10"]
+
+
 def test_a_lower_group_lets_a_paced_one_go_first() -> None:
     world = QueuedGroups(1)
     world.gang("high", 2, 2, priority=5)

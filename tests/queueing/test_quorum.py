@@ -10,7 +10,6 @@ from berth.cluster.group_kinds import COMPOSITE_POD_GROUP, POD_GROUP, SUCCEEDED_
 from berth.cluster.groups import ELASTIC_ANNOTATION
 
 
-
 def sentences(world: QueuedGroups) -> list[str]:
     world.tick(0.5)
     found = [wait.message.partition("; ")[2] for wait in world.groups.reports.values()]

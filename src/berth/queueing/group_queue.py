@@ -37,6 +37,7 @@ _PACE_PER_MEMBER_S: Final = 0.0005  # the attempts of a huge group take long
 _INCUMBENT_CREDIT: Final = 4  # attempts, if a single pod would take the room otherwise
 REPORT_AFTER_S: Final = 0.5  # most groups are complete by then
 _LARGE_TREE: Final = 64  # groups; a larger tree is not counted again for each event
+_FAILURES_IN_A_ROW: Final = 8  # then woken groups take turns with new pods of their priority
 _LONG_AGO_S: Final = -1e10
 _CHANGED: Final = "PodGroupChange"
 
@@ -65,7 +66,7 @@ class GroupQueue:
         self._rejected = UnschedulableEntries()
         self._timers: KeyedHeap[str, GroupEntry] = KeyedHeap()
         self._recounts: dict[GroupKey, float] = {}  # large trees that have changed; the next one is first
-        self._events = 0
+        self._events = self._failures = 0
         self._last_events: dict[frozenset[str], int] = {}  # by the plugins that registered for them
 
     # -- members --------------------------------------------------------------------------------------------------
@@ -96,7 +97,7 @@ class GroupQueue:
     def has_work(self) -> bool:
         return len(self._active) > 0
 
-    def is_next(self, rival: QueueEntry | None) -> bool:
+    def takes_turn(self, rival: QueueEntry | None) -> bool:
         """True if a group goes before the next single pod."""
         if rival is None:
             return self.has_work()
@@ -104,7 +105,13 @@ class GroupQueue:
         if paced is not None and paced.incumbent_age and self._clock() >= _ready_at_s(paced, _INCUMBENT_CREDIT):
             self._move(paced, Place.ACTIVE, _CHANGED)
         first = self._active.peek()
-        return first is not None and not self._sort_key(rival, rival.timestamp_s) < self._order(first)[0]
+        if first is None:
+            return False
+        is_retry = first.unschedulable_count and not (first.incumbent_age or rival.attempts)
+        if is_retry and self._failures >= _FAILURES_IN_A_ROW and rival.info.priority >= first.info.priority:
+            self._failures = _FAILURES_IN_A_ROW - 1
+            return False
+        return not self._sort_key(rival, rival.timestamp_s) < self._order(first)[0]
 
     def pop(self) -> GroupEntry | None:
         """The entry is in flight until `finish`. None if the next group turns out not to be ready."""
@@ -183,6 +190,7 @@ class GroupQueue:
 
     def _reject(self, entry: GroupEntry, retry: Retry) -> None:
         now_s, label, plugins = self._clock(), "ScheduleAttemptFailure", entry.unschedulable_plugins
+        self._failures = self._failures + 1 if self._active else 0
         if retry is Retry.ON_CHANGE:
             self._move(entry, Place.UNSCHEDULABLE, label)
             return

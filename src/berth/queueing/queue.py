@@ -140,7 +140,7 @@ class SchedulingQueue:
 
     def pop(self) -> QueueEntry | None:
         """Take the next entry. It is in flight until `done` or `add_unschedulable_if_not_present`."""
-        if self.groups and self.groups.is_next(self._peek()):
+        if self.groups and self.groups.takes_turn(self._peek()):
             return self.groups.pop()
         while (entry := self._pop_next()) is not None:
             if self.is_reconsidering and not (entry.profile in self.profiles and self.passes_pre_enqueue(entry)):
