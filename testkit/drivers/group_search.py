@@ -1,6 +1,6 @@
 """Runs the search for one gang with the default plugins, without the queue."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from testkit.builders.config import a_document, decoded, features_of, row_of
 from testkit.builders.groups import a_group
@@ -45,9 +45,9 @@ def nodes_of(decision: Decision) -> dict[str, str]:
 class SearchWorld(World):
     """*steps* are those of the last `decide`."""
 
-    def __init__(self, nodes: Iterable[Node]) -> None:
+    def __init__(self, nodes: Iterable[Node], gates: Mapping[str, bool] = GROUPS_ON) -> None:
         row = row_of("1.37")
-        super().__init__(Scheduler(decoded(a_document(), gates=GROUPS_ON), row, features_of(row, GROUPS_ON)))
+        super().__init__(Scheduler(decoded(a_document(), gates=gates), row, features_of(row, gates)))
         self.steps = 0
         for node in nodes:
             self.set_node(node)
