@@ -1,11 +1,13 @@
 """Composite groups, seen from outside."""
 
+from collections.abc import Callable
+from random import Random
 from typing import Any
 
 import pytest
 from testkit.builders.racks import GATES, composite, condition_of, gang, racks, racks_of
 
-from berth.testing import a_world
+from berth.testing import World, a_node, a_pod, a_world
 
 
 def test_constraints_nest() -> None:
@@ -94,3 +96,49 @@ def test_an_invalid_tree_waits_until_it_is_mended(text: str, parents: list[Any])
     world.delete(parents[0])
     world.update(composite("a", 1))
     assert racks_of(world, job) == {"a": 1}
+
+
+def test_a_tree_preempts_only_in_a_zone_that_can_take_it() -> None:
+    nodes = [*racks("x", a=3, b=1), *racks("y", c=2, d=2, e=1)]
+    running = [a_pod(each.metadata.name, on=each.metadata.name, cpu="1") for each in nodes]
+    one, two = (gang(name, 2, parent="top", priority=9) for name in ("one", "two"))
+    world = a_world(*nodes, *running, composite("top", 2, key="zone", priority=9), *one, *two, gates=GATES)
+    world.advance(2)
+    assert sorted(world.evicted) == ["c-0", "c-1", "d-0", "d-1"]
+    assert (racks_of(world, one), racks_of(world, two)) == ({"c": 2}, {"d": 2})
+
+
+def random_tree(random: Random, name: str, objects: list[Any]) -> Callable[[World], set[str]]:
+    """Adds to *objects*. The result checks minimums and domains, and returns the racks in use."""
+    parent, key, size = name[:-1] or None, random.choice(["", "zone", "rack"]), random.randint(1, 3)
+    minimum, is_leaf = random.randint(1, size), len(name) > random.randint(1, 3)
+    job = gang(name, size, min_count=minimum, key=key, parent=parent, cpu=random.choice(["500m", "1"]))
+    objects += job if is_leaf else [composite(name, minimum, key=key, parent=parent)]
+    children = [] if is_leaf else [random_tree(random, f"{name}{number}", objects) for number in range(size)]
+
+    def check(world: World) -> set[str]:
+        parts = [set(racks_of(world, [job[0], pod])) for pod in job[1:]] if is_leaf else [it(world) for it in children]
+        used = set[str]().union(*parts)
+        assert not used or sum(map(bool, parts)) >= minimum, name
+        assert len({{"rack": rack, "zone": rack[0], "": ""}[key] for rack in used}) <= 1, name
+        return used
+
+    return check
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_any_tree_keeps_its_minimums_and_domains_while_racks_grow(seed: int, caplog: pytest.LogCaptureFixture) -> None:
+    random, objects = Random(seed), list[Any]()
+    check = random_tree(random, "g", objects)
+    world = a_world(*random.sample(objects, len(objects)), gates=GATES)
+    for rack in random.choices(["xa", "xb", "ya", "yb"], k=5):
+        world.update(*racks(rack[0], **{rack: random.randint(1, 4)}))
+        world.advance(1)
+        check(world)
+    world.update(
+        *(a_node(f"{it}-large", cpu="99", labels={"zone": it[0], "rack": it}) for it in ("xa", "xb", "ya", "yb"))
+    )
+    world.advance(10)
+    assert check(world)
+    assert all(world.outcome(each).node for each in objects if not isinstance(each, dict))
+    assert [each.message for each in caplog.records if each.levelname == "ERROR"] == []
