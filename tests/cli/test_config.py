@@ -63,6 +63,14 @@ def test_show_lists_mounted_plugins_at_their_points(run: Run) -> None:
     assert run("show", document)[0] == 1
 
 
+def test_show_lists_the_points_for_groups_only_if_groups_are_on(run: Run) -> None:
+    gates = "--feature-gates=GenericWorkload=true,TopologyAwareWorkloadScheduling=true"
+    assert (
+        "  placementScore NodeResourcesFit 1, PodGroupPodsCount 1" in run(f"show --points {gates}", with_profile())[1]
+    )
+    assert "placementScore" not in str(run("show --points", with_profile())[1])
+
+
 DIFFERENCES = [
     (with_profile(schedulerName="new"), ["- profile default-scheduler", "+ profile new"]),
     (

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.racks import GATES, condition_of, gang, racks, racks_of
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, CustomGroups, members
 
 from berth.testing import a_pod, a_world
 from berth.v1 import Answer, Node, Placement, Plugin, Pod, PodGroup, Scores
@@ -24,6 +25,14 @@ def answering(method: str, answer: object, *, ignorable: bool = False) -> type[P
 def test_a_placement_is_given_by_names_or_by_bools(nodes: list[Any]) -> None:
     job, plugin = gang("job", 2), answering("generate_placements", {"empty": [], "mixed": nodes})
     assert racks_of(a_world(*racks(a=2, b=2), *job, plugins=[plugin]), job) == {"a": 1, "b": 1}
+
+
+def test_a_group_of_the_custom_resource_gets_placements_without_any_gate() -> None:
+    plugins = {**COSCHEDULING_PROFILE["plugins"], "placementGenerate": {"enabled": [{"name": "Mine"}]}}
+    job = [CustomGroups().group("job", 2), *members(CustomGroups(), "job", 2, cpu="1")]
+    plugin, config = answering("generate_placements", {"x": ["a-0", "b-0"]}), {"profiles": [{"plugins": plugins}]}
+    world = a_world(*racks(a=1, b=1, c=9), *job, plugins=[plugin], config=config, gates=dict.fromkeys(GATES, False))
+    assert racks_of(world, job) == {"a": 1, "b": 1}
 
 
 def test_a_group_without_placements_is_woken_by_the_plugin() -> None:

@@ -336,3 +336,13 @@ async def test_a_scrape_may_ask_for_compression() -> None:
     packed = await exposer.expose(compress=True)
     assert gzip.decompress(packed) == plain
     assert b'scheduler_preemption_victims_bucket{le="1"} 0' in plain
+
+
+async def test_placements_are_counted_by_profile_and_result() -> None:
+    metrics, registry = scheduler_metrics()
+    metrics.placements_generated("mine", 5)
+    metrics.placement_evaluated("mine", False, 0.25)
+    scraped, labels = await scrape(registry), {"profile": "mine", "result": "infeasible"}
+    assert scraped.value("scheduler_generated_placements_total", profile="mine") == 5
+    assert scraped.value("scheduler_placement_evaluations_total", **labels) == 1
+    assert scraped.value("scheduler_placement_evaluation_duration_seconds_sum", **labels) == 0.25

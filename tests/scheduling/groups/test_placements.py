@@ -4,8 +4,14 @@ from collections.abc import Sequence
 from random import Random
 
 import pytest
+from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with, a_slice, an_exact
+from testkit.builders.groups import a_group
 from testkit.builders.racks import GATES, condition_of, gang, racks, racks_of
+from testkit.drivers.group_search import SearchWorld
 
+from berth.cluster.group_kinds import POD_GROUP
+from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.scheduling.core_events import ScheduleOne
 from berth.scheduling.groups import group_search, placements
 from berth.testing import Taint, a_node, a_pod, a_world
 from berth.v1 import Answer, Node, Placement, Plugin, Pod, PodGroup, Scores
@@ -75,6 +81,18 @@ def test_a_late_member_stays_in_the_full_rack_of_its_group() -> None:
     assert world.place(job[3]).message.startswith("0/2 nodes are available: 2 Insufficient cpu.")
     world.update(*racks(a=3))
     assert racks_of(world, job) == {"a": 3}
+
+
+def test_racks_without_free_devices_are_not_tried(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, fits = SearchWorld(racks(a=1, b=1, c=1, d=2), GATES), list[bool]()
+    monkeypatch.setattr(world.parts.observer, "placement_evaluated", lambda _profile, fit, _seconds: fits.append(fit))
+    world.put(DEVICE_CLASS, a_device_class())
+    world.put(RESOURCE_CLAIM, a_device_claim("claim", an_exact()))
+    world.put(POD_GROUP, a_group("job", 1, schedulingConstraints={"topology": [{"key": "rack"}]}))
+    world.add(a_pod_with("claim", group="job")).send(ScheduleOne())
+    world.put(RESOURCE_SLICE, a_slice("slice", "device", on="d-1"))
+    world.send(ScheduleOne())
+    assert fits == [False, True]  # the first try gives the reasons
 
 
 def test_the_nominated_rack_comes_first() -> None:

@@ -14,16 +14,18 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from berth.cluster.columns import Rows
+from berth.cluster.columns import Mask, Rows
 from berth.cluster.groups import Form
 from berth.framework.group_interface import Assignments, Placement, PlacementScorePlugin
 from berth.framework.interface import Scores
 from berth.framework.run import FAULTS, fault_text
 from berth.framework.status import Code, PluginError, error, unschedulable
 from berth.framework.timing import timed
+from berth.scheduling.diagnosis import fit_error_of_nodes
+from berth.scheduling.find_nodes import Found
 from berth.scheduling.groups.causes import unproven
 from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, RootDecision
-from berth.scheduling.groups.group_search import GroupSearch
+from berth.scheduling.groups.group_search import ROOM_FILTERS, GroupSearch
 from berth.scheduling.groups.group_tree import Subtree, overruled
 
 _LAST_STEP_WITHOUT_FIT: Final = 4000  # about a second
@@ -76,10 +78,12 @@ class PlacementSearch:
         bounds, needed = self._search.bounds(self._tree.whole, rows), self._search.needed(self._tree.whole)
         self._plugins |= bounds.plugins
         most = dict(zip(placements, bounds.most([each.rows for each in placements]).tolist(), strict=True))
+        if needed == len(self._group.pending) and (usable := self._rows_with_devices(rows)) is not None:
+            most = {each: count if usable[each.rows].any() else min(count, needed - 1) for each, count in most.items()}
         roomiest = max(most, key=most.__getitem__)
         if most[roomiest] < needed:
             return self._try(roomiest)  # for the reasons
-        pods = {count: self._group.pending[:count] for count in most.values()}
+        pods = {count: self._group.pending[:count] for count in set(most.values())}
         hopes = [Assignments(placement, pods[count]) for placement, count in most.items() if count >= needed]
         order = [hopes[i].placement for i in np.argsort(-self._score(self._estimators, hopes), kind="stable").tolist()]
         if (nominated := self._nominated(order)) is not None:
@@ -87,6 +91,23 @@ class PlacementSearch:
             if not _is_unfit(decision := self._try(nominated)) or not order:
                 return decision
         return self._best(deque(order), most[roomiest])
+
+    def _rows_with_devices(self, rows: Rows) -> Mask | None:
+        """bool, shape (capacity,): where the first member with claims fits. The bounds know nothing of devices.
+
+        None if there is no such member, or if other members might lift a rejection.
+        """
+        member = next((each for each in self._group.pending if each.pod.spec.resource_claims), None)
+        if member is None:
+            return None
+        found, usable = self._search.greedy.find(member, rows)[1], np.zeros_like(self._search.cluster.table.live)
+        if isinstance(found, Found):
+            usable[found.rows] = True
+        fit_error = fit_error_of_nodes(len(rows), found.rejected()) if isinstance(found, Found) else found.fit_error
+        if fit_error is None or not fit_error.unschedulable_plugins <= ROOM_FILTERS:
+            return None
+        self._plugins |= fit_error.unschedulable_plugins
+        return usable
 
     def _nominated(self, placements: Sequence[Placement]) -> Placement | None:
         """The placement in which pods were evicted for the group."""
