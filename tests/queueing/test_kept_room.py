@@ -36,6 +36,16 @@ def test_a_pod_of_higher_priority_may_take_the_room() -> None:
     assert damaged().add(a_pod("high", cpu="1", priority=1)).run() == {"high"}
 
 
+def test_a_gang_that_ends_pod_by_pod_wakes_its_equals_once() -> None:
+    world = QueuedGroups(5)
+    ending = world.gang("g", 5, 5, on="n1")
+    world.gang("equal", 3, 3)
+    world.gang("high", 2, 2, priority=1)
+    world.run(1)
+    assert [len(world.delete(pod).run()) for pod in ending] == [0, 2, 0, 0, 3]
+    assert world.attempts["equal"] == 2
+
+
 ENDS: dict[str, Callable[[QueuedGroups], object]] = {
     "five minutes pass": lambda world: world.tick(299),
     "the member has succeeded": lambda world: world.put(SUCCEEDED_POD, succeeded(a_member("g-0"))),

@@ -225,11 +225,15 @@ class GroupQueue:
         self._last_events[hints.plugin_names] = self._events = self._events + 1
         if not self._rejected:
             return
-        for entry in list(self._rejected) if hints.is_wildcard else self._rejected.rejected_by(hints.plugins, {}):
+        rejected = self._rejected if hints.is_wildcard else self._rejected.rejected_by(hints.plugins, {})
+        entries = [self._entries[each.key] for each in rejected]
+        if self._keep_room() and isinstance(old, Pod):  # the others are woken when the room is free
+            entries = [each for each in entries if each.incumbent_age or each.info.priority > old.priority]
+        for entry in entries:
             if pre_check is None or any(map(pre_check, entry.members)):
                 strategy = self._queue.hints.strategy(entry, hints, old, new)
                 if strategy is not Strategy.SKIP:
-                    self._make_ready(self._entries[entry.key], hints.label)
+                    self._make_ready(entry, hints.label)
 
     def activate(self, pod: Pod) -> None:
         """Try the group of a member again."""
@@ -261,16 +265,22 @@ class GroupQueue:
 
     def settle(self) -> None:
         """Follow the changes of groups and members."""
-        groups, kept = self._groups, self._kept
+        kept = self._kept
         kept.close()
-        while groups.lost:
-            key, lost = groups.lost.pop()
-            if (group := groups.get(key)) and self._plugin(group, lost.info.pod.spec.scheduler_name):
-                kept.keep(group, lost, self._clock())
-        if groups.changed:
+        self._keep_room()
+        if self._groups.changed:
             self._recount_changed()
         while kept.freed:
             self._queue.move_all_to_active_or_backoff_queue(ASSIGNED_POD_DELETE, kept.freed.pop(), None)
+
+    def _keep_room(self) -> bool:
+        """True if a member has just gone, and its room is kept."""
+        is_kept = False
+        while self._groups.lost:
+            key, lost = self._groups.lost.pop()
+            if (group := self._groups.get(key)) and self._plugin(group, lost.info.pod.spec.scheduler_name):
+                is_kept = self._kept.keep(group, lost, self._clock())
+        return is_kept
 
     def _recount_changed(self) -> None:
         groups = self._groups

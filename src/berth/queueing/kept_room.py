@@ -43,10 +43,11 @@ class KeptRoom:
     def next_end_s(self) -> float:
         return next(iter(self._rooms.values())).until_s if self._rooms else math.inf
 
-    def keep(self, group: Group, lost: PlacedPod, now_s: float) -> None:
+    def keep(self, group: Group, lost: PlacedPod, now_s: float) -> bool:
+        """False if the group has no claim to the room."""
         pod = lost.info.pod
         if not _wanted(group) or any(each.reason == "PreemptionByScheduler" for each in pod.status.conditions):
-            return
+            return False
         copy = Pod(
             metadata=replace(pod.metadata, uid=f"kept-{pod.uid}", deletion_timestamp=None),
             spec=replace(pod.spec, node_name="", scheduler_name="", scheduling_group=None),
@@ -56,6 +57,7 @@ class KeptRoom:
         room = self._rooms[group.key] = _Room(group, now_s + KEPT_S, before.stand_ins if before else [])
         room.stand_ins.append(PodInfo(copy, lost.info.rules))
         self._nominations.add(room.stand_ins[-1])
+        return True
 
     def used(self, key: GroupKey, node_name: str) -> None:
         """Remove one stand-in from the node of a new member."""
@@ -94,7 +96,7 @@ class KeptRoom:
 
     def _free(self, stand_in: PodInfo) -> None:
         self._nominations.delete(stand_in.uid)
-        self.freed.append(stand_in.pod)
+        self.freed.append(stand_in.on(stand_in.pod.status.nominated_node_name).pod)
 
 
 def _wanted(group: Group) -> int:
