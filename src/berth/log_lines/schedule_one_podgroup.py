@@ -22,6 +22,20 @@ def scheduled(group: str, num_placed: int, num_failed: int) -> None:
         write(_LOG, V2, "Successfully scheduled a pod group", pairs)
 
 
+def looked_ahead(group: str, method: str) -> None:
+    """This line has no counterpart in upstream."""
+    if _LOG.isEnabledFor(V2):
+        write(_LOG, V2, "Pod group fits after looking ahead", {"podGroup": ObjectRef.of_key(group), "method": method})
+
+
+def no_gang_plugin(profile: str) -> None:
+    message = (
+        "GenericWorkload is enabled, but GangScheduling plugin is not set. "
+        "Gang scheduling using PodGroups may not work as expected."
+    )
+    write(_LOG, logging.ERROR, message, {"profile": profile})
+
+
 def no_fit(group: str, num_pods: int, error: str, *, preempts: bool) -> None:
     if _LOG.isEnabledFor(V2):
         message = "Pod group is waiting for preemption" if preempts else "Unable to schedule a pod group"

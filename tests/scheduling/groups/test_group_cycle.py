@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from testkit.builders.config import a_document, decoded
+from testkit.builders.config import a_document, decoded, names, with_profile
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.extender_world import ExtenderWorld
 from testkit.drivers.group_search import GROUPS_ON
@@ -12,6 +12,7 @@ from berth.api.pod import Pod, TopologySpreadConstraint
 from berth.api.selectors import LabelSelector
 from berth.cluster.group_kinds import POD_GROUP
 from berth.framework.unfinished import Unfinished
+from berth.log_lines.record import V2
 from berth.plugins.node_ports import NodePorts
 from berth.scheduling.core_events import Answered, WriteResult
 from berth.scheduling.groups import greedy
@@ -127,3 +128,18 @@ def test_a_changed_number_is_not_written_to_every_member_each_time() -> None:
         patches.append(len(world.patches_sent))
     assert patches == [100, 100, 100, 200]
     assert "34 scheduled" in world.message("g-99")
+
+
+def test_the_log_tells_of_a_look_ahead(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(V2, "berth")
+    assert num_assumed(with_gang([*members_of("g", 2, cpu="500m"), a_member("large", cpu="1")])) == 3
+    assert "Pod group fits after looking ahead" in caplog.text
+
+
+def test_without_the_plugin_a_part_of_a_gang_is_placed_with_one_log_line(caplog: pytest.LogCaptureFixture) -> None:
+    document = with_profile(plugins={"multiPoint": {"disabled": names("GangScheduling")}})
+    world = ExtenderWorld(decoded(document, gates=GROUPS_ON), 2, GROUPS_ON)
+    for name in ("g", "h"):
+        world.put(POD_GROUP, a_group(name, 3))
+        assert num_assumed(world.add(*members_of(name, 3, cpu="1"))) == 2
+    assert caplog.text.count("GangScheduling plugin is not set") == 1

@@ -67,7 +67,7 @@ def test_a_decision_on_some_nodes_can_be_undone_and_redone() -> None:
     world = SearchWorld(nodes_with(1, 1, 2, 1, 64))
     leaf, small, large = world.leaf(members_of("g", 3, cpu="1")), np.array([0, 1]), np.array([2, 3])
     with world.search(leaf) as search:
-        assert search.upper_bounds(leaf, [small, large]) == [2, 3]
+        assert search.bounds(leaf, np.arange(5)).most([small, large]).tolist() == [2, 3]
         (failure,) = search.place(leaf, small).failures.values()
         assert failure.status.message == "0/2 nodes are available: 2 Insufficient cpu."
         decision = search.place(leaf, large)

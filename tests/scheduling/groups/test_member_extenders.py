@@ -53,3 +53,11 @@ def test_a_failed_call_fails_the_group() -> None:
 
 def test_a_group_without_room_causes_no_call() -> None:
     assert with_gang(nodes=1).asked() == []
+
+
+def test_preemption_uses_a_node_that_was_too_full_to_be_offered() -> None:
+    world = with_gang(priority=9).add(a_pod("low", on="n3", cpu="1"))
+    assert world.asked() == ["filter g-0 n1 n2"]
+    world.reply(FilterReply(["n1"]))
+    world.reply(FilterReply(["n1"]))
+    assert {world.cluster.nominations.node_of(each.uid) for each in members_of("g", 2)} == {"n1", "n3"}

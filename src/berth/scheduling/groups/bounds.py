@@ -64,7 +64,8 @@ def free_amounts(table: NodeTable, resource: str, rows: Rows) -> Amounts:
     index = table.resource_index(resource)
     if index is None:
         return np.zeros(len(rows), dtype=np.int64)
-    return np.maximum(table.allocatable[index][rows] - table.requested[index][rows], 0)
+    free: Amounts = np.maximum(table.allocatable[index][rows] - table.requested[index][rows], 0)
+    return free
 
 
 def counted_requests(profile: Profile, state: CycleState) -> dict[str, int]:
@@ -164,4 +165,5 @@ class Bounds:
             codes = self.table.label(shape.apart_by).codes_of(rows).astype(np.int64)
             pairs = distinct((codes * count + sets)[(codes != ABSENT) & (slots > 0)])
             slots, domains = np.where(codes == ABSENT, slots, 0), np.bincount(pairs % count, minlength=count)
-        return np.minimum(np.bincount(sets, slots, count).astype(np.int64) + domains, len(shape.members))
+        room: Amounts = np.minimum(np.bincount(sets, slots, count).astype(np.int64) + domains, len(shape.members))
+        return room

@@ -13,7 +13,7 @@ from berth.queueing.group_entries import GroupEntry, Retry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import Bindings
 from berth.scheduling.failures import Failure
-from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, RootDecision
+from berth.scheduling.groups.decision import GREEDY, GROUP_UNSCHEDULABLE, Cause, Decision, RootDecision
 from berth.scheduling.groups.group_binding import GroupBinding
 from berth.scheduling.groups.group_reports import GroupReports, name_of
 
@@ -76,6 +76,8 @@ class GroupCommits:
         status = root.status if decision.status.ok else decision.status
         if status.ok:
             log_lines.scheduled(name_of(group), len(decision.assignments), len(decision.failures))
+            if decision.method != GREEDY:
+                log_lines.looked_ahead(name_of(group), decision.method)
         elif status.rejected:
             log_lines.no_fit(name_of(group), len(members), status.message, preempts=root.nominations is not None)
         else:

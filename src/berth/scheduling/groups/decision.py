@@ -15,6 +15,7 @@ from berth.scheduling.failures import Failure
 if TYPE_CHECKING:
     from berth.scheduling.extenders.consultation import Consultation
 
+GREEDY: Final = "greedy"
 GROUP_UNSCHEDULABLE: Final = "pod group is unschedulable"
 
 
@@ -93,7 +94,7 @@ class Decision(msgspec.Struct, frozen=True, eq=False):
     failures: Mapping[PodUid, Failure] = {}
     states: Mapping[PodUid, CycleState] = {}
     cause: Cause | None = None
-    method: str = "greedy"
+    method: str = GREEDY
     limiting_plugins: frozenset[str] = frozenset()
     before_post_filter: Status | None = None
 

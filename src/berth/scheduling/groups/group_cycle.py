@@ -10,11 +10,12 @@ from functools import partial
 from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
+from berth.cluster.groups import Form
 from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
 from berth.framework.status import Code, Status, error
 from berth.framework.unfinished import Progress
-from berth.log_lines.schedule_one_podgroup import attempt_begins
+from berth.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.queueing.group_entries import GroupEntry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import Bindings
@@ -48,6 +49,7 @@ class GroupAttempts:
         self.commits = GroupCommits(parts, bindings)
         self._evictions = GroupEvictions(parts, evictions)
         self._rests = Rests()
+        self._warned_profiles = set[str]()
 
     def attempt(
         self, entry: GroupEntry, start_s: float, progress: Progress, lines: ExtenderLines | None, *, has_waited: bool
@@ -60,6 +62,7 @@ class GroupAttempts:
             self._parts.tasks.start(self._prepare(entry, self._parts.profiles.by_name[entry.profile]))
             return
         attempt_begins(name_of(entry.root), "compositepodgroup" if entry.root.children else "podgroup")
+        self._warn_if_no_gang_plugin(entry)
         leaves = self._leaves(entry)
         try:
             decision = self._decide(entry, leaves, start_s, progress, lines)
@@ -71,6 +74,13 @@ class GroupAttempts:
             decision = _failed(leaves, error(f"{type(fault).__name__}: {fault}"))
         if decision is not None:
             self.commits.submit(entry, decision, start_s)
+
+    def _warn_if_no_gang_plugin(self, entry: GroupEntry) -> None:
+        name, is_gang = entry.profile, entry.root.spec.is_gang and entry.root.form is not Form.CUSTOM
+        has_plugin = "GangScheduling" in self._parts.profiles.by_name[name].plugins
+        if is_gang and not has_plugin and name not in self._warned_profiles:
+            self._warned_profiles.add(name)
+            no_gang_plugin(name)
 
     def _leaves(self, entry: GroupEntry) -> list[Leaf]:
         groups = self._parts.cluster.groups

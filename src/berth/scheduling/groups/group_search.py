@@ -90,13 +90,10 @@ class GroupSearch:
         """The number of queued members that must fit."""
         return max(1, leaf.min_count - leaf.scheduled) if self.finder.profile.placement_feasible else 1
 
-    def upper_bounds(self, leaf: Leaf, row_sets: Sequence[Rows]) -> list[int]:
-        """For each set of rows, the most queued members that could fit there."""
-        return self.bounds(leaf, self.cluster.table.live_rows()).most(row_sets).tolist() if row_sets else []
-
     def may_fit(self, leaf: Leaf) -> bool:
         """False if the bounds prove that the cluster has no room."""
-        return self.upper_bounds(leaf, [self.cluster.table.live_rows()])[0] >= self.needed(leaf)
+        rows = self.cluster.table.live_rows()
+        return self.bounds(leaf, rows).most([rows]).item() >= self.needed(leaf)
 
     def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
         """Decide on *rows*, which ascend, or else on all nodes. After a success, the members stay on the trial."""
