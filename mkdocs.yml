@@ -119,6 +119,7 @@ nav:
       - explanation/group-queue.md
       - explanation/group-search.md
       - explanation/group-topology.md
+      - explanation/group-binding.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

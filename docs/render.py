@@ -329,7 +329,7 @@ def _meaning(family: Family[Any]) -> str:
 
 
 def _registries(row: VersionRow) -> dict[str, MetricRegistry]:
-    gates = resolve_gates(row, {})[0]
+    gates = resolve_gates(row, {"GenericWorkload": True, "TopologyAwareWorkloadScheduling": True})[0]
     scheduling, client, config, access, process = (MetricRegistry() for _ in range(5))
     SchedulerMetrics(row, gates, scheduling)
     ClientMetrics(client)

@@ -183,8 +183,8 @@ class World:
                 return Report(
                     patch.pod, event.controller, event.note, patch.condition.reason, patch.nominated_node_name
                 )
-            case [RecordEvent(reason="FailedScheduling") as event, *_]:
-                return Report(event.regarding, event.controller, event.note)
+            case [RecordEvent(Pod() as pod, reason="FailedScheduling") as event, *_]:
+                return Report(pod, event.controller, event.note)
         return None
 
     def bound(self) -> Placement:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import pytest
 from bench import hostile
 
+from berth.api.pod import Pod
 from berth.scheduling.core_events import CoreEvent
 from berth.scheduling.instructions import Instruction, RecordEvent
 
@@ -35,7 +36,8 @@ def test_pods_with_preparations_are_scheduled_like_others(
 
         def noted(event: CoreEvent, now_s: float) -> Sequence[Instruction]:
             instructions = handle(event, now_s)
-            found.extend(f"{each.regarding.key}: {each.note}" for each in instructions if isinstance(each, RecordEvent))
+            events = (each for each in instructions if isinstance(each, RecordEvent))
+            found.extend(f"{each.regarding.key}: {each.note}" for each in events if isinstance(each.regarding, Pod))
             return instructions
 
         monkeypatch.setattr(stage.scheduler, "handle", noted)

@@ -57,6 +57,7 @@ def given_up(world: World) -> str:
     world.next()
     event, write = world.instructions
     assert isinstance(event, RecordEvent)
+    assert isinstance(event.regarding, Pod)
     assert (event.regarding.key, event.type, event.reason) == ("default/high", "Warning", "NominationGivenUp")
     assert write == Write(0, PatchPodStatus(event.regarding, nominated_node_name="", urgent=True))
     return event.note

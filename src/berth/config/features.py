@@ -95,6 +95,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """A failing selector names its device and gives a hint; the error for too many devices has both counts."""
     dra_post_filter_always_explains: bool = False
     """Without a deallocation, PostFilter says ``no new claims to deallocate`` or ``still not schedulable``."""
+    dra_group_post_filter_explains: bool = True
+    """DynamicResources adds a text to the message of a group that does not fit."""
 
     # Preemption
     preemption_success_message: bool = True

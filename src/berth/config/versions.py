@@ -136,6 +136,7 @@ _BEHAVIOURS_1_36 = Behaviours(
     dra_allocator_corrected_counters=False,
     dra_detailed_allocator_errors=False,
     dra_post_filter_always_explains=True,
+    dra_group_post_filter_explains=False,
     preemption_success_message=False,
     pod_group_version="scheduling.k8s.io/v1alpha2",
     pod_group_condition="PodGroupScheduled",

@@ -3,21 +3,23 @@
 from collections.abc import Callable
 
 import pytest
-from testkit.builders.groups import a_composite, a_member
+from testkit.builders.groups import a_composite, a_member, members_of
+from testkit.builders.storage import a_claim, a_class, claim
 from testkit.drivers.group_bindings import BindingWorld
 from testkit.fakes.plugins import Binder, Permit, PreBind
 
 from berth.cluster.group_kinds import COMPOSITE_POD_GROUP
+from berth.cluster.kinds import PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
 from berth.cluster.pods import PodInfo
 from berth.framework.cycle_state import CycleState
 from berth.framework.handle import Handle
 from berth.framework.interface import Plugin
 from berth.framework.status import SUCCESS, Code, Status, error, unschedulable
-from berth.scheduling.core_events import Stopping
+from berth.scheduling.core_events import Stopping, WriteResult
 from berth.scheduling.groups.group_binding import BINDINGS_AT_ONCE
 from berth.scheduling.instructions import DeletePod
 from berth.scheduling.scheduler import MAX_BINDINGS
-from berth.testing.builders import a_pod
+from berth.testing.builders import a_node, a_pod
 
 ALL = ["g-0", "g-1", "g-2"]
 
@@ -56,6 +58,17 @@ def test_a_failure_in_pre_bind_releases_all_members() -> None:
     assert world.notes()[-1] == f"0 of 3 members are bound; {fault}"
     assert world.notes("g-0") == world.notes("g-2") == [f"released with its pod group, because {fault}"]
     assert world.run(3).held == ALL
+
+
+def test_members_that_share_an_unbound_claim_do_not_fail_each_other() -> None:
+    world = BindingWorld("VolumeBinding")
+    world.put(STORAGE_CLASS, a_class("late"))
+    world.put(PERSISTENT_VOLUME_CLAIM, a_claim("data", class_name="late"))
+    world.gang(2, 0).add(*members_of("g", 2, spec={"volumes": (claim("data"),)})).run()
+    _, second = world.unanswered
+    world.answer(second, WriteResult.CONFLICT)
+    world.put(PERSISTENT_VOLUME_CLAIM, world.cluster.assumed_claims.get("data", "default"))
+    assert (world.run(2).held, len(world.unanswered), world.notes()) == (["g-0", "g-1"], 1, [])
 
 
 LOSSES: dict[str, Callable[[BindingWorld, str], object]] = {
@@ -109,7 +122,7 @@ def test_a_member_of_a_basic_group_waits_for_no_other() -> None:
 def test_each_failing_point_frees_the_room_and_backs_off(plugin: Plugin) -> None:
     world = BindingWorld(plugin).gang(3, 3)
     assert world.held == []
-    assert world.conditions[-1].message.startswith("0 of 3 members are bound; g-2 was not bound: ")
+    assert world.conditions[-1].message.startswith("0 of 3 members are bound; g-0 was not bound: ")
     assert 1 <= len(world.run(3).notes("g-0")) <= 15
 
 
@@ -124,6 +137,19 @@ def test_a_refused_member_keeps_its_node_while_bound_members_need_it() -> None:
         assert world.answer_bindings("g-2").held == ["g-2"]
     assert (tries, world.notes("g-2")) == (3, [refusal])
     assert [each.status for each in world.run(3).answer_bindings().conditions] == ["False", "True"]
+
+
+def test_a_refused_member_gives_up_its_node_if_a_bound_member_is_gone() -> None:
+    world = BindingWorld().gang(3, 3).answer_bindings("g-2")
+    assert world.delete(world.pod("g-0")).run(1).held == []
+
+
+def test_a_victim_that_was_released_with_its_gang_is_not_deleted() -> None:
+    world = in_permit("DefaultPreemption", nodes=0)
+    world.set_node(a_node("large", cpu="3"))
+    world.gang(3, 3).add(a_pod("high", cpu="3", priority=9)).run()
+    assert not [each for each in world.accept_writes() if isinstance(each, DeletePod)]
+    assert world.run(3).held == ["high"]
 
 
 def test_after_thirty_seconds_a_refused_member_looks_for_a_node_again() -> None:

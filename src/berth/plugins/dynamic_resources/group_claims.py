@@ -1,26 +1,52 @@
-"""Releases the claims of a PodGroup that has no placed member and does not fit.
+"""PodGroupPostFilter of DynamicResources: releases claims that keep a group from fitting.
 
-Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``deallocatePodGroupClaims``.
+The events of these writes wake the group.
+
+Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``PodGroupPostFilter``.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping
 from functools import partial
 
 from berth.api.groups import PodGroup
+from berth.api.meta import PodUid
 from berth.cluster.device_claims import DeviceClaims
+from berth.framework.group_interface import UnfitGroup
 from berth.framework.handle import ClaimWriter
 from berth.framework.status import Status, unresolvable, unschedulable
-from berth.plugins.dynamic_resources.claim_binding import deallocate_claim
+from berth.plugins.dynamic_resources.claim_binding import deallocate_claim, delete_claim
 from berth.plugins.dynamic_resources.claims import PodClaims, is_reserved_for
 
 
-def release_group_claim(
-    group: PodGroup, members: Sequence[PodClaims], known: DeviceClaims, writer: ClaimWriter
+def release_claims(
+    group: UnfitGroup, tried: Mapping[PodUid, PodClaims], known: DeviceClaims, writer: ClaimWriter, *, of_groups: bool
+) -> Status:
+    """Release one claim for each tried member. With *of_groups*, a claim of the PodGroup may follow."""
+    root = group.root
+    if root.children or group.topology_key:
+        return unschedulable()
+    writes, is_any_left = {}, False  # by claim, because members may share one
+    for uid, claims in tried.items():
+        if claim := claims.in_the_way(uid):
+            writes[claim.key] = partial(deallocate_claim, writer, claim)
+        elif claim := claims.created_extended():
+            writes[claim.key] = partial(delete_claim, writer, claim)
+        else:
+            is_any_left = True
+    for write in writes.values():
+        writer.later(write)
+    status = None
+    if of_groups and is_any_left and not root.placed and isinstance(root.object, PodGroup):
+        status = _release_group_claim(root.object, tried.values(), known, writer)
+    return status or unschedulable("deallocation and deletion of ResourceClaims completed")
+
+
+def _release_group_claim(
+    group: PodGroup, members: Iterable[PodClaims], known: DeviceClaims, writer: ClaimWriter
 ) -> Status | None:
-    """Release one claim; None if there is none. The event of that write wakes the group."""
     uid = group.metadata.uid
     for claims in members:
-        if claim := claims.in_the_way(uid):
+        if (claim := claims.in_the_way(uid)) and is_reserved_for(claim, uid):
             writer.later(partial(deallocate_claim, writer, claim))
             return unschedulable("deallocation of PodGroup ResourceClaim completed")
     generated = {each.name: each.resource_claim_name for each in group.status.resource_claim_statuses}

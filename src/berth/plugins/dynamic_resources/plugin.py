@@ -10,7 +10,7 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 import math
 from collections.abc import Callable, Coroutine, Hashable, Iterator, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from msgspec.structs import replace
@@ -70,6 +70,9 @@ from berth.plugins.dynamic_resources.long_searches import CycleSearches
 from berth.plugins.helpers.event_objects import optional, own_pod, queue_if, required
 from berth.plugins.helpers.node_selection import selector_mask
 from berth.plugins.helpers.normalize import scale
+
+if TYPE_CHECKING:
+    from berth.framework.group_interface import GroupPostFilterResult, UnfitGroup
 
 _CANNOT_ALLOCATE, _INVALID_POOLS, _NOT_AVAILABLE, _CANNOT_FIT, _LEFT_OVER = range(1, 6)
 _REJECTIONS: Final = {
@@ -302,22 +305,26 @@ class DynamicResources:
         claims = state.get(_STATE)
         if claims is None:
             raise PluginError("not found")
-        if done := self._release_claim(claims, pod.uid):
-            return PostFilterResult(unschedulable(done))
+        if claim := claims.in_the_way(pod.uid):
+            self._write_later(deallocate_claim, claim)
+            return PostFilterResult(unschedulable("deallocation of ResourceClaim completed"))
+        if created := claims.created_extended():
+            self._write_later(delete_claim, created)
+            return PostFilterResult(unschedulable("deletion of ResourceClaim completed"))
         if not self._behaviours.dra_post_filter_always_explains:
             return PostFilterResult(unschedulable())
         reason = "no new claims to deallocate" if claims is _NO_CLAIMS else "still not schedulable"
         return PostFilterResult(unschedulable(reason))
 
-    def _release_claim(self, claims: PodClaims, pod_uid: str) -> str:
-        """Returns the message; empty if no claim is in the way."""
-        if claim := claims.in_the_way(pod_uid):
-            self._write_later(deallocate_claim, claim)
-            return "deallocation of ResourceClaim completed"
-        if created := claims.created_extended():
-            self._write_later(delete_claim, created)
-            return "deletion of ResourceClaim completed"
-        return ""
+    def pod_group_post_filter(self, group: "UnfitGroup") -> "GroupPostFilterResult":
+        from berth.framework.group_interface import GroupPostFilterResult  # noqa: PLC0415 - for a lighter start
+        from berth.plugins.dynamic_resources.group_claims import release_claims  # noqa: PLC0415 - the same
+
+        if self._writer is None:
+            return GroupPostFilterResult(unschedulable())
+        tried = {uid: claims for uid, state in group.states.items() if (claims := state.get(_STATE))}
+        status = release_claims(group, tried, self._claims, self._writer, of_groups=self._has_group_claims)
+        return GroupPostFilterResult(status if self._behaviours.dra_group_post_filter_explains else Status(status.code))
 
     def _write_later(
         self, write: Callable[[ClaimWriter, ResourceClaim], Coroutine[Any, Any, None]], claim: ResourceClaim

@@ -36,7 +36,7 @@ from berth.cluster.objects import Follow, Kind
 from berth.cluster.pods import PodInfo
 from berth.cluster.volumes import ClaimUse, claims_of
 from berth.config.plugin_args import VolumeBindingArgs
-from berth.framework.cycle_state import CycleState, StateKey
+from berth.framework.cycle_state import GROUP_STATE, CycleState, StateKey
 from berth.framework.events import Action, ClusterEvent, Hint, HintError, Registration, Resource
 from berth.framework.handle import Handle, WriteError
 from berth.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
@@ -175,7 +175,7 @@ class VolumeBinding:
         wait = writer.wait(self._timeout_s)
         with self._cluster.volume_waits.waking(wait.wake, assumed.awaited()):
             try:
-                await assumed.write(writer)
+                await (assumed.write(writer) if state.get(GROUP_STATE) is None else assumed.write_shared(writer, wait))
             except WriteError as fault:
                 assumed.restore()
                 return error(str(fault))

@@ -6,6 +6,8 @@ PersistentVolume controller and the provisioner do the rest.
 Source: k8s pkg/scheduler/framework/plugins/volumebinding/binder.go, ``AssumePodVolumes`` and ``checkBindings``.
 """
 
+from typing import Final
+
 import msgspec
 
 from berth.api.meta import ObjectReference
@@ -14,11 +16,13 @@ from berth.api.storage import BOUND_BY_CONTROLLER, SELECTED_NODE, PersistentVolu
 from berth.cluster.assumed import AssumeError
 from berth.cluster.cache import Cluster
 from berth.cluster.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from berth.framework.handle import ObjectWriter
+from berth.framework.handle import ObjectWriter, Wait, WriteConflictError
 from berth.framework.status import PluginError
 from berth.plugins.helpers.storage import claim_not_found, volume_not_found
 from berth.plugins.volume_binding.storage_index import is_bound_to
 from berth.plugins.volume_binding.volume_search import VolumeResults, VolumeSearch
+
+_WATCH_LAG_S: Final = 1.0
 
 
 class _Binding(msgspec.Struct):
@@ -85,6 +89,15 @@ class PodVolumes:
                 each.claim = claim
             else:
                 each.claim = await writer.update_persistent_volume_claim(each.before, each.claim)
+
+    async def write_shared(self, writer: ObjectWriter, wait: Wait) -> None:
+        """`write` for a member of a group. A conflict may only mean that another member has just written the same."""
+        for _ in range(len(self.bindings) + len(self.provisionings)):
+            try:
+                return await self.write(writer)
+            except WriteConflictError:
+                await wait.turn(_WATCH_LAG_S)
+        return await self.write(writer)
 
     def awaited(self) -> list[str]:
         """The keys of the claims and the names of the volumes."""

@@ -76,7 +76,7 @@ class GroupBinding:
         self._at: dict[_Stage, dict[GroupKey, dict[PodUid, _Member]]] = {stage: {} for stage in _Stage}
         self._unreported: dict[Group, bool] = {}  # True if the group lacked its minimum before
         self._changed: Future[None] = Future()
-        self._last_fault = error("too few members were placed")
+        self._faults: dict[str, Status] = {}  # by name; without the members that were only released with others
         self._is_stopping = False
         self._backoff_s = _FIRST_BACKOFF_S
         self._retry_at_s = self._give_up_at_s = self._report_at_s = math.inf
@@ -134,7 +134,7 @@ class GroupBinding:
     def _release_hopeless(self) -> None:
         if not self._at[_Stage.RELEASED]:
             return
-        hopeful, fault = self._complete(_Stage.PREPARING, *_PREPARED), self._last_fault
+        hopeful, fault = self._complete(_Stage.PREPARING, *_PREPARED), self._fault()
         failure = Failure(Status(fault.code, (f"released with its pod group, because {fault.message}",)))
         for stage in (_Stage.PREPARING, _Stage.READY, _Stage.REFUSED):
             for member in [it for key, at in self._at[stage].items() if key not in hopeful for it in at.values()]:
@@ -149,7 +149,7 @@ class GroupBinding:
             self._move(self._first(_Stage.QUEUED), _Stage.BINDING)
 
     def _retry_or_release(self) -> None:
-        """A refused member keeps its node only if bound members are useless without it."""
+        """A refused member keeps its node only if the bound members need it, and have their minimum with it."""
         if not self._at[_Stage.REFUSED]:
             return
         now_s, complete = self._tasks.now_s, self._complete(_Stage.BOUND)
@@ -157,7 +157,7 @@ class GroupBinding:
         is_partly_bound = self._at[_Stage.BOUND] or any(group.bound for group in self._children)
         may_retry = is_partly_bound and now_s < self._give_up_at_s and not self._is_stopping
         for member in self._members(_Stage.REFUSED):
-            if not may_retry or member.group.key in complete:
+            if not may_retry or member.group.key in complete or member.group.missing:
                 self._move(member, _Stage.RELEASED)
             elif now_s >= self._retry_at_s:
                 self._move(member, _Stage.QUEUED)
@@ -187,7 +187,7 @@ class GroupBinding:
         for group, children in self._children.items():
             if children and group.key in complete:
                 self._reports.scheduled(group, self._profile, sum(it.key in complete for it in children))
-            elif children and self._at[_Stage.REFUSED] | self._at[_Stage.RELEASED]:
+            elif children and self._faults:
                 self._report_fault(group, f"fewer than {group.spec.min_count} groups are bound")
             elif self._count(group, *_Stage):
                 self._report_leaf(group)
@@ -203,7 +203,7 @@ class GroupBinding:
             self._reports.bound(group)
 
     def _report_fault(self, group: Group, numbers: str) -> None:
-        fault = self._last_fault
+        fault = self._fault()
         self._reports.waits(group, self._profile, Cause("bind", f"{numbers}; {fault.message}"), Status(fault.code))
 
     def _report_slow_member(self) -> None:
@@ -273,20 +273,23 @@ class GroupBinding:
         placed = cluster.placed(member.entry.uid)
         member.failure = None if status.ok else Failure(status)
         if status.ok or (placed is not None and not placed.assumed):  # another component may have bound it
+            self._faults.pop(member.entry.pod.metadata.name, None)
             self._move(member, _Stage.BOUND)
         elif placed is None or cluster.node(node_name) is None:
             self._fail(member, Failure(error(node_is_gone(node_name) if placed else POD_IS_GONE)))
         else:
-            self._note_fault(member, status)
+            self._faults[member.entry.pod.metadata.name] = status
             self._move(member, _Stage.REFUSED if status.code is Code.ERROR else _Stage.RELEASED)
 
     def _fail(self, member: _Member, failure: Failure) -> None:
         if member.stage is not _Stage.RELEASED:
-            self._note_fault(member, failure.status)
+            self._faults[member.entry.pod.metadata.name] = failure.status
             self._release(member, failure)
 
-    def _note_fault(self, member: _Member, status: Status) -> None:
-        self._last_fault = Status(status.code, (f"{member.entry.pod.metadata.name} was not bound: {status.message}",))
+    def _fault(self) -> Status:
+        """The first by name, so that the order of the answers changes no message."""
+        name = min(self._faults)
+        return Status(self._faults[name].code, (f"{name} was not bound: {self._faults[name].message}",))
 
     def _release(self, member: _Member, failure: Failure) -> None:
         """The member's task frees its room during the current event."""
