@@ -30,12 +30,15 @@ from berth.scheduling.instructions import PatchObject, PatchPodStatus, RecordEve
 from berth.scheduling.tasks import Tasks, TimedWait
 
 _REST_S: Final = 1.0  # between two sentences about the same kind of cause
+_REST_PER_GROUP_S: Final = 0.2  # if many groups wait, each freed pod changes the numbers of all
 _CHECK_S: Final = 10.0
 _LONGEST_BACKOFF_S: Final = 300.0
 _RENEW_S: Final = 1800.0  # API servers keep an event for an hour
 _MAX_TEXT: Final = 4000  # characters; two such texts fit into a condition
 _FEW_MEMBERS: Final = 16  # more members get no event for each change of a number
 _RETELL_PER_MEMBER_S: Final = 1.0  # their writes would use up the rate limit of other pods
+_RETELL_S: Final = 0.2  # per new message for an unschedulable member, over all groups
+_RETELL_CREDIT_S: Final = 100 * _RETELL_S
 _NUMBER: Final = re.compile(r"\d+")
 _UNSCHEDULABLE: Final = unschedulable()
 _SCHEDULED: Final = Condition(status="True", reason="Scheduled")
@@ -75,6 +78,8 @@ class GroupReports:
         self._parts, self._tasks, self._queue, self._groups = parts, parts.tasks, queue, groups
         self._reports: dict[GroupKey, _Report] = {}
         self._unmarked: deque[tuple[Group, str]] = deque()
+        self._retold_until_s = -math.inf
+        self._retelling: tuple[GroupKey, float] | None = None
 
     def waits(
         self, group: Group, profile: str, cause: Cause, status: Status = _UNSCHEDULABLE, *, is_late: bool = False
@@ -120,12 +125,24 @@ class GroupReports:
         message, nominated = news = failure.status.message, failure.nominated_node_name
         if report.may_skip(pod.uid, message, nominated, self._tasks.now_s):
             return
+        last = report.told.get(pod.uid, news)
+        is_reworded = last != news and last[1] == nominated and failure.status.rejected and _is_unschedulable(pod)
+        if is_reworded and not self._may_retell(group):
+            return
         is_news, report.told[pod.uid] = report.told.get(pod.uid) != news, news
         if is_news:
             self._tasks.emit(failed_scheduling(pod, message))
         is_shown = any(each.message == message for each in pod.status.conditions)
         if is_news or not is_shown or nominated not in (None, pod.status.nominated_node_name):
             self._tasks.emit(Write(0, failure.patch(pod)))
+
+    def _may_retell(self, group: Group) -> bool:
+        """Charge the budget for one member. The members of one attempt all get the same answer."""
+        now_s = self._tasks.now_s
+        if self._retold_until_s > now_s + _RETELL_CREDIT_S and self._retelling != (group.key, now_s):
+            return False
+        self._retelling, self._retold_until_s = (group.key, now_s), max(self._retold_until_s, now_s) + _RETELL_S
+        return True
 
     # -- without an attempt ---------------------------------------------------------------------------------------
 
@@ -189,6 +206,10 @@ class GroupReports:
         self._tasks.start(self._publish(report))
         return report
 
+    @property
+    def _rest_s(self) -> float:
+        return min(max(_REST_S, _REST_PER_GROUP_S * len(self._reports)), _CHECK_S)
+
     def _is_current(self, report: _Report) -> bool:
         return self._groups.get(report.group.key) is report.group and _uid(report.group) == report.uid
 
@@ -197,7 +218,7 @@ class GroupReports:
         for each, delta in ((old, -1), (cause, 1)):
             if each is not None:
                 self._parts.observer.group_waits(each.kind, delta)
-        if cause and (old is None or old.kind != cause.kind or self._tasks.now_s >= report.said_at_s + _REST_S):
+        if cause and (old is None or old.kind != cause.kind or self._tasks.now_s >= report.said_at_s + self._rest_s):
             report.wait.wake()
 
     async def _publish(self, report: _Report) -> None:
@@ -210,8 +231,8 @@ class GroupReports:
                 await self._write(report, condition)
             elif is_over and condition is None:
                 break
-            is_busy = condition or self._tasks.now_s < report.said_at_s + _REST_S
-            await report.wait.turn(_REST_S if is_busy else _CHECK_S)
+            is_busy = condition or self._tasks.now_s < report.said_at_s + self._rest_s
+            await report.wait.turn(self._rest_s if is_busy else _CHECK_S)
         self._set_cause(report, None)
         if self._reports.get(group.key) is report:
             del self._reports[group.key]
@@ -295,6 +316,10 @@ def name_of(group: Group) -> str:
 
 def _uid(group: Group) -> str:
     return group.object.metadata.uid if group.object else ""
+
+
+def _is_unschedulable(pod: Pod) -> bool:
+    return any(each.reason == "Unschedulable" for each in pod.status.conditions)
 
 
 def _is_true(condition: Condition | None) -> bool:
