@@ -15,11 +15,12 @@ from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import aiohttp
 from bench.workload import Done, Workload
 from testkit.servers.client import NODES, PODS, ApiClient, collection_path
+from testkit.servers.controlplane import ControlPlane
 from testkit.servers.usage import Usage, usage_of
 
 CREATORS = 24  # requests in flight while the cluster is filled
@@ -48,6 +49,16 @@ class Target:
     ca_file: Path
     process_group: int  # for the scheduler
     timeout_s: float
+
+    @classmethod
+    def of(cls, plane: ControlPlane, timeout_s: float = 0.0) -> Self:
+        return cls(
+            server=plane.server,
+            token=plane.token_of("admin"),
+            ca_file=plane.ca_file,
+            process_group=plane.process_group,
+            timeout_s=timeout_s,
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

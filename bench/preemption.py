@@ -33,7 +33,7 @@ from bench.run import BERTH_COMMAND, built_assets, filled_in, scheduler_configur
 from e2e.controlplane import build
 from e2e.gobuild import AssetsError
 from testkit.live.manifests import a_node, a_pod
-from testkit.servers.client import NODES, PODS, ApiClient
+from testkit.servers.client import NODES, PODS
 from testkit.servers.controlplane import ControlPlane, ControlPlaneError, free_ports
 
 CLASSES = "/apis/scheduling.k8s.io/v1/priorityclasses"
@@ -191,11 +191,8 @@ async def play(plane: ControlPlane, options: argparse.Namespace, idle: Phase, bu
     """
     (port,) = free_ports(1)
     values = {"config": scheduler_configuration(plane), "port": port, "assets": plane.assets}
-    token = plane.token_of("admin")
-    target = Target(
-        server=plane.server, token=token, ca_file=plane.ca_file, process_group=plane.process_group, timeout_s=0.0
-    )
-    await asyncio.to_thread(ApiClient(plane.server, token, ca_file=plane.ca_file).wipe)
+    target = Target.of(plane)
+    await asyncio.to_thread(plane.client().wipe)
     async with open_session(target) as session:
         room = Room(session, options, port)
         await room.fill()

@@ -69,13 +69,7 @@ def measured_rounds(plane: ControlPlane, options: argparse.Namespace) -> dict[st
         MeasurementError, WorkloadError: see there.
     """
     chosen = workloads.load(options.workload, nodes=options.nodes, pods=options.pods, initial_pods=options.initial_pods)
-    target = Target(
-        server=plane.server,
-        token=plane.token_of("admin"),
-        ca_file=plane.ca_file,
-        process_group=plane.process_group,
-        timeout_s=options.timeout_s,
-    )
+    target = Target.of(plane, options.timeout_s)
     measured = "berth" if options.command == BERTH_COMMAND else "measured"
     commands = {measured: options.command, UPSTREAM: UPSTREAM_COMMAND}
     rounds: dict[str, list[Measurement]] = {name: [] for name in commands}
@@ -90,7 +84,7 @@ def measured_rounds(plane: ControlPlane, options: argparse.Namespace) -> dict[st
     return rounds
 
 
-def scheduler_configuration(plane: ControlPlane) -> Path:
+def scheduler_configuration(plane: ControlPlane, **fields: object) -> Path:
     """Writes the configuration file that both schedulers get."""
     path = plane.folder / "scheduler.yaml"
     connection = {"kubeconfig": str(plane.admin_kubeconfig), "qps": REQUESTS_PER_S, "burst": REQUESTS_PER_S}
@@ -99,6 +93,7 @@ def scheduler_configuration(plane: ControlPlane) -> Path:
         "kind": "KubeSchedulerConfiguration",
         "clientConnection": connection,
         "leaderElection": {"leaderElect": False},
+        **fields,
     }
     path.write_text(yaml.safe_dump(config), encoding="utf-8")
     return path

@@ -36,13 +36,7 @@ async def usage_until_ready(plane: ControlPlane, program: str) -> Usage:
     """
     (port,) = free_ports(1)
     command = filled_in(f"{program} {FLAGS}", kubeconfig=plane.admin_kubeconfig, port=port)
-    target = Target(
-        server=plane.server,
-        token=plane.token_of("admin"),
-        ca_file=plane.ca_file,
-        process_group=plane.process_group,
-        timeout_s=TIMEOUT_S,
-    )
+    target = Target.of(plane, TIMEOUT_S)
     async with aiohttp.ClientSession() as session, running(command, target, plane.folder / "start.log") as process:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(TIMEOUT_S):

@@ -101,13 +101,7 @@ async def measured(plane: ControlPlane, options: argparse.Namespace) -> Outcome:
     Raises:
         MeasurementError: a round did not finish.
     """
-    target = Target(
-        server=plane.server,
-        token=plane.token_of("admin"),
-        ca_file=plane.ca_file,
-        process_group=plane.process_group,
-        timeout_s=0.0,
-    )
+    target = Target.of(plane)
     (port,) = free_ports(1)
     values = {"config": scheduler_configuration(plane), "port": port, "assets": plane.assets}
     command = filled_in(options.command, **values)
