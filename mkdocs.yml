@@ -120,6 +120,7 @@ nav:
       - explanation/group-search.md
       - explanation/group-topology.md
       - explanation/group-binding.md
+      - explanation/group-preemption.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

@@ -269,6 +269,19 @@ async def test_a_group_is_one_entity_and_its_members_are_pending_pods() -> None:
     assert scraped.values("scheduler_queue_incoming_entities_total", "type") == {"podgroup": 1}
 
 
+async def test_pods_and_groups_count_apart_as_preemptors() -> None:
+    metrics, registry = scheduler_metrics("1.37", gates={"GenericWorkload": True})
+    for preemptor, victims in (("pod", 1), ("podgroup", 5)):
+        metrics.preemption_evaluated(preemptor, "Success", 0.1)
+        metrics.victims_chosen(preemptor, victims, violations=victims, disruptions=0)
+    scraped = await scrape(registry)
+    assert scraped.value("scheduler_preemption_attempts_total") == 1
+    assert scraped.value("scheduler_workload_preemption_attempts_total", result="Success") == 1
+    assert scraped.value("scheduler_preemption_victims_sum") == 1
+    assert scraped.value("scheduler_workload_preemption_victims_sum") == 5
+    assert scraped.values("scheduler_preemption_pdb_violations_total", "preemptor") == {"pod": 1, "podgroup": 5}
+
+
 async def test_entities_exist_from_1_37_on() -> None:
     for minor, there in (("1.36", False), ("1.37", True)):
         metrics, registry = scheduler_metrics(minor)

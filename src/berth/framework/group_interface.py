@@ -141,6 +141,9 @@ class UnfitGroup(Protocol):
     def place(self, rows: Rows) -> GroupFit:
         """Decide again, on *rows*. Raises `PluginError` if a plugin fails."""
 
+    def is_overcommitted(self, member: PodInfo) -> bool:
+        """True if the node lacks a resource for a member that is on it. Much faster than `fits`. Needs `shapes`."""
+
     def fits(self, member: PodInfo) -> bool:
         """True if the member passes the filters on the node that it names."""
 

@@ -7,7 +7,8 @@ from testkit.builders.groups import a_composite, a_group, members_of
 from testkit.drivers.group_preemption import HIGH, PreemptionWorld, avoiding, loose, nodes_of
 
 from berth.cluster.group_kinds import COMPOSITE_POD_GROUP, POD_GROUP
-from berth.plugins.default_preemption import group_victims
+from berth.plugins.default_preemption import group_reprieve, group_victims
+from berth.scheduling.groups.post_filter import GroupWhatIf
 
 
 @pytest.fixture(autouse=True, params=["small cluster", "large cluster"])
@@ -120,3 +121,19 @@ def test_each_victim_is_needed_and_no_lower_priority_would_do(seed: int) -> None
     assert max((pods[name][1] for name in gone), default=-1) == next(filter(fits, range(-1, 3)), -1)
     for on, _, cpu in map(pods.__getitem__, gone):
         assert free(on, gone) - size * world.bound_to().count(on) < cpu
+
+
+def test_a_reprieve_that_takes_too_long_evicts_no_pod(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(group_reprieve, "_MOST_STEPS", -100)
+    world = PreemptionWorld(nodes_of(1), loose("x", "n0"))
+    world.arrives(1)
+    assert world.run() == []
+    assert "no set of victims was found within the limits of the search" in world.group_message()
+
+
+def test_the_pods_return_to_their_nodes_after_an_exception(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(GroupWhatIf, "fits", lambda *_: 1 / 0)
+    world = PreemptionWorld(nodes_of(2), loose("x", "n0", labels={"app": "x"}))
+    world.arrives(1, spec=avoiding("x", "host"))
+    assert (world.run(), list(world.cluster.table.pods(0))) == ([], [world.pod("x").uid])
+    assert "division by zero" in world.group_message()

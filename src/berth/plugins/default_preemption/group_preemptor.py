@@ -68,6 +68,7 @@ def _has_lost_a_node(cluster: Cluster, group: UnfitGroup) -> bool:
 
 
 def _plan(cluster: Cluster, ranking: Ranking, group: UnfitGroup, awaited: Iterable[PodInfo]) -> GroupPostFilterResult:
+    ranking.catch_up(group.progress)
     units = victim_units(cluster, group.groups, ranking, group.priority, frozenset(group.leaves))
     if not len(units.ranked.pods):
         return GroupPostFilterResult(_NO_VICTIMS)

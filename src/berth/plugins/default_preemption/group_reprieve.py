@@ -15,7 +15,7 @@ from berth.framework.group_interface import GroupFit, UnfitGroup
 from berth.plugins.default_preemption.victim_units import Membership
 
 _MOVES_PER_STEP: Final = 32
-_MOST_STEPS: Final = 4000  # for victims on other nodes than those of the members that they repel
+_MOST_STEPS: Final = 3000  # plus three per member
 
 
 class Unit(msgspec.Struct, eq=False):
@@ -72,14 +72,15 @@ class Removal:
 def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: GroupFit) -> list[Unit] | None:
     """The *units* that must go for *fit*. Earlier ones are reprieved first. None if the search is too long."""
     removal.take_only(units)
-    victims = _victims_beside_members(removal, group, units, fit.members)
-    if len(victims) == len(units) or fit.holds():
+    last_step = group.steps + _MOST_STEPS + 3 * len(fit.members)
+    victims = _victims_beside_members(removal, group, units, fit.members, last_step)
+    if victims is None or len(victims) == len(units) or fit.holds():
         return victims
     chosen = set(victims)
     others = [unit for unit in units if unit not in chosen]
     removal.take(others)
-    blocks, last_step = [others], group.steps + _MOST_STEPS
-    while blocks:  # the group fits without these blocks
+    blocks = [others]
+    while blocks:  # the group fits without these blocks; some pods in them repel members on other nodes
         if group.steps > last_step:
             return None
         removal.put_back(block := blocks.pop())
@@ -93,8 +94,8 @@ def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: Gr
 
 
 def _victims_beside_members(
-    removal: Removal, group: UnfitGroup, units: Sequence[Unit], members: Sequence[PodInfo]
-) -> list[Unit]:
+    removal: Removal, group: UnfitGroup, units: Sequence[Unit], members: Sequence[PodInfo], last_step: int
+) -> list[Unit] | None:
     """Put back each unit, unless it makes a member fail on one of the unit's own nodes."""
     cluster, victims = removal.cluster, []
     samples: dict[str, dict[Hashable, PodInfo]] = {}
@@ -112,10 +113,15 @@ def _victims_beside_members(
             shown.callback(cluster.hide, member)
             samples.setdefault(member.pod.spec.node_name, {})[member.spec_template, member.volumes] = member
         for unit in units:
+            if group.steps > last_step:
+                return None
             removal.put_back([unit])
             names = dict.fromkeys(pod.pod.spec.node_name for pod in unit.pods)
-            beside = (member for name in names for member in samples.get(name, {}).values())
-            if failing := next((member for member in beside if not fits_last(member)), None):
+            beside = [member for name in names for member in samples.get(name, {}).values()]
+            if any(map(group.is_overcommitted, beside)):
+                removal.take([unit])
+                victims.append(unit)
+            elif failing := next((member for member in beside if not fits_last(member)), None):
                 removal.take([unit])
                 if fits_last(failing):
                     victims.append(unit)

@@ -10,7 +10,6 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, partial
-from itertools import islice
 from typing import Final, NamedTuple
 
 import msgspec
@@ -119,10 +118,14 @@ class VictimSearch:
 
     def _try_areas(self, everywhere: Indices, most: int) -> None:
         if key := self._group.topology_key:
-            for domain in islice(self._domains(key), _MOST_DOMAINS):
+            domains = self._domains(key)
+            if not domains:
+                needed = self._group.needed
+                self._failure = unschedulable(f"no {key} takes {needed} members without the pods of lower priority")
+            for domain in domains[:_MOST_DOMAINS]:
                 if not self._must_stop():
                     self._try_area(self._best_nodes(domain), self._rows[domain])
-            if self._best:
+            if self._best or not domains:
                 return
         for nodes in self._wider_areas(everywhere):
             self._try_area(nodes, self._rows)
@@ -131,7 +134,7 @@ class VictimSearch:
             if is_good or self._must_stop():
                 return
 
-    def _domains(self, key: str) -> Iterator[Indices]:
+    def _domains(self, key: str) -> list[Indices]:
         """The domains that may take the group, the most promising first. Scheduled members fix the domain."""
         column = self._table.label(key)
         codes, ranks, slots = column.codes_of(self._rows), self._ranks.min(axis=0), self._slots.sum(axis=0)
@@ -146,7 +149,7 @@ class VictimSearch:
                 worst = ranks[nodes[: np.searchsorted(slots[nodes].cumsum(), most) + 1]].max()
                 promise = -most, not self._is_preferred[nodes].any(), worst, ranks[nodes[:most]].mean(), nodes.min()
                 found.append((promise, nodes))
-        return (np.sort(nodes) for _, nodes in sorted(found, key=lambda pair: pair[0]))
+        return [np.sort(nodes) for _, nodes in sorted(found, key=lambda pair: pair[0])]
 
     def _best_nodes(self, nodes: Indices, times: int = 1) -> Indices:
         """For each shape, *times* one node per member. In a small cluster, all *nodes*."""
@@ -230,6 +233,7 @@ class VictimSearch:
         units, wanted = self._units_on(nodes), self._most(self._slots, nodes)
         if not units or wanted < self._group.needed:
             return
+        self._removal.take_only(())  # the slots are a what-if on the real nodes
         priorities = sorted({unit.membership.priority for unit in units})
         lowest = bisect_left(priorities[:-1], wanted, key=lambda each: self._most(self._slots_up_to(each), nodes))
         spread = self._ordered(units, priorities[lowest], packs=False)

@@ -58,7 +58,9 @@ class GroupWhatIf:
         stated = root.object.spec.priority if isinstance(root.object, PodGroup) else None  # 1.36 needs a gate for it
         self.priority = min(member.priority for member in self.members) if stated is None else stated
         self.needed = min(search.needed(leaf) for leaf in self._leaves if leaf.members)
-        self.topology_key = root.spec.topology_key if self._profile.placement_generate else ""
+        is_enforced = any(each.name == "TopologyPlacementGenerator" for each in self._profile.placement_generate)
+        self.topology_key = root.spec.topology_key if is_enforced else ""
+        self._requests: dict[bytes, dict[str, int]] = {}  # by spec
 
     @property
     def steps(self) -> int:
@@ -100,7 +102,10 @@ class GroupWhatIf:
         what_if.move(removed, -1)
         filters = [each for each in numbered_filters(self._profile) if each[1].name in ROOM_FILTERS]
         slots[run_filters(filters, state, members[0], what_if.at(np.arange(len(rows)))) != FEASIBLE] = 0
-        for resource, amount in counted_requests(self._profile, state).items() if slots.any() else ():
+        if not slots.any():
+            return slots
+        requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
+        for resource, amount in requests.items():
             free = free_amounts(self._table, resource, rows)
             slots = np.minimum(slots, what_if.track_total(free, partial(_negated_share, resource)) // amount)
         return slots
@@ -134,6 +139,15 @@ class GroupWhatIf:
             return all(self.search.redo(leaf).status.ok for leaf in decision.leaves if leaf.status.ok)
         finally:
             self.search.trial.undo_to(0)
+
+    def is_overcommitted(self, member: PodInfo) -> bool:
+        table, row = self._table, self._table.row_of(member.pod.spec.node_name)
+        indices = (
+            it for it in map(table.resource_index, self._requests.get(member.spec_template, ())) if it is not None
+        )
+        return row is not None and any(
+            table.requested.item(it, row) > table.allocatable.item(it, row) for it in indices
+        )
 
     def fits(self, member: PodInfo) -> bool:
         return isinstance(self._filter(member, member.pod.spec.node_name), Found)
