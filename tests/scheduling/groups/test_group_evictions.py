@@ -45,9 +45,21 @@ def test_the_freed_room_is_kept_until_the_last_victim_is_gone() -> None:
 
 def test_members_beyond_the_minimum_keep_their_nominations() -> None:
     world = waiting(min_count=1)
-    world.end(world.pod("g-1").status.nominated_node_name.replace("n", "x"))
+    world.end(world.pod("g-0").status.nominated_node_name.replace("n", "x"))
     assert (world.run(), sorted(world.bound_to() + world.nominated())) == (["x0", "x1"], ["n0", "n1"])
     assert len(world.bound_to()) == 1
+
+
+def test_a_small_member_does_not_take_the_room_that_was_freed_for_a_large_one() -> None:
+    world = PreemptionWorld(nodes_of(1, 2), loose("x", "n0"), loose("y", "n1"), loose("z", "n1"))
+    world.arrives(2, 1, min_count=1)
+    assert world.run() == ["x", "y", "z"]
+    world.end("y")
+    world.run()
+    assert (world.bound_to(), world.nominated()) == ([], ["n0", "n1"])
+    world.end()
+    world.run(0)
+    assert world.bound_to() == ["n0", "n1"]
 
 
 def test_a_waiting_group_takes_room_elsewhere() -> None:

@@ -13,7 +13,7 @@ from berth.api.quantity import QuantityError
 from berth.cluster.groups import Form
 from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
-from berth.framework.status import Code, Status, error
+from berth.framework.status import Code, Status, error, unschedulable
 from berth.framework.unfinished import Progress
 from berth.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.queueing.group_entries import GroupEntry
@@ -25,7 +25,7 @@ from berth.scheduling.extenders.extender_lines import ExtenderLines
 from berth.scheduling.failures import Failure
 from berth.scheduling.filters import CycleError
 from berth.scheduling.groups.commit import GroupCommits
-from berth.scheduling.groups.decision import Cause, Decision, Leaf, RootDecision
+from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, Leaf, RootDecision
 from berth.scheduling.groups.group_evictions import GroupEvictions
 from berth.scheduling.groups.group_reports import name_of
 from berth.scheduling.groups.group_search import GroupSearch
@@ -113,11 +113,13 @@ class GroupAttempts:
             if self._rests.is_resting(entry.root.namespace, self._parts.tasks.now_s):
                 search.look_ahead_steps = BRIEF_LOOK_AHEAD_STEPS
             decision = place_root(search, entry.root, leaves)
+            key, nominated = entry.root.key, search.greedy.nominated
+            if decision.status.ok and self._evictions.spoils_plan(key, decision, nominated):
+                search.trial.undo_to(0)
+                decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
             if decision.status.ok:
                 search.keep()
-                return replace(
-                    decision, nominations=self._evictions.kept_nominations(entry, decision, search.greedy.nominated)
-                )
+                return replace(decision, nominations=nominated) if key in self._evictions.rounds else decision
             return self._post_filter(entry, search, decision, progress)
 
     def _post_filter(

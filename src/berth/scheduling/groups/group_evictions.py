@@ -67,26 +67,12 @@ class GroupEvictions:
             displaced += self._evictions.displace(result.nominations[member.uid], priority)
         self._tasks.start(self._preempt(root.key, new, eviction, displaced))
 
-    def kept_nominations(
-        self, entry: GroupEntry, decision: RootDecision, nominated: Mapping[PodUid, str]
-    ) -> Mapping[PodUid, str] | None:
-        """If a group starts with a part of its members, the others go on waiting for their victims.
-
-        A member may have taken the room of another one. This other member then gets the node that is left over.
-        """
-        plan = self.rounds.get(entry.root.key)
-        if plan is None:
-            return None
-        holders: dict[str, dict[PodUid, None]] = {}
-        for uid, node in plan.nodes.items():
-            holders.setdefault(node.metadata.name, {})[uid] = None
-        for each in decision.assignments:
-            if own := plan.nodes.pop(each.member.uid, None):
-                del holders[own.metadata.name][each.member.uid]
-                if own.metadata.name != each.node_name and holders.get(each.node_name):
-                    other, _ = holders[each.node_name].popitem()
-                    plan.nodes[other], holders[own.metadata.name][other] = own, None
-        return {uid: node.metadata.name for uid, node in plan.nodes.items() if uid in nominated}
+    def spoils_plan(self, key: GroupKey, decision: RootDecision, nominated: Mapping[PodUid, str]) -> bool:
+        """True if only some members would start, and on other nodes. The others might then need further victims."""
+        if key not in self.rounds or not self.rounds[key].victims_left(self._cluster):
+            return False
+        assigned = {each.member.uid: each.node_name for each in decision.assignments}
+        return not (nominated.keys() <= assigned.keys() or assigned.items() <= nominated.items())
 
     async def _preempt(
         self, key: GroupKey, plan: PreemptionRound, eviction: Eviction, displaced: Sequence[Pod]
@@ -143,7 +129,7 @@ class GroupEvictions:
                 self._end(key)
             else:
                 nominated = (
-                    each for each in waiting if each.uid in plan.nodes and cluster.nominations.node_of(each.uid)
+                    each for each in waiting if not cluster.placed(each.uid) and cluster.nominations.node_of(each.uid)
                 )
                 self._parts.queue.activate([each.pod for each in nominated if plan.has_changed(cluster, each.uid)])
                 await tasks.sleep_until(tasks.now_s + _CHECK_S)
