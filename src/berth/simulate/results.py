@@ -1,0 +1,162 @@
+"""`Simulation`: the result of `berth simulate`. `-o json` prints it, and the other outputs are views of it.
+
+Amounts are milli-cores for CPU and whole units otherwise. Pods are named `namespace/name`. Times are seconds since the
+start. A field changes its meaning only together with `Simulation.version`.
+"""
+
+import msgspec
+
+
+class _Result(msgspec.Struct, frozen=True, rename="camel"):
+    pass
+
+
+class PodUse(_Result, frozen=True):
+    """A pod on its node. *workload* is the name of its topmost controller, or else its own name."""
+
+    pod: str
+    workload: str
+    requests: dict[str, int]
+
+
+class NodeUse(_Result, frozen=True):
+    """A node and its pods. The number of pods is the resource `pods`."""
+
+    name: str
+    cordoned: bool
+    allocatable: dict[str, int]
+    free: dict[str, int]
+    pods: list[PodUse]
+
+
+class FreeResource(_Result, frozen=True):
+    """The sums over all nodes that are not cordoned, and the most that is free on one of them."""
+
+    resource: str
+    allocatable: int
+    free: int
+    largest: int
+
+
+class RoomForPods(_Result, frozen=True):
+    """The room for more pods like one pod.
+
+    Attributes:
+        like: its workload.
+        requests: its requests.
+        fit: the most that fit, by resources, taints, node affinity and host ports. Other rules may allow fewer.
+        by_resource: the most that fit if only this resource counts, on the nodes that the pod may use.
+        in_one_piece: the same, if all that is free on these nodes were on one.
+    """
+
+    like: str
+    requests: dict[str, int]
+    fit: int
+    by_resource: dict[str, int]
+    in_one_piece: dict[str, int]
+
+
+class ClusterUse(_Result, frozen=True):
+    """The cluster at one moment."""
+
+    nodes: list[NodeUse]
+    resources: list[FreeResource]
+    room: list[RoomForPods]
+
+
+class WaitingPods(_Result, frozen=True):
+    """Pods of one workload that wait at the end, with the cause and the scheduler's message for the first one."""
+
+    workload: str
+    pods: list[str]
+    sentence: str
+    message: str
+
+
+class Moment(_Result, frozen=True):
+    """The number of pods without a node from this time on."""
+
+    at_s: float
+    waiting: int
+
+
+class PodStep(_Result, frozen=True):
+    """A pod was bound to a node, or evicted from it."""
+
+    at_s: float
+    pod: str
+    node: str
+
+
+class NodeLoss(_Result, frozen=True):
+    """If the worst node fails, a workload *loses* so many of its placed *pods*."""
+
+    workload: str
+    loses: int
+    pods: int
+
+
+class DrainedNode(_Result, frozen=True):
+    """The number of pods that a drain evicted, and the pods that disruption budgets kept on the node."""
+
+    node: str
+    evicted: int
+    kept: list[str]
+
+
+class Repeats(_Result, frozen=True):
+    """The result of `--runs`: for each workload, the seeds with which one of its pods waits at the end."""
+
+    runs: int
+    waits: dict[str, list[int]]
+
+
+class Filling(_Result, frozen=True):
+    """The result of `--until-full`: the added pods by node, and the number of nodes for each reason against the next.
+
+    If *is_full* is false, the limit of pods was reached first.
+    """
+
+    like: str
+    fit: int
+    by_node: dict[str, int]
+    reasons: dict[str, int]
+    is_full: bool
+
+
+class RunResult(_Result, frozen=True, kw_only=True):
+    """The run with one configuration. *before* shows the sources as they were read."""
+
+    config: str
+    elapsed_s: float
+    before: ClusterUse
+    after: ClusterUse
+    waiting: list[WaitingPods]
+    timeline: list[Moment]
+    bound: list[PodStep]
+    preempted: list[PodStep]
+    drained: list[DrainedNode]
+    losses: list[NodeLoss]
+    repeats: Repeats | None = None
+    filling: Filling | None = None
+
+
+class NodeChoice(_Result, frozen=True):
+    """One decision: the node or None, its score, the number of nodes with that score, and the next lower score."""
+
+    pod: str
+    node: str | None
+    score: int | None = None
+    equal: int = 0
+    next_score: int | None = None
+
+
+class Simulation(_Result, frozen=True, kw_only=True):
+    """*first_difference* has one choice for each run, or none. *notes* name the limits of the answer."""
+
+    version: int = 1
+    kubernetes: str
+    seed: int
+    runs: list[RunResult]
+    first_difference: list[NodeChoice]
+    notes: list[str]
