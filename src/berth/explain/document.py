@@ -1,0 +1,164 @@
+"""`Explanation`: the versioned document about one pod. Text, YAML and the web page are views of it.
+
+Pods are named ``namespace/name``. Amounts are milli-cores for CPU and whole units otherwise. Times are RFC 3339. Texts
+come from the cluster, so each view must escape them. If a field is removed or changes its meaning, raise `VERSION`.
+"""
+
+from typing import Any, Final, Literal
+
+import msgspec
+
+VERSION: Final = 1
+
+State = Literal["waiting", "fits", "binding", "bound", "ended"]
+
+
+class Part(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """JSON has the fields in camel case, and leaves out empty ones."""
+
+
+class Because(Part, frozen=True):
+    """The main cause, for programs. *subject* is the taint, label, port, claim, gate, plugin or group in question."""
+
+    kind: str
+    resource: str = ""
+    asked: int | None = None
+    largest: int | None = None
+    free: int | None = None
+    subject: str = ""
+
+
+class Repair(Part, frozen=True):
+    """Changes after which a whole cycle has placed the pod.
+
+    Attributes:
+        text: in lower case and without a full stop, such as ``ask for 1750m CPU, 250m less``.
+        who: the role that can make the changes.
+        node: the pod's node in the proof.
+        fits: the number of feasible nodes in the proof.
+        fails: the nearest amount that does not help.
+    """
+
+    kind: str
+    price: float
+    text: str
+    who: str
+    changes: tuple[dict[str, Any], ...] = ()
+    node: str = ""
+    fits: int = 0
+    fails: int | None = None
+
+
+class Verdict(Part, frozen=True):
+    """The rejection by one plugin. *reasons* are upstream's texts, and *detail* is ours."""
+
+    plugin: str
+    code: str
+    reasons: tuple[str, ...]
+    detail: str = ""
+
+
+class NodeKind(Part, frozen=True):
+    """Nodes with equal verdicts.
+
+    Attributes:
+        names: the nearest node first. Empty if the caller may not list nodes.
+        no: all rejections; none if the pod fits. The event counts only the first. Details are about the first node.
+        free: for each requested resource, the free amounts in the order of *names*.
+    """
+
+    count: int
+    names: tuple[str, ...]
+    no: tuple[Verdict, ...]
+    free: dict[str, tuple[int, ...]] = {}
+
+
+class NodeScores(Part, frozen=True):
+    """Feasible nodes with equal scores, by plugin. *weighted* adds up to *total*."""
+
+    count: int
+    names: tuple[str, ...]
+    total: int
+    weighted: dict[str, int]
+    raw: dict[str, int]
+    note: str = ""
+
+
+class QueuePlace(Part, frozen=True):
+    """The pod or its group in the queue. *wakes* are labels of cluster events, and *latest* is the next attempt."""
+
+    place: str
+    since: str = ""
+    attempts: int = 0
+    wakes: tuple[str, ...] = ()
+    latest: str = ""
+
+
+class Preemption(Part, frozen=True):
+    """The result of PostFilter, which was not carried out."""
+
+    text: str
+    node: str = ""
+    victims: tuple[str, ...] = ()
+
+
+class Fact(Part, frozen=True):
+    """The state of a gate, a claim, a group or a nominated node."""
+
+    name: str
+    text: str
+
+
+class Explanation(Part, frozen=True):
+    """The answer about one pod.
+
+    Attributes:
+        summary: the first line: the pod's name, *cause* and *remedy*.
+        cause: whole sentences without the pod's name, so that equal pods have equal causes.
+        remedy: a whole sentence. Empty if the pod needs none.
+        message: the text of the ``FailedScheduling`` event if the pod were tried now.
+        node: the node that the pod has or would get.
+        searched: a sentence on the changes that were tried. Empty without a search.
+        nodes: the nearest kind first.
+        scores: the pod's node first, then the best.
+        limits: sentences on all that the answer leaves out, such as extenders.
+        source: the origin of the facts.
+    """
+
+    version: int
+    pod: str
+    state: State
+    summary: str
+    cause: str
+    because: Because
+    remedy: str = ""
+    message: str = ""
+    node: str = ""
+    repairs: tuple[Repair, ...] = ()
+    searched: str = ""
+    nodes: tuple[NodeKind, ...] = ()
+    weights: dict[str, int] = {}
+    scores: tuple[NodeScores, ...] = ()
+    preemption: Preemption | None = None
+    queue: QueuePlace | None = None
+    gates: tuple[Fact, ...] = ()
+    claims: tuple[Fact, ...] = ()
+    group: Fact | None = None
+    nomination: Fact | None = None
+    limits: tuple[str, ...] = ()
+    source: str = ""
+
+
+class SharedCause(Part, frozen=True):
+    """Pods with the same cause. *example* explains the first of them."""
+
+    pods: tuple[str, ...]
+    example: Explanation
+
+
+class Overview(Part, frozen=True):
+    """The answer about several pods. The cause with the most pods comes first."""
+
+    version: int
+    causes: tuple[SharedCause, ...]
+    source: str = ""
