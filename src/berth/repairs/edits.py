@@ -1,0 +1,146 @@
+"""Functions from one manifest to another. They never change their argument.
+
+An edit of a pod also takes a workload, and then changes its template. Amounts are milli-cores or whole units.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, merge_patch, replaced, section, without
+from berth.api.node import Taint
+from berth.api.quantity import nano_value
+from berth.api.requests import amount, quantity_text
+from berth.plugins.node_unschedulable import CORDON
+
+Edit = Callable[[JsonObject], JsonObject]
+
+HOSTNAME: Final = "kubernetes.io/hostname"
+CONTAINER_LISTS: Final = ("initContainers", "containers")
+STATE_TAINT_PREFIX: Final = "node.kubernetes.io/"  # controllers set these taints from the state of a node
+_KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations", "ownerReferences")
+_TEMPLATE: Final = ("spec", "template", "spec")
+_SPEC_PATHS: Final = {"Pod": ("spec",), "PodGroup": ("spec",), "CronJob": ("spec", "jobTemplate", *_TEMPLATE)}
+
+
+def pod_spec(obj: JsonObject) -> JsonObject:
+    for name in _SPEC_PATHS.get(obj["kind"], _TEMPLATE):
+        obj = section(obj, name)
+    return obj
+
+
+def with_spec(obj: JsonObject, patch: JsonObject) -> JsonObject:
+    """Apply a merge patch to the pod's spec."""
+    return replaced(obj, _SPEC_PATHS.get(obj["kind"], _TEMPLATE), merge_patch(pod_spec(obj), patch))
+
+
+def amount_in(quantities: JsonObject, resource: str) -> int:
+    return amount(resource, nano_value(str(quantities.get(resource, 0))))
+
+
+def exact_text(resource: str, wanted: int) -> str:
+    """Like `quantity_text`, but never rounded."""
+    text = quantity_text(resource, wanted)
+    return text if amount(resource, nano_value(text)) == wanted else str(wanted)
+
+
+def with_request(obj: JsonObject, resource: str, wanted: int) -> JsonObject:
+    """Let the pod ask for *wanted* in total, besides its overhead. The largest containers give or take the difference.
+
+    A limit follows if it was equal to the request, or would be below it.
+    """
+    spec, patch = pod_spec(obj), JsonObject()
+    lists = {name: list(items(spec, name)) for name in CONTAINER_LISTS if items(spec, name)}
+    asked = {(name, i): _asked(each, resource) for name in lists for i, each in enumerate(lists[name])}
+    sidecars = [at for at in asked if at[0] != "containers" and lists[at[0]][at[1]].get("restartPolicy") == "Always"]
+    running = sorted([*sidecars, *(at for at in reversed(asked) if at[0] == "containers")], key=asked.__getitem__)
+    left, shares = wanted, {}
+    if _asked(spec, resource):
+        patch["resources"] = _asking(spec, resource, wanted)["resources"]
+    if patch or any(asked[at] >= wanted for at in asked if at not in running):
+        left = min(wanted, sum(asked[at] for at in running))
+    for done, at in enumerate(running):
+        shares[at] = left if at == running[-1] else min(asked[at], left // (len(running) - done))
+        left -= shares[at]
+    for at, before in asked.items():
+        share = shares.get(at, min(before, wanted - sum(shares[each] for each in sidecars if each < at)))
+        if share != before:
+            lists[at[0]][at[1]] = _asking(lists[at[0]][at[1]], resource, share)
+    return with_spec(obj, patch | lists)
+
+
+def _asked(container: JsonObject, resource: str) -> int:
+    resources = section(container, "resources")
+    return amount_in(section(resources, "limits") | section(resources, "requests"), resource)
+
+
+def _asking(container: JsonObject, resource: str, wanted: int) -> JsonObject:
+    limits, text = section(section(container, "resources"), "limits"), exact_text(resource, wanted)
+    if resource in limits and amount_in(limits, resource) <= max(wanted, _asked(container, resource)):
+        container = replaced(container, ("resources", "limits", resource), text)
+    return replaced(container, ("resources", "requests", resource), text)
+
+
+def with_priority(obj: JsonObject, value: int, class_name: str = "") -> JsonObject:
+    return with_spec(obj, {"priority": value, "priorityClassName": class_name or None})
+
+
+def with_toleration(obj: JsonObject, taint: Taint) -> JsonObject:
+    toleration = {**msgspec.to_builtins(taint), "operator": "Equal" if taint.value else "Exists"}
+    return with_spec(obj, {"tolerations": [*items(pod_spec(obj), "tolerations"), toleration]})
+
+
+def with_node_selector(obj: JsonObject, key: str, value: str | None) -> JsonObject:
+    return with_spec(obj, {"nodeSelector": {key: value}})
+
+
+def as_new(obj: JsonObject) -> JsonObject:
+    """A pod or a PodGroup as it would be created again: without UID, node and status."""
+    metadata = {name: value for name, value in obj["metadata"].items() if name in _KEPT_METADATA}
+    return {**without(obj, "status"), "metadata": metadata, "spec": without(obj["spec"], "nodeName")}
+
+
+def with_label(obj: JsonObject, key: str, value: str | None) -> JsonObject:
+    return replaced(obj, ("metadata", "labels"), merge_patch(section(obj["metadata"], "labels"), {key: value}))
+
+
+def with_allocatable(node: JsonObject, resource: str, wanted: int) -> JsonObject:
+    """The capacity grows if it would be below."""
+    text = exact_text(resource, wanted)
+    if amount_in(section(section(node, "status"), "capacity"), resource) < wanted:
+        node = replaced(node, ("status", "capacity", resource), text)
+    return replaced(node, ("status", "allocatable", resource), text)
+
+
+def with_taint(node: JsonObject, taint: Taint) -> JsonObject:
+    others = without_taint(node, taint)["spec"]["taints"]
+    return replaced(node, ("spec", "taints"), [*others, msgspec.to_builtins(taint)])
+
+
+def without_taint(node: JsonObject, taint: Taint) -> JsonObject:
+    """A taint without an effect stands for all taints with its key."""
+    taints = items(section(node, "spec"), "taints")
+    kept = [each for each in taints if each["key"] != taint.key or taint.effect not in ("", each["effect"])]
+    return replaced(node, ("spec", "taints"), kept)
+
+
+def with_cordon(node: JsonObject, is_cordoned: bool) -> JsonObject:
+    """The end of a cordon also removes its taint, as the node controller does."""
+    return replaced(node if is_cordoned else without_taint(node, CORDON), ("spec", "unschedulable"), is_cordoned)
+
+
+def like_node(node: JsonObject, name: str) -> JsonObject:
+    """A new, healthy node with the size, labels and taints of *node*."""
+    labels = section(node["metadata"], "labels")
+    own = {key: name for key, value in labels.items() if key == HOSTNAME or value == node["metadata"]["name"]}
+    taints = [each for each in items(section(node, "spec"), "taints") if not each["key"].startswith(STATE_TAINT_PREFIX)]
+    status = section(node, "status")
+    kept = {field: status[field] for field in ("allocatable", "capacity", "declaredFeatures") if field in status}
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": name, "labels": labels | own},
+        "spec": {"taints": taints},
+        "status": {**kept, "conditions": [{"type": "Ready", "status": "True"}]},
+    }
