@@ -175,7 +175,7 @@ class LiveWorld(World):
         dispatcher = Dispatcher(self.api, qps=-1, burst=0, clock=loop_clock())
         writes = ApiWrites(dispatcher, self.recorder, lambda: self.is_leader)
         self.loop = SchedulerLoop(self.scheduler, writes, clock or loop_clock())
-        self.writer = PluginWrites(self.parts.tasks, self.notes)
+        self.writer = PluginWrites(self.parts.tasks, self.notes, self.parts.cluster)
         self.loop._tick()
 
     def send(self, event: CoreEvent) -> None:

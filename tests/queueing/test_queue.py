@@ -107,7 +107,7 @@ def test_a_pod_is_not_requeued_twice() -> None:
             world.fail(entry, "x")
         messages.append(str(raised.value))
         assert len(world.queue.in_flight._first_event) == 0
-        assert world.queue._place_of(entry.key) == prepare
+        assert world.queue.place_of(entry.key) == prepare
     assert messages == [
         "Pod default/p is already present in unschedulable queue",
         "Pod default/p is already present in the active queue",

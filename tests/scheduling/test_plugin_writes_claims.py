@@ -16,6 +16,7 @@ from testkit.fakes.virtual_time import in_virtual_time
 
 from berth.api.dra import FINALIZER, ResourceClaim, ResourceClaimStatus
 from berth.api.pod import ExtendedResourceRequest, PodExtendedResourceClaimStatus
+from berth.cluster.cache import Cluster
 from berth.framework.handle import WriteConflictError, WriteError
 from berth.kube.errors import ConflictError, ForbiddenError, NotFoundError, TransportError
 from berth.scheduling.instructions import RecordEvent
@@ -173,7 +174,7 @@ async def test_deferred_writes_run_in_the_background_and_failures_are_logged(
 @in_virtual_time
 async def test_events_name_the_profile() -> None:
     tasks = Tasks()
-    PluginWrites(tasks, Observer()).record_event(POD, "Pending", "Scheduling", "wait")
+    PluginWrites(tasks, Observer(), Cluster()).record_event(POD, "Pending", "Scheduling", "wait")
     assert tasks.take_instructions() == [
         RecordEvent(POD, "Normal", "Pending", "Scheduling", "wait", "default-scheduler")
     ]

@@ -6,6 +6,8 @@ assumed pod never expires.
 Source: k8s pkg/scheduler/backend/cache/cache.go.
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -61,16 +63,19 @@ class Cluster:
         preemption_backoff: pods that must not preempt for a while.
         groups: the pod groups. None until a form of groups is switched on.
         rules: how the requests of placed pods are added up.
+        in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
     """
 
     def __init__(self, rules: RequestRules = DEFAULT_RULES) -> None:
+        self.in_question = False
+        self._before_hiding: dict[int, list[PodUid]] = {}  # by row, during a question
         self.table = NodeTable()
         self.objects = Objects()
         self.assumed_volumes = AssumeCache(self.objects, PERSISTENT_VOLUME)
         self.assumed_claims = AssumeCache(self.objects, PERSISTENT_VOLUME_CLAIM)
         self.device_claims = DeviceClaims(self.objects)
         feed = self.objects.feed
-        self.ordered_volumes = ordered(self.assumed_volumes.feed, by_last_change=True)
+        self.ordered_volumes = ordered(self.assumed_volumes.feed, by_last_change=True, stays=lambda: self.in_question)
         self.ordered_capacities = ordered(feed(CSI_STORAGE_CAPACITY), by_last_change=False)
         self.ordered_slices = ordered(feed(RESOURCE_SLICE), by_last_change=True)
         self.volume_waits = ObjectWaits(feed(PERSISTENT_VOLUME), feed(PERSISTENT_VOLUME_CLAIM))
@@ -174,8 +179,23 @@ class Cluster:
             raise CacheError(f"pod {_named(info)} wasn't assumed so cannot be forgotten")
         self._displace(placed)
 
+    @contextmanager
+    def question(self) -> Iterator[None]:
+        """Set `in_question`. Afterwards, pods that were hidden have their old positions, because these break ties."""
+        was_in_question, self.in_question = self.in_question, True
+        try:
+            yield
+        finally:
+            self.in_question = was_in_question
+            while self._before_hiding and not was_in_question:
+                row, before = self._before_hiding.popitem()
+                pods = self.table.pods(row)
+                pods.update({uid: pods.pop(uid) for uid in before if uid in pods})
+
     def hide(self, pod: PodInfo) -> None:
         """Take a pod off its node, for the filters only. `show` must undo this within the cycle."""
+        if self.in_question and (row := self.table.row_of(pod.pod.spec.node_name)) is not None:
+            self._before_hiding.setdefault(row, list(self.table.pods(row)))
         self.table.remove_pod(pod.uid, pod.pod.spec.node_name)
 
     def show(self, pod: PodInfo) -> None:

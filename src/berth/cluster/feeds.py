@@ -64,10 +64,11 @@ def _report(changed: Change, old: Any, new: Any) -> None:
         _LOG.exception("a plugin failed to process an existing %s", type(old if new is None else new).__name__)
 
 
-def ordered(source: Feed, *, by_last_change: bool) -> Feed:
+def ordered(source: Feed, *, by_last_change: bool, stays: Callable[[], bool] = bool) -> Feed:
     """The API objects of *source*, listed in the order of their last change, or else of their arrival.
 
-    Where this order breaks ties, a late follower must see the same order as an early one.
+    Where this order breaks ties, a late follower must see the same order as an early one. While *stays* is true, a
+    change moves no object.
     """
     objects: dict[Hashable, Any] = {}
     feed = Feed(objects.values)
@@ -75,7 +76,7 @@ def ordered(source: Feed, *, by_last_change: bool) -> Feed:
     def changed(old: Any, new: Any) -> None:
         meta = (new or old).metadata
         key = (meta.namespace, meta.name) if meta.namespace else meta.name
-        if new is None or by_last_change:
+        if new is None or (by_last_change and not stays()):
             objects.pop(key, None)
         if new is not None:
             objects[key] = new

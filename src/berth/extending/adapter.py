@@ -110,7 +110,8 @@ class Adapter:
             return self._guard.call("PreEnqueue", view, partial(self._verdict, "pre_enqueue", view), SUCCESS)
         except PluginError as fault:
             message = f'running PreEnqueue plugin "{self.name}": {fault}'
-            self._link.calls.notify(PreEnqueueFailed(pod.pod, message))
+            if not self._link.handle.cluster.in_question:
+                self._link.calls.notify(PreEnqueueFailed(pod.pod, message))
             return unschedulable(message)
 
     def _verdict(self, method: str, *arguments: object) -> Status:

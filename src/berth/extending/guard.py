@@ -81,6 +81,8 @@ class Guard:
         """
         if self._is_left_out(point, pod):
             return neutral
+        if self._link.handle.cluster.in_question:
+            return self._call_for_question(work, neutral)
         start_s = self._link.stopwatch()
         try:
             result: T = self._limits.call(work)
@@ -90,6 +92,16 @@ class Guard:
         self._succeeded(point, pod)
         if (duration_s := self._link.stopwatch() - start_s) > _SLOW_S:
             self._was_slow(point, duration_s)
+        return result
+
+    def _call_for_question(self, work: Callable[[], T], neutral: T) -> T:
+        """A fault is not counted, because a question must not suspend the plugin."""
+        try:
+            result: T = self._limits.call(work)
+        except BaseException as fault:  # noqa: BLE001 - as in `call`
+            if self._cls.ignorable:
+                return neutral
+            raise PluginError(fault_message(fault, self._cls.__module__)) from None
         return result
 
     async def call_in_background(

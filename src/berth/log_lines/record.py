@@ -6,7 +6,9 @@ Verbosity *n* is the level ``20 - n`` of `logging`, so INFO is 0 and DEBUG is 10
 
 import logging
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any, Protocol
 
 import msgspec
@@ -14,6 +16,7 @@ import msgspec
 from berth.api.meta import PodKey
 
 V1, V2, V3, V4, V5, V6, V10 = (logging.INFO - verbosity for verbosity in (1, 2, 3, 4, 5, 6, 10))
+_IS_MUTED = ContextVar("is_muted", default=False)
 
 
 class Keyed(Protocol):
@@ -54,11 +57,23 @@ def fields(values: Mapping[str, Any] | None = None, /, **more: Any) -> dict[str,
     return {"fields": {**values, **more} if values else more}
 
 
+@contextmanager
+def muted() -> Iterator[None]:
+    """Drop the lines of this thread, because they are about a cycle that is not real."""
+    token = _IS_MUTED.set(True)
+    try:
+        yield
+    finally:
+        _IS_MUTED.reset(token)
+
+
 def write(log: logging.Logger, level: int, message: str, pairs: Mapping[str, Any]) -> None:
     """Write a line whose level is known to be enabled. The caller's file and line are logged.
 
     This does the same as ``log.log`` at less cost, because ``-v 2`` writes a line for every pod.
     """
+    if _IS_MUTED.get():
+        return
     frame = sys._getframe(1)  # noqa: SLF001 - as `logging` does
     record = log.makeRecord(log.name, level, frame.f_code.co_filename, frame.f_lineno, message, (), None)
     record.fields = pairs

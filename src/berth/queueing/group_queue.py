@@ -8,7 +8,8 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -139,6 +140,11 @@ class GroupQueue:
         if quorum is None or not quorum.is_met:
             self._end_flight(entry)
             return False
+        self._fill(entry, quorum, members)
+        return True
+
+    def _fill(self, entry: GroupEntry, quorum: Quorum, members: Sequence[QueueEntry]) -> None:
+        tree = quorum.tree
         by_leaf: dict[GroupKey, list[PodInfo]] = {it.key: [] for it in tree if it.form is not Form.COMPOSITE}
         for member in members:
             by_leaf[self.members.group_of[member.key]].append(member.info)
@@ -148,7 +154,24 @@ class GroupQueue:
         entry.tried, entry.last_event, entry.reported = self._facts(quorum), self._events, None
         if incumbents := [group for group in tree if group.is_incumbent]:
             self._kept.open_for(incumbents, entry.info.priority)
-        return True
+
+    @contextmanager
+    def preview(self, root: Group) -> Iterator[GroupEntry | GroupWait | None]:
+        """For a question: a copy of the entry as `pop` would return it, or the result of `explain_wait`."""
+        entry, tree = self.get(root.key), self._tree(root.key)
+        if entry is None or not (members := self.members.in_order(tree)):
+            yield None
+        elif not (quorum := self._quorum(entry, tree)).is_met:
+            yield self._wait(quorum, members[0].profile)
+        else:
+            self._fill(entry := replace(entry), quorum, members)
+            try:
+                yield entry
+            finally:
+                self._kept.close()
+
+    def get(self, root: GroupKey) -> GroupEntry | None:
+        return self._entries.get(root)
 
     def take(self, pod: PodInfo) -> QueueEntry:
         """Take a placed member out of its group's entry. It is in flight like a single pod."""
@@ -392,11 +415,15 @@ class GroupQueue:
         ours, quorum = next(filter(None, queued), None), self._quorum(entry, tree)
         if ours is None or quorum.is_met:
             return
-        wait = explain_wait(quorum, tuple(each.pod for each in self.members.in_order(tree)), self._obstacle)
+        wait = self._wait(quorum, ours.profile)
         if wait is not None and entry.reported != (said := (wait.message, self._facts(quorum))):
-            if plugin := self._plugin(entry.root, ours.profile):
-                wait = replace(wait, message=f"{plugin.waiting_text(wait)}; {wait.message}")
             entry.reported, self.reports[entry.root.key] = said, wait
+
+    def _wait(self, quorum: Quorum, profile_name: str) -> GroupWait | None:
+        wait = explain_wait(quorum, tuple(each.pod for each in self.members.in_order(quorum.tree)), self._obstacle)
+        if wait is not None and (plugin := self._plugin(wait.root, profile_name)):
+            return replace(wait, message=f"{plugin.waiting_text(wait)}; {wait.message}")
+        return wait
 
     def _obstacle(self, pod: Pod) -> str:
         if pod.spec.scheduler_name not in self._queue.profiles:

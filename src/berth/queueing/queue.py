@@ -180,7 +180,7 @@ class SchedulingQueue:
             QueueError: its key is queued already.
         """
         try:
-            if place := self._place_of(entry.key):
+            if place := self.place_of(entry.key):
                 name = place if place == UNSCHEDULABLE else f"the {place}"
                 raise QueueError(f"Pod {entry.key} is already present in {name} queue")
             self._note_failure(entry)
@@ -313,7 +313,7 @@ class SchedulingQueue:
     def _peek(self) -> QueueEntry | None:
         return self._active.peek() or (self._backoff.peek() if self.settings.pop_from_backoff_q else None)
 
-    def _place_of(self, key: PodKey) -> str:
+    def place_of(self, key: PodKey) -> str:
         if key in self._active or self._member(key):
             return ACTIVE
         return BACKOFF if key in self._backoff else UNSCHEDULABLE if key in self._unschedulable else ""

@@ -60,7 +60,7 @@ def assemble(
     cluster: Cluster,
 ) -> Parts:
     tasks, waiting, notices = Tasks(), dict[PodUid, WaitingPod](), deque[Notice]()
-    writes = PluginWrites(tasks, observer)
+    writes = PluginWrites(tasks, observer, cluster)
     handle = Handle(
         cluster=cluster,
         gates=features.gates,

@@ -16,6 +16,7 @@ from berth.api.dra import ResourceClaim
 from berth.api.meta import ObjectMeta
 from berth.api.pod import Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
+from berth.cluster.cache import Cluster
 from berth.cluster.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, RESOURCE_CLAIM
 from berth.cluster.objects import K, Kind
 from berth.framework.handle import BindingRefusedError, WriteConflictError, WriteError
@@ -34,8 +35,8 @@ _CLAIM_STATUS: Final = {"allocation": "allocation", "reserved_for": "reservedFor
 class PluginWrites:
     """Implements `PodBinder`, `ObjectWriter` and `ClaimWriter` of `berth.framework.handle`."""
 
-    def __init__(self, tasks: Tasks, observer: Observer) -> None:
-        self._tasks, self._observer = tasks, observer
+    def __init__(self, tasks: Tasks, observer: Observer, cluster: Cluster) -> None:
+        self._tasks, self._observer, self._cluster = tasks, observer, cluster
 
     async def bind(self, pod: Pod, node_name: str) -> Status:
         answer = await self._tasks.write(BindPod(pod, node_name))
@@ -90,7 +91,8 @@ class PluginWrites:
         return TimedWait(self._tasks, timeout_s)
 
     def later(self, write: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        self._tasks.start(_logged(write))
+        if not self._cluster.in_question:
+            self._tasks.start(_logged(write))
 
     def record_event(self, pod: Pod, reason: str, action: str, note: str) -> None:
         self._tasks.emit(RecordEvent(pod, "Normal", reason, action, note, pod.spec.scheduler_name))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections import deque
+from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
@@ -35,6 +36,8 @@ from berth.scheduling.paused_attempts import PausedAttempt, PausedAttempts
 from berth.scheduling.trial import Trial
 
 if TYPE_CHECKING:
+    from berth.cluster.groups import GroupKey
+    from berth.cluster.preemption_rounds import PreemptionRound
     from berth.queueing.group_entries import GroupEntry
     from berth.scheduling.extenders.consultation import Consultation
     from berth.scheduling.extenders.extender_lines import ExtenderLines
@@ -61,6 +64,10 @@ class Attempts:
         if self._groups is None and not any(self._cluster.groups or ()):
             return None
         return self._group_attempts().commits
+
+    @property
+    def group_rounds(self) -> Mapping[GroupKey, PreemptionRound]:
+        return self._groups.rounds if self._groups else {}
 
     def has_work(self) -> bool:
         if self._queue.groups and (commits := self.group_commits) and commits.reports.has_work():
@@ -230,7 +237,7 @@ def run_cycle(
     if isinstance(outcome, FitError):
         if extenders and extenders.preempts:
             state.write(REVIEW_VICTIMS, extenders.preempt)
-        return _post_filter(finder, state, pod, outcome)
+        return post_filter(finder, state, pod, outcome)
     return _reserve_and_permit(finder, cluster, state, pod.on(outcome.node_name), outcome, extenders)
 
 
@@ -244,7 +251,7 @@ def _report_nodes(observer: Observer, cluster: Cluster, pod: PodInfo, outcome: F
     observer.nodes_evaluated(pod.pod, reasons, scores)
 
 
-def _post_filter(finder: NodeFinder, state: CycleState, pod: PodInfo, fit_error: FitError) -> Failure:
+def post_filter(finder: NodeFinder, state: CycleState, pod: PodInfo, fit_error: FitError) -> Failure:
     profile, steps = finder.profile, finder.steps
     if not profile.post_filter:
         return Failure(unschedulable(fit_error.message), fit_error)

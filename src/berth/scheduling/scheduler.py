@@ -7,7 +7,7 @@ Source: k8s pkg/scheduler/scheduler.go.
 
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -43,6 +43,9 @@ from berth.scheduling.reconfiguration import Reconfiguration
 from berth.scheduling.schedule_one import Attempts
 from berth.scheduling.user_plugins import UserPlugins
 from berth.scheduling.wakeups import wake_for_released
+
+if TYPE_CHECKING:
+    from berth.scheduling.questions import Questions
 
 _LOG = logging.getLogger(__name__)
 
@@ -200,6 +203,12 @@ class Scheduler:
         queue = self._parts.queue
         members, groups = (queue.groups.counts(), queue.groups.entity_counts()) if queue.groups else ({}, {})
         return SchedulerCounts(queue.counts(), self._parts.cluster.counts(), running, members, groups)
+
+    def questions(self) -> "Questions":
+        """The result has caches of its own, so keep it for a series of questions."""
+        from berth.scheduling.questions import Questions  # noqa: PLC0415 - for a lighter start
+
+        return Questions(self._parts, self._attempts)
 
     def differences(self, kind: Kind[Any], store: Store) -> Iterator[Difference | None]:
         """Compare with an informer's store. Yields None for an equal object, so that the caller can pause anywhere."""

@@ -165,7 +165,8 @@ class DefaultPreemption:
 
     def _evict(self, pod: PodInfo, node_name: str, victims: tuple[PodInfo, ...], violations: int) -> PostFilterResult:
         victims = whole_units(self._cluster, victims)
-        self._preemption_backoff.evicted_for(pod.pod)
+        if not self._cluster.in_question:
+            self._preemption_backoff.evicted_for(pod.pod)
         text = f"preemption: found a potential placement for pod on node {node_name}, preempting {len(victims)} victims"
         preemption.node_chosen(pod, node_name)
         eviction = Eviction(

@@ -5,7 +5,7 @@ Source: k8s component-helpers/storage/volume/pv_helpers.go, ``FindMatchingVolume
 
 import logging
 from bisect import bisect_left, insort
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from heapq import merge
 from itertools import count
 from typing import Final, NamedTuple
@@ -52,10 +52,10 @@ class _OfClass(msgspec.Struct):
 
 
 class VolumeIndex:
-    """Volumes by class, with assumed changes."""
+    """Volumes by class, with assumed changes. While *stays* is true, a changed volume keeps its number."""
 
-    def __init__(self, finder: NodeSetFinder) -> None:
-        self._finder = finder
+    def __init__(self, finder: NodeSetFinder, stays: Callable[[], bool]) -> None:
+        self._finder, self._stays = finder, stays
         self._by_class: dict[str, _OfClass] = {}
         self._by_name: dict[str, VolumeInfo] = {}
         self._numbers = count()
@@ -90,12 +90,13 @@ class VolumeIndex:
         return [info for info in found if selector.matches(info.volume.metadata.labels)]
 
     def changed(self, old: PersistentVolume | None, new: PersistentVolume | None) -> None:
+        kept = self._by_name.get(old.metadata.name) if old is not None and self._stays() else None
         if old is not None:
             self._remove(old.metadata.name)
         if new is not None:
-            self._add(new)
+            self._add(new, kept.number if kept else next(self._numbers))
 
-    def _add(self, volume: PersistentVolume) -> None:
+    def _add(self, volume: PersistentVolume, number: int) -> None:
         try:
             size_nano = nano_value(volume.spec.capacity.get(STORAGE, "0"))
         except QuantityError as error:
@@ -104,7 +105,7 @@ class VolumeIndex:
         spec = volume.spec
         info = VolumeInfo(
             volume,
-            next(self._numbers),
+            number,
             size_nano,
             whole(size_nano),
             _modes(spec.volume_mode, spec.volume_attributes_class_name, spec.access_modes),

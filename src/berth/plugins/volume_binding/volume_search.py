@@ -105,7 +105,7 @@ class VolumeSearch:
     def __init__(self, cluster: Cluster) -> None:
         self._table, self._objects, self._volumes = cluster.table, cluster.objects, cluster.assumed_volumes
         self._finder = NodeSetFinder(cluster.table)
-        self._volume_index = VolumeIndex(self._finder)
+        self._volume_index = VolumeIndex(self._finder, lambda: cluster.in_question)
         self._capacities = CapacityIndex(self._finder)
         self.follows = (
             Follow(cluster.ordered_volumes, self._volume_index.changed),

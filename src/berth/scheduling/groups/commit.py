@@ -84,22 +84,7 @@ class GroupCommits:
             log_lines.attempt_failed(name_of(group), len(members), status.message)
         cause = decision.cause if status.ok else decision.cause or root.cause
         self._report(group, members[0].pod.spec.scheduler_name, status, cause)
-        fitting, nominations, failures = {it.member.uid for it in decision.assignments}, root.nominations, []
-        before = decision.before_post_filter
-        for member in members:
-            own = decision.failures.get(member.uid)
-            if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
-                told = _with_rejection(own.status, group, member) if status.rejected and not nominations else own.status
-            elif status.ok:  # it is being bound, or is left for the next attempt
-                continue
-            elif member.uid in fitting and status.rejected and nominations is None:
-                told = unschedulable(GROUP_UNSCHEDULABLE, status.message)
-            elif member.uid in fitting or not status.rejected or not (before and before.rejected):
-                told = status
-            else:
-                told = before
-            failures.append((group, member, Failure(told, nominated_node_name=(nominations or {}).get(member.uid, ""))))
-        return failures
+        return failed_members(root, decision)
 
     def _report(self, group: Group, profile: str, status: Status, cause: Cause | None) -> None:
         if cause is None and status.ok:
@@ -107,6 +92,28 @@ class GroupCommits:
             return
         cause = cause or Cause("room" if status.rejected else "error", status.message)
         self.reports.waits(group, profile, cause, status, is_late=status.ok or group.runs or not group.missing)
+
+
+def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, PodInfo, Failure]]:
+    """The members of one PodGroup that get a ``FailedScheduling`` event."""
+    group, members = decision.leaf.group, decision.leaf.members
+    status = root.status if decision.status.ok else decision.status
+    fitting, nominations, failures = {it.member.uid for it in decision.assignments}, root.nominations, []
+    before = decision.before_post_filter
+    for member in members:
+        own = decision.failures.get(member.uid)
+        if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
+            told = _with_rejection(own.status, group, member) if status.rejected and not nominations else own.status
+        elif status.ok:  # it is being bound, or is left for the next attempt
+            continue
+        elif member.uid in fitting and status.rejected and nominations is None:
+            told = unschedulable(GROUP_UNSCHEDULABLE, status.message)
+        elif member.uid in fitting or not status.rejected or not (before and before.rejected):
+            told = status
+        else:
+            told = before
+        failures.append((group, member, Failure(told, nominated_node_name=(nominations or {}).get(member.uid, ""))))
+    return failures
 
 
 def _with_rejection(own: Status, group: Group, member: PodInfo) -> Status:

@@ -48,6 +48,7 @@ class GroupAttempts:
         self._parts, self._resume = parts, resume
         self.commits = GroupCommits(parts, bindings)
         self._evictions = GroupEvictions(parts, evictions)
+        self.rounds = self._evictions.rounds
         self._rests = Rests()
         self._warned_profiles = set[str]()
 
@@ -63,7 +64,7 @@ class GroupAttempts:
             return
         attempt_begins(name_of(entry.root), "compositepodgroup" if entry.root.children else "podgroup")
         self._warn_if_no_gang_plugin(entry)
-        leaves = self._leaves(entry)
+        leaves = leaves_of(self._parts, entry)
         try:
             decision = self._decide(entry, leaves, start_s, progress, lines)
         except (CycleError, QuantityError) as fault:
@@ -82,21 +83,12 @@ class GroupAttempts:
             self._warned_profiles.add(name)
             no_gang_plugin(name)
 
-    def _leaves(self, entry: GroupEntry) -> list[Leaf]:
-        groups = self._parts.cluster.groups
-        return [
-            Leaf(group, entry.by_leaf.get(group.key, ()), group.scheduled, group.scheduled + entry.needed[group.key])
-            for group in (groups.leaves(entry.root) if groups else ())
-        ]
-
     def _decide(
         self, entry: GroupEntry, leaves: list[Leaf], start_s: float, progress: Progress, lines: ExtenderLines | None
     ) -> RootDecision | None:
         """None if the attempt waits for an extender."""
-        if (groups := self._parts.cluster.groups) and (refusal := invalid_tree(groups, entry.root, leaves)):
+        if refusal := refusal_of(self._parts, entry, leaves):
             return refusal
-        if invalid := disagreement(entry.root, leaves, self._parts.features):
-            return _failed(leaves, *invalid)
         cycle = partial(self._cycle, entry, leaves, progress)
         outcome = lines.run(entry, start_s, progress, cycle, GroupConsultation) if lines else cycle(None)
         return _failed(leaves, outcome.status) if isinstance(outcome, Failure) else outcome
@@ -150,6 +142,22 @@ class GroupAttempts:
             if member.is_large:
                 await self._parts.tasks.prepare(partial(run_prepare, profile, member))
         self._resume(entry)
+
+
+def leaves_of(parts: Parts, entry: GroupEntry) -> list[Leaf]:
+    groups = parts.cluster.groups
+    return [
+        Leaf(group, entry.by_leaf.get(group.key, ()), group.scheduled, group.scheduled + entry.needed[group.key])
+        for group in (groups.leaves(entry.root) if groups else ())
+    ]
+
+
+def refusal_of(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecision | None:
+    """The decision if the tree is invalid, or its members disagree."""
+    if (groups := parts.cluster.groups) and (refusal := invalid_tree(groups, entry.root, leaves)):
+        return refusal
+    invalid = disagreement(entry.root, leaves, parts.features)
+    return _failed(leaves, *invalid) if invalid else None
 
 
 def _failed(leaves: Sequence[Leaf], status: Status, cause: Cause | None = None) -> RootDecision:

@@ -1,0 +1,262 @@
+"""`Questions`: runs scheduling cycles whose results are not carried out.
+
+A question changes no later decision, and writes no log line and no metric. Ask between two events.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.api.meta import PodKey, PodUid
+from berth.api.pod import Pod
+from berth.api.quantity import QuantityError
+from berth.cluster.group_waits import GroupWait
+from berth.cluster.groups import Groups
+from berth.cluster.pods import PodInfo
+from berth.framework.cycle_state import CycleState
+from berth.framework.group_interface import GroupPostFilterResult
+from berth.framework.interface import Plugin
+from berth.framework.profile import Profile
+from berth.framework.run import guarded
+from berth.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
+from berth.framework.unfinished import Progress
+from berth.log_lines.record import muted
+from berth.queueing.group_entries import GroupEntry
+from berth.scheduling.assembly import Parts
+from berth.scheduling.diagnosis import NO_NODES
+from berth.scheduling.extenders.consultation import interested
+from berth.scheduling.filters import CycleError
+from berth.scheduling.find_nodes import Found, NodeFinder, NoNodes
+from berth.scheduling.groups.commit import failed_members
+from berth.scheduling.groups.decision import Cause, RootDecision
+from berth.scheduling.groups.group_cycle import leaves_of, refusal_of
+from berth.scheduling.groups.group_search import GroupSearch
+from berth.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
+from berth.scheduling.groups.root_search import place_root
+from berth.scheduling.schedule_one import Attempts, post_filter
+from berth.scheduling.verdicts import Verdicts
+
+
+class Attempt(msgspec.Struct, frozen=True):
+    """The result that an attempt would have now.
+
+    Attributes:
+        status: after a failure, its message is the text of the event.
+        fits: the number of feasible nodes.
+        nominated: the node on which the *victims* make room.
+        violations: the victims that exceed a disruption budget.
+        post_filter: the message of PostFilter.
+        gated_by: the plugin whose PreEnqueue rejects the pod.
+        cause: the reason why the pod's group, or a part of it, waits.
+        assignments: the nodes of all members that would be bound with the pod.
+    """
+
+    status: Status
+    node_name: str = ""
+    fits: int = 0
+    nominated: str = ""
+    victims: tuple[PodInfo, ...] = ()
+    violations: int = 0
+    post_filter: str = ""
+    gated_by: str = ""
+    cause: Cause | None = None
+    assignments: Mapping[PodUid, str] = {}
+
+
+_LATER: Final = Attempt(unschedulable(), cause=Cause("later", "this member is left for a later attempt"))
+
+
+class Questions:
+    """Callers may only read the parts of the core that it shows.
+
+    Attributes:
+        in_permit: the pods that wait in Permit.
+        progress: if set, long work raises `Unfinished`, as in a cycle.
+    """
+
+    def __init__(self, parts: Parts, attempts: Attempts) -> None:
+        self._parts, self._attempts = parts, attempts
+        self.cluster, self.queue, self.features, self.in_permit = (
+            parts.cluster,
+            parts.queue,
+            parts.features,
+            parts.waiting,
+        )
+        self.progress: Progress | None = None
+        self._finders: dict[str, tuple[Profile, NodeFinder]] = {}
+
+    @property
+    def profiles(self) -> Mapping[str, Profile]:
+        return self._parts.profiles.by_name
+
+    @property
+    def now_s(self) -> float:
+        """The time of the last event."""
+        return self._parts.tasks.now_s
+
+    def find(self, key: str) -> Pod | None:
+        """The pod ``namespace/name``. For a bound pod, this looks through all pods."""
+        if pending := self.cluster.unscheduled.get(PodKey(key)):
+            return pending
+        name, pods = key.partition("/")[2], (each.info.pod for each in self.cluster.placed_pods())
+        return next((pod for pod in pods if pod.metadata.name == name and pod.key == key), None)
+
+    def waiting(self) -> list[Pod]:
+        """The pods of all schedulers that the API server shows without a node."""
+        return [pod for pod in self.cluster.unscheduled.values() if pod.metadata.deletion_timestamp is None]
+
+    @contextmanager
+    def asking(self) -> Iterator[None]:
+        """Calls of plugins leave no trace in this block."""
+        with self.cluster.question(), muted():
+            yield
+
+    def finder(self, pod: Pod) -> NodeFinder:
+        """Use it within `asking`. It evaluates all nodes, and lacks the users' code that may have effects."""
+        profile = self.profiles[name := pod.spec.scheduler_name]
+        if name not in self._finders or self._finders[name][0] is not profile:
+            harmless = replace(
+                profile,
+                percentage_of_nodes_to_score=0,
+                post_filter=tuple(it for it in profile.post_filter if hasattr(it, "preempts") or not _is_users(it)),
+                reserve=tuple(it for it in profile.reserve if not _is_users(it)),
+            )
+            self._finders[name] = profile, NodeFinder(harmless, self.cluster, seed=self._parts.settings.seed)
+        return self._finders[name][1]
+
+    def limits(self, pod: Pod) -> tuple[str, ...]:
+        """Sentences on the steps of a real attempt that a question leaves out."""
+        profile, config = self.profiles.get(pod.spec.scheduler_name), self._parts.profiles.config
+        if profile is None:
+            return ()
+        asked = self.finder(pod).profile
+        skipped: dict[str, Sequence[Plugin]] = {
+            "PostFilter": [it for it in profile.post_filter if it not in asked.post_filter],
+            "Reserve": [it for it in profile.reserve if it not in asked.reserve],
+            "Permit": profile.permit,
+        }
+        limits = [
+            f"{point} of {', '.join(it.name for it in plugins)} was not run, and may change the result."
+            for point, plugins in skipped.items()
+            if plugins
+        ]
+        if interested(config.extenders, pod):
+            limits.append("Extenders were not called. They may reject nodes, and change scores and victims.")
+        return tuple(limits)
+
+    def verdicts(self, pod: Pod) -> Verdicts:
+        """The pod's profile must exist."""
+        with self.asking():
+            return Verdicts(self.profiles[pod.spec.scheduler_name], self.cluster, self.info(pod), self.progress)
+
+    def info(self, pod: Pod) -> PodInfo:
+        """The values of a queued pod are calculated already."""
+        entry = self.queue.get(pod.key)
+        return entry.info if entry and entry.pod is pod else self.cluster.info(pod)
+
+    def attempt(self, pod: Pod, *, preempt: bool = True, changed: Sequence[Pod] = ()) -> Attempt:
+        """Try a pod without a node. It need not exist, and may differ from the queued pod.
+
+        If the queue has the pod as a member, its whole group is tried. *changed* then replaces other members.
+        """
+        profile, info = self.profiles.get(pod.spec.scheduler_name), self.info(pod)
+        if profile is None:
+            return Attempt(error(f'profile not found for scheduler name "{pod.spec.scheduler_name}"'))
+        with self.asking():
+            for plugin in profile.pre_enqueue:
+                if not (status := guarded(plugin.pre_enqueue, info)).ok:
+                    return Attempt(status, gated_by=plugin.name)
+            try:
+                return self._try_group(info, changed, preempt) or self._try_alone(info, preempt)
+            except CycleError as fault:
+                return Attempt(error(str(fault)))
+            except QuantityError as fault:
+                return Attempt(error(f"pod {pod.key}: {fault}"))
+
+    def _try_alone(self, pod: PodInfo, preempt: bool) -> Attempt:
+        finder, state, entry = self.finder(pod.pod), CycleState(None, self.progress), self.queue.get(pod.key)
+        outcome = finder.schedule(state, pod, entry.attempts + 1 if entry else 1)
+        if isinstance(outcome, NoNodes):
+            return Attempt(unresolvable(NO_NODES))
+        if isinstance(outcome, Found):
+            return Attempt(SUCCESS, outcome.node_name, len(outcome.rows))
+        if not preempt:
+            return Attempt(unschedulable(outcome.message))
+        failure = post_filter(finder, state, pod, outcome)
+        attempt = Attempt(failure.status, post_filter=(failure.fit_error or outcome).post_filter_message)
+        if eviction := failure.eviction or failure.awaited:
+            return replace(
+                attempt, nominated=eviction.node_name, victims=eviction.victims, violations=eviction.violations
+            )
+        return attempt
+
+    def _try_group(self, pod: PodInfo, changed: Sequence[Pod], preempt: bool) -> Attempt | None:
+        """None if the pod is in no group."""
+        groups, queue, group = self.cluster.groups, self.queue.groups, self.cluster.group_of(pod.pod)
+        if groups is None or queue is None or group is None:
+            return None
+        with self._restoring(groups), queue.preview(groups.root(group)) as entry:
+            if isinstance(entry, GroupWait):
+                cause = Cause(entry.reason.value, entry.message, entry.existing, entry.group.spec.min_count)
+                return Attempt(unschedulable(entry.message), cause=cause)
+            if entry is None:
+                return _LATER
+            new = {each.uid: each for each in (*map(self.info, changed), pod)}
+            entry.members = tuple(new.get(it.uid, it) for it in entry.members)
+            entry.by_leaf = {key: tuple(new.get(it.uid, it) for it in pods) for key, pods in entry.by_leaf.items()}
+            return _attempt_of_member(pod, *self._decide(groups, entry, preempt))
+
+    def _decide(self, groups: Groups, entry: GroupEntry, preempt: bool) -> tuple[RootDecision, GroupPostFilterResult]:
+        leaves, result = leaves_of(self._parts, entry), GroupPostFilterResult(unschedulable())
+        if refusal := refusal_of(self._parts, entry, leaves):
+            return refusal, result
+        finder, attempt = self.finder(entry.pod), entry.consecutive_errors_count
+        with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
+            decision = place_root(search, entry.root, leaves)
+            if not preempt or decision.status.code is not Code.UNSCHEDULABLE:
+                return decision, result
+            last_round = self._attempts.group_rounds.get(entry.root.key)
+            result = run_pod_group_post_filter(
+                GroupWhatIf(search, groups, entry.root, decision, last_round, self.progress)
+            )
+            return after_post_filter(decision, result), result
+
+    @contextmanager
+    def _restoring(self, groups: Groups) -> Iterator[None]:
+        """A search marks its groups as changed, and puts nominations back in another order."""
+        nominations, changed = self.cluster.nominations, groups.changed.copy()
+        version, before = nominations.version, [(pod, nominations.node_of(pod.uid)) for pod in nominations.pods()]
+        try:
+            yield
+        finally:
+            groups.changed = changed
+            if nominations.version != version:
+                for pod, _ in before:
+                    nominations.delete(pod.uid)
+                for pod, node_name in before:
+                    nominations.add(pod, node_name)
+
+
+def _attempt_of_member(pod: PodInfo, decision: RootDecision, result: GroupPostFilterResult) -> Attempt:
+    assignments = {each.member.uid: each.node_name for each in decision.assignments}
+    if own := next((each for each in decision.assignments if each.member is pod), None):
+        return Attempt(SUCCESS, own.node_name, own.feasible, cause=decision.cause, assignments=assignments)
+    for leaf in decision.leaves:
+        for _, member, failure in failed_members(decision, leaf):
+            if member is pod:
+                return Attempt(
+                    failure.status,
+                    nominated=failure.nominated_node_name or "",
+                    victims=tuple(result.victims),
+                    violations=result.violations,
+                    post_filter=result.status.message,
+                    cause=leaf.cause or decision.cause,
+                )
+    return _LATER
+
+
+def _is_users(plugin: Plugin) -> bool:
+    return hasattr(plugin, "points")
