@@ -1,4 +1,4 @@
-"""A fresh embedded API server and a client for it, for each test."""
+"""kubectl, nodes and controllers for the embedded API server."""
 
 from __future__ import annotations
 
@@ -9,15 +9,17 @@ from pathlib import Path
 
 import pytest
 from e2e.gobuild import cache_folder
-from testkit.sandbox.async_client import Client
 from testkit.sandbox.components import in_background
+from testkit.sandbox.fixtures import api, server
 from testkit.sandbox.kubectl import Kubectl
 
-from berth.sandbox.api_server import EmbeddedApiServer, ServerOptions
+from berth.sandbox.api_server import EmbeddedApiServer
 from berth.sandbox.controller_manager import ControllerManager
 from berth.sandbox.kubeconfig import write_kubeconfig
 from berth.sandbox.nodes.access import DirectAccess
 from berth.sandbox.nodes.hollow import HollowKubelet, Pace, zoned_nodes
+
+__all__ = ["api", "server"]
 
 BUILT = cache_folder("envtest")
 
@@ -27,20 +29,6 @@ def find_kubectls() -> dict[str, str]:
     built = sorted(BUILT.glob("*/kubectl"))
     found = {"built": str(built[-1]) if built else None, "installed": shutil.which("kubectl")}
     return {name: path for name, path in found.items() if path}
-
-
-@pytest.fixture
-async def server() -> AsyncIterator[EmbeddedApiServer]:
-    embedded = EmbeddedApiServer(ServerOptions(pod_groups=True))
-    await embedded.start()
-    yield embedded
-    await embedded.stop()
-
-
-@pytest.fixture
-async def api(server: EmbeddedApiServer) -> AsyncIterator[Client]:
-    async with Client(server.url) as client:
-        yield client
 
 
 @pytest.fixture(params=find_kubectls() or {"none": ""})

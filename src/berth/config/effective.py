@@ -36,6 +36,7 @@ class ConfigLoader:
         options: the command line.
         plugins: the names of the in-tree plugins.
         find_plugins: loads the users' plugins. It gets the other names that the file enables.
+        file: is used if the options name no file.
 
     Raises:
         ConfigError: the file cannot be read or parsed.
@@ -46,9 +47,10 @@ class ConfigLoader:
         options: RunOptions,
         plugins: Collection[str],
         find_plugins: Callable[[set[str]], Mapping[str, Any]] = lambda _: {},
+        file: ConfigFile | None = None,
     ) -> None:
         self._options, self._plugins = options, plugins
-        self._file = ConfigFile(options.config) if options.config else None
+        self._file = ConfigFile(options.config) if options.config else file
         self._user_plugins = find_plugins(self._file.enabled_names().difference(plugins) if self._file else set())
         self._by_minor: dict[str, EffectiveConfig] = {}
 

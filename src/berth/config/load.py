@@ -11,6 +11,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
+from msgspec import json
 from msgspec.structs import replace
 
 from berth.config.decode import StrictDecoder
@@ -49,11 +50,12 @@ class ConfigFile:
         ConfigError: the file cannot be read or parsed.
     """
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, content: Mapping[str, Any] | None = None) -> None:
+        """With *content*, *path* is only a name for errors."""
         self._path = path
         self.faults: list[Fault] = []
         try:
-            self._text = Path(path).read_text(encoding="utf-8")
+            self._text = Path(path).read_text(encoding="utf-8") if content is None else json.encode(content).decode()
         except (OSError, UnicodeDecodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else error
             raise ConfigError([other("", f"cannot read configuration file {path}: {reason}")]) from error

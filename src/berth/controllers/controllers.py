@@ -5,9 +5,9 @@ Reads no clock and does no I/O. The caller reports every change, including its o
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import datetime
-from functools import partial
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, section
@@ -57,7 +57,7 @@ class Controllers:
     """The controllers of one cluster, with their copy of its objects."""
 
     def __init__(self) -> None:
-        self._state = ControllerCache()
+        self.state = ControllerCache()
         self._due: dict[tuple[bool, Id], None] = {}  # (True for garbage collection, object), the oldest first
         self._later: dict[tuple[bool, Id], datetime] = {}  # objects to reconcile at a time, even without a change
 
@@ -67,12 +67,12 @@ class Controllers:
             return
         key, metadata = id_of(kind, obj), obj["metadata"]
         if gone:
-            for dependent, _ in self._state.dependents(metadata["uid"]):
+            for dependent, _ in self.state.dependents(metadata["uid"]):
                 self._due[True, dependent] = None
-            self._state.remove(kind, obj)
+            self.state.remove(kind, obj)
         else:
-            is_new = self._state.find(metadata["uid"]) is None
-            self._state.put(kind, obj)
+            is_new = self.state.find(metadata["uid"]) is None
+            self.state.put(kind, obj)
             if "deletionTimestamp" in metadata or (is_new and metadata.get("ownerReferences")):
                 self._due[True, key] = None
             self._enqueue(key)
@@ -91,12 +91,11 @@ class Controllers:
             for_owners, key = task = next(iter(self._due))
             del self._due[task]
             self._later.pop(task, None)
-            obj = self._state.get(*key)
+            obj = self.state.get(*key)
             if obj is None:
                 continue
             try:
-                look = partial(garbage.collect, key.kind) if for_owners else RECONCILE[key.kind]
-                plan = look(obj, self._state, now)
+                plan = (self.collect if for_owners else self.reconcile)(key.kind, obj, now)
             except Exception as error:
                 raise ReconcileError(key) from error
             if plan.again_at is not None:
@@ -104,6 +103,21 @@ class Controllers:
             if plan.steps:
                 return plan
         return None
+
+    def reconcile(self, kind: str, obj: JsonObject, now: datetime) -> Plan:
+        return RECONCILE[kind](obj, self.state, now)
+
+    def collect(self, kind: str, obj: JsonObject, now: datetime) -> Plan:
+        return garbage.collect(kind, obj, self.state, now)
+
+    @contextmanager
+    def trial(self) -> Iterator[None]:
+        """Afterwards, the same objects are due as before. The caller restores `state`."""
+        saved = dict(self._due), dict(self._later)
+        try:
+            yield
+        finally:
+            self._due, self._later = saved
 
     @property
     def next_at(self) -> datetime | None:
@@ -123,21 +137,22 @@ class Controllers:
 
     def _enqueue_owners(self, obj: JsonObject, *, gone: bool) -> None:
         for reference in items(obj["metadata"], "ownerReferences"):
-            owner = self._state.find(reference["uid"])
+            owner = self.state.find(reference["uid"])
             if owner is None:
                 continue
             self._enqueue(owner)
             if gone:
                 self._due[True, owner] = None
                 # A Deployment may be waiting for the last pod of an old ReplicaSet.
-                above = controller_of(self._state.get(*owner) or {"metadata": {}})
-                if above is not None and (top := self._state.find(above["uid"])) is not None:
+                above = controller_of(self.state.get(*owner) or {"metadata": {}})
+                if above is not None and (top := self.state.find(above["uid"])) is not None:
                     self._enqueue(top)
 
     def _enqueue_related(self, kind: str, obj: JsonObject) -> None:
         """Queue related objects that are not owners of *obj*."""
         if kind == "Pod":
-            self._enqueue_all("PodDisruptionBudget")
+            for budget in self.state.in_namespace("PodDisruptionBudget", obj["metadata"]["namespace"]):
+                self._enqueue(id_of("PodDisruptionBudget", budget))
         elif kind == "ServiceAccount":
             self._enqueue(Id("Namespace", "", obj["metadata"]["namespace"]))
         elif kind == "Node":
@@ -150,5 +165,5 @@ class Controllers:
             self._enqueue(Id("PersistentVolume", "", volume))
 
     def _enqueue_all(self, kind: str) -> None:
-        for obj in self._state.all(kind):
+        for obj in self.state.all(kind):
             self._enqueue(id_of(kind, obj))

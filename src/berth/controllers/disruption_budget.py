@@ -5,6 +5,7 @@ Source: k8s pkg/controller/disruption/disruption.go.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import datetime
 from typing import Final
 
@@ -23,14 +24,8 @@ _EVICTION_S: Final = 120  # an evicted pod counts as gone for this long, even if
 def reconcile(budget: JsonObject, state: ControllerCache, now: datetime) -> Plan:
     """Count the budget's pods, and update its status."""
     plan = Plan("PodDisruptionBudget", budget, state, now)
-    selector = compile_label_selector(msgspec.convert(budget["spec"].get("selector"), LabelSelector | None))
-    pods = [
-        pod
-        for pod in state.all("Pod")
-        if pod["metadata"]["namespace"] == budget["metadata"]["namespace"]
-        and phase(pod) not in ("Succeeded", "Failed")
-        and selector.matches(section(pod["metadata"], "labels"))
-    ]
+    covered = filter(covers(budget), state.in_namespace("Pod", budget["metadata"]["namespace"]))
+    pods = [pod for pod in covered if phase(pod) not in ("Succeeded", "Failed")]
     disrupted = _disrupted(plan, pods)
     healthy = sum(
         ready_since(pod) is not None and not is_terminating(pod) and pod["metadata"]["name"] not in disrupted
@@ -54,6 +49,12 @@ def reconcile(budget: JsonObject, state: ControllerCache, now: datetime) -> Plan
         }
     )
     return plan
+
+
+def covers(budget: JsonObject) -> Callable[[JsonObject], bool]:
+    """A test for the pods of the budget's namespace."""
+    selector = compile_label_selector(msgspec.convert(section(budget, "spec").get("selector"), LabelSelector | None))
+    return lambda pod: selector.matches(section(pod["metadata"], "labels"))
 
 
 def _disrupted(plan: Plan, pods: list[JsonObject]) -> JsonObject:

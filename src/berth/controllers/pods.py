@@ -38,12 +38,8 @@ def claimed(plan: Plan, kind: str) -> list[JsonObject]:
             own.append(obj)
         else:
             plan.update(kind, _with_owners(obj, [o for o in obj["metadata"]["ownerReferences"] if o["uid"] != uid]))
-    for key, obj in [] if leaves else plan.state.dependents(""):
-        if (
-            key[:2] == (kind, namespace)
-            and not is_terminating(obj)
-            and selector.matches(section(obj["metadata"], "labels"))
-        ):
+    for obj in [] if leaves else plan.state.orphans(kind, namespace):
+        if not is_terminating(obj) and selector.matches(section(obj["metadata"], "labels")):
             adopted = _with_owners(obj, [plan.owner_reference()])
             plan.update(kind, adopted)
             own.append(adopted)

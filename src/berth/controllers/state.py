@@ -33,50 +33,56 @@ class ControllerCache:
 
     def __init__(self) -> None:
         self.changes = 0
-        self._kinds: dict[str, dict[tuple[str, str], JsonObject]] = defaultdict(dict)
+        self._kinds: dict[str, dict[str, dict[str, JsonObject]]] = defaultdict(lambda: defaultdict(dict))
         self._ids: dict[str, Id] = {}  # by uid
-        self._dependents: dict[str, dict[Id, None]] = defaultdict(dict)  # by the owner's uid; "" for no owner
+        self._dependents: dict[str, dict[Id, None]] = defaultdict(dict)  # by the owner's uid, or "kind/namespace"
 
     def put(self, kind: str, obj: JsonObject) -> None:
         """Add or replace an object."""
         self.remove(kind, obj)
         key = id_of(kind, obj)
-        self._kinds[kind][key[1:]] = obj
+        self._kinds[kind][key.namespace][key.name] = obj
         self._ids[obj["metadata"]["uid"]] = key
-        for uid in _owner_uids(obj):
+        for uid in _owner_uids(key, obj):
             self._dependents[uid][key] = None
 
     def remove(self, kind: str, obj: JsonObject) -> None:
         """Remove an object, if it is known."""
         self.changes += 1
         key = id_of(kind, obj)
-        old = self._kinds[kind].pop(key[1:], None)
+        old = self._kinds[kind][key.namespace].pop(key.name, None)
         if old is None:
             return
         self._ids.pop(old["metadata"]["uid"], None)
-        for uid in _owner_uids(old):
+        for uid in _owner_uids(key, old):
             self._dependents[uid].pop(key, None)
             if not self._dependents[uid]:
                 del self._dependents[uid]
 
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         """The object of that name; None if there is none."""
-        return self._kinds[kind].get((namespace, name))
+        return self._kinds[kind].get(namespace, {}).get(name)
 
     def all(self, kind: str) -> Iterator[JsonObject]:
-        return iter(self._kinds[kind].values())
+        return (obj for named in self._kinds[kind].values() for obj in named.values())
+
+    def in_namespace(self, kind: str, namespace: str) -> Iterator[JsonObject]:
+        return iter(self._kinds[kind].get(namespace, {}).values())
 
     def find(self, uid: str) -> Id | None:
         """The key of the object with this uid; None if there is none."""
         return self._ids.get(uid)
 
     def dependents(self, uid: str) -> list[tuple[Id, JsonObject]]:
-        """The objects with an owner of this uid; for "", the objects without owners."""
-        return [(key, self._kinds[key.kind][key[1:]]) for key in self._dependents.get(uid, ())]
+        """The objects with an owner of this uid."""
+        return [(key, self._kinds[key.kind][key.namespace][key.name]) for key in self._dependents.get(uid, ())]
+
+    def orphans(self, kind: str, namespace: str) -> list[JsonObject]:
+        return [obj for _, obj in self.dependents(f"{kind}/{namespace}")]
 
 
-def _owner_uids(obj: JsonObject) -> list[str]:
-    return [owner["uid"] for owner in items(obj["metadata"], "ownerReferences")] or [""]
+def _owner_uids(key: Id, obj: JsonObject) -> list[str]:
+    return [owner["uid"] for owner in items(obj["metadata"], "ownerReferences")] or [f"{key.kind}/{key.namespace}"]
 
 
 def controller_of(obj: JsonObject) -> JsonObject | None:

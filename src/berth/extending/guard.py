@@ -111,7 +111,7 @@ class Guard:
         if self._is_left_out(point, pod):
             return neutral
         workload = info_of(pod).pod.metadata.controller_uid or info_of(pod).template
-        answer = await self._link.calls.call(BackgroundCall(work, self._cls.timeout_s, self._limits, workload))
+        answer = await self._link.calls.call(BackgroundCall(work, self._cls.timeout_s, self._limits, workload, point))
         if not isinstance(answer, BaseException):
             try:
                 result = check(answer)

@@ -55,6 +55,7 @@ class BackgroundCall(msgspec.Struct, frozen=True):
     timeout_s: float | None
     limits: Limits
     workload: str | bytes = ""  # equal for the pods of one controller or template
+    point: str = "Run"
 
 
 class UserCalls(Protocol):

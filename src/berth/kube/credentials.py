@@ -28,7 +28,7 @@ from berth.kube.errors import CredentialsError, CredentialsPendingError
 from berth.kube.exec_plugin import run_plugin
 from berth.kube.file_stamps import FILE_CHECK_INTERVAL_S, stamp
 from berth.kube.key_pairs import load_pair
-from berth.kube.kubeconfig_reader import PLUGIN_EXTENSION, ClusterEntry, UserEntry, read_kubeconfig
+from berth.kube.kubeconfig_reader import PLUGIN_EXTENSION, ClusterEntry, CurrentContext, UserEntry, read_kubeconfig
 
 _LOG = logging.getLogger(__name__)
 
@@ -43,12 +43,23 @@ _HEADER_NAME = "!#$&'*+-.^_`|~"  # valid in a header's name, besides letters, di
 
 
 class Kubeconfig(msgspec.Struct, frozen=True):
-    """Credentials of the current context of one kubeconfig file."""
+    """Credentials from a kubeconfig file. The other fields stand for ``KUBECONFIG`` and kubectl's flags."""
 
     path: str
+    more_paths: tuple[str, ...] = ()
+    context: str = ""
+    as_user: str = ""
+    as_groups: tuple[str, ...] = ()
+
+    def read(self) -> CurrentContext:
+        access = read_kubeconfig(self.path, *self.more_paths, context_name=self.context)
+        if not self.as_user:
+            return access
+        user = msgspec.structs.replace(access.user, as_user=self.as_user, as_groups=list(self.as_groups))
+        return msgspec.structs.replace(access, user=user)
 
     def __str__(self) -> str:
-        return f"kubeconfig {self.path}"
+        return f"kubeconfig {os.pathsep.join((self.path, *self.more_paths))}"
 
 
 class InCluster(msgspec.Struct, frozen=True):
@@ -165,7 +176,7 @@ def server_of(source: CredentialSource) -> str:
     if isinstance(source, Anonymous):
         return source.server
     with _naming(source):
-        return _url_of(read_kubeconfig(source.path).cluster) if isinstance(source, Kubeconfig) else _service_address()
+        return _url_of(source.read().cluster) if isinstance(source, Kubeconfig) else _service_address()
 
 
 async def load_credentials(source: CredentialSource) -> Credentials:
@@ -178,7 +189,7 @@ async def load_credentials(source: CredentialSource) -> Credentials:
     if isinstance(source, Anonymous):
         return Credentials(server=source.server)
     with _naming(source):
-        return await _of_kubeconfig(source.path) if isinstance(source, Kubeconfig) else _of_service_account(source)
+        return await _of_kubeconfig(source) if isinstance(source, Kubeconfig) else _of_service_account(source)
 
 
 def _service_address() -> str:
@@ -202,8 +213,8 @@ def _url_of(cluster: ClusterEntry) -> str:
     return (cluster.server if "://" in cluster.server else f"http://{cluster.server}").rstrip("/")
 
 
-async def _of_kubeconfig(path: str) -> Credentials:
-    access = read_kubeconfig(path)
+async def _of_kubeconfig(source: Kubeconfig) -> Credentials:
+    access, path = source.read(), source.path
     cluster, user = access.cluster, access.user
     server = _url_of(cluster)
     files = (

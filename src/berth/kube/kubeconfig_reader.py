@@ -23,7 +23,7 @@ PLUGIN_EXTENSION = "client.authentication.k8s.io/exec"
 
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
-T = TypeVar("T")
+T = TypeVar("T", bound=msgspec.Struct)
 
 
 class Extension(msgspec.Struct, frozen=True):
@@ -93,6 +93,7 @@ class UserEntry(msgspec.Struct, frozen=True, rename="kebab"):
 class _Context(msgspec.Struct, frozen=True):
     cluster: str = ""
     user: str = ""
+    namespace: str = ""
 
 
 class CurrentContext(msgspec.Struct, frozen=True):
@@ -100,14 +101,30 @@ class CurrentContext(msgspec.Struct, frozen=True):
 
     cluster: ClusterEntry
     user: UserEntry
+    namespace: str = ""
 
 
-def read_kubeconfig(path: str) -> CurrentContext:
-    """Read the current context of the file at *path*.
+def read_kubeconfig(*paths: str, context_name: str = "") -> CurrentContext:
+    """Read a context, by default the current one. Of several files, the first that has an entry counts.
 
     Raises:
-        CredentialsError: the file cannot be read, or has no valid cluster and user. Waiting does not help.
+        CredentialsError: a file cannot be read, or there is no valid cluster and user. Waiting does not help.
     """
+    files = [(Path(path).absolute().parent, _parsed(path)) for path in paths]
+    name = context_name or next(filter(None, (config.get("current-context") for _, config in files)), "")
+    if not name:
+        raise CredentialsError("names no current-context")
+    context, folder = _entry(files, "context", name, _Context)
+    cluster, cluster_folder = _entry(files, "cluster", context.cluster, ClusterEntry)
+    user, folder = _entry(files, "user", context.user, UserEntry) if context.user else (UserEntry(), folder)
+    _check(context, cluster, user)
+    user = _absolute(user, folder, "client_certificate", "client_key", "token_file")
+    if user.exec is not None and os.sep in user.exec.command:  # without a separator, PATH is searched
+        user = msgspec.structs.replace(user, exec=_absolute(user.exec, folder, "command"))
+    return CurrentContext(_absolute(cluster, cluster_folder, "certificate_authority"), user, context.namespace)
+
+
+def _parsed(path: str) -> dict[str, Any]:
     try:
         config = yaml.load(Path(path).read_bytes(), _Loader)  # noqa: S506 - one of the safe loaders
     except OSError as error:
@@ -120,25 +137,19 @@ def read_kubeconfig(path: str) -> CurrentContext:
     config = without_nulls(config)
     if not isinstance(config, dict):
         raise CredentialsError("holds no configuration")
-    name = config.get("current-context", "")
-    if not name:
-        raise CredentialsError("names no current-context")
-    context = _entry(config, "context", name, _Context)
-    cluster = _entry(config, "cluster", context.cluster, ClusterEntry)
-    user = _entry(config, "user", context.user, UserEntry) if context.user else UserEntry()
-    _check(context, cluster, user)
-    return _resolved(CurrentContext(cluster, user), Path(path).absolute().parent)
+    return config
 
 
-def _entry(config: dict[str, Any], kind: str, name: str, type_: type[T]) -> T:
-    """The entry of that name in the list of its kind: ``contexts``, ``clusters`` or ``users``."""
-    entries = config.get(f"{kind}s", [])
-    for entry in entries if isinstance(entries, list) else []:
-        if isinstance(entry, dict) and entry.get("name") == name:
-            try:
-                return msgspec.convert(entry.get(kind, {}), type_)
-            except msgspec.ValidationError as error:
-                raise CredentialsError(f"{kind} {name!r}: {error}") from None
+def _entry(files: list[tuple[Path, dict[str, Any]]], kind: str, name: str, type_: type[T]) -> tuple[T, Path]:
+    """The entry of that name in ``contexts``, ``clusters`` or ``users``, and the folder of its file."""
+    for folder, config in files:
+        entries = config.get(f"{kind}s", [])
+        for entry in entries if isinstance(entries, list) else []:
+            if isinstance(entry, dict) and entry.get("name") == name:
+                try:
+                    return msgspec.convert(entry.get(kind, {}), type_), folder
+                except msgspec.ValidationError as error:
+                    raise CredentialsError(f"{kind} {name!r}: {error}") from None
     raise CredentialsError(f"there is no {kind} {name!r}")
 
 
@@ -166,15 +177,6 @@ def _check(context: _Context, cluster: ClusterEntry, user: UserEntry) -> None:
             raise CredentialsError(f"user {context.user!r}: {fault}")
 
 
-def _resolved(access: CurrentContext, folder: Path) -> CurrentContext:
-    """*access* with absolute paths. Relative ones start at *folder*, the kubeconfig's."""
-
-    def absolute(holder: Any, *names: str) -> Any:
-        paths = {name: str(folder / path) for name in names if (path := getattr(holder, name))}
-        return msgspec.structs.replace(holder, **paths)
-
-    cluster = absolute(access.cluster, "certificate_authority")
-    user = absolute(access.user, "client_certificate", "client_key", "token_file")
-    if user.exec is not None and os.sep in user.exec.command:  # without a separator, PATH is searched
-        user = msgspec.structs.replace(user, exec=absolute(user.exec, "command"))
-    return CurrentContext(cluster, user)
+def _absolute(holder: T, folder: Path, *names: str) -> T:
+    paths = {name: str(folder / path) for name in names if (path := getattr(holder, name))}
+    return msgspec.structs.replace(holder, **paths)

@@ -6,18 +6,19 @@ from typing import Any
 
 from berth.config.effective import ConfigLoader, EffectiveConfig
 from berth.config.faults import ConfigError
+from berth.config.load import ConfigFile
 from berth.config.options import RunOptions
 from berth.framework.profile import PluginRegistry
 from berth.plugins.registry import IN_TREE
 
 
-def load_config(options: RunOptions) -> ConfigLoader:
+def load_config(options: RunOptions, file: ConfigFile | None = None) -> ConfigLoader:
     """Read the file and import the plugins. In a second call, unchanged plugins get equal factories.
 
     Raises:
         ConfigError: the file cannot be parsed, or a plugin cannot be loaded.
     """
-    return ConfigLoader(options, IN_TREE, partial(_find_plugins, options))
+    return ConfigLoader(options, IN_TREE, partial(_find_plugins, options), file)
 
 
 def check_extenders(loader: ConfigLoader, effective: EffectiveConfig) -> None:

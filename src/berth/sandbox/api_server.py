@@ -22,11 +22,17 @@ from aiohttp import web
 from aiohttp.typedefs import LooseHeaders
 
 from berth.api.json_objects import rfc3339
-from berth.sandbox.inputs import utc_now
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.catalogue import built_in
-from berth.sandbox.kinds.errors import quote
-from berth.sandbox.kinds.routes import Route, resolve
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.catalogue import built_in
+from berth.apiserver.kinds.errors import quote
+from berth.apiserver.kinds.routes import Route, resolve
+from berth.apiserver.storage.admission import DefaultAdmission
+from berth.apiserver.storage.bootstrap import create_system_objects
+from berth.apiserver.storage.custom_resources import CustomResources
+from berth.apiserver.storage.namespace_deletion import NamespaceReaper
+from berth.apiserver.storage.object_registry import ObjectRegistry
+from berth.apiserver.storage.store import DEFAULT_HISTORY, Store, encode
+from berth.sandbox.inputs import random_bits, utc_now
 from berth.sandbox.kubectl import openapi, protobuf, tables
 from berth.sandbox.kubectl.scale import scale
 from berth.sandbox.serving.calls import ApiResponse, Call, number, version_number
@@ -36,12 +42,6 @@ from berth.sandbox.serving.reviews import REVIEW_KINDS, reviewed
 from berth.sandbox.serving.subresources import NOT_HOLLOW, PodActions
 from berth.sandbox.serving.verbs import Verbs
 from berth.sandbox.serving.watch import Watcher, WatchOptions
-from berth.sandbox.storage.admission import DefaultAdmission
-from berth.sandbox.storage.bootstrap import create_system_objects
-from berth.sandbox.storage.custom_resources import CustomResources
-from berth.sandbox.storage.namespace_deletion import NamespaceReaper
-from berth.sandbox.storage.object_registry import ObjectRegistry
-from berth.sandbox.storage.store import DEFAULT_HISTORY, Store, encode
 
 _LOG = logging.getLogger(__name__)
 
@@ -116,7 +116,7 @@ class EmbeddedApiServer:
         table = built_in(self.options.minor, pod_groups=self.options.pod_groups)
         store = Store(history=self.options.history)
         admission = DefaultAdmission(store, table, lambda: rfc3339(clock()), self.options.minor)
-        self.registry = ObjectRegistry(store, table, admission, clock=clock)
+        self.registry = ObjectRegistry(store, table, admission, clock=clock, draw=random_bits)
         create_system_objects(self.registry)
         self._custom = CustomResources(self.registry)
         self._reaper = NamespaceReaper(self.registry)

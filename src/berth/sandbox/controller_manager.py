@@ -11,22 +11,18 @@ from contextlib import suppress
 from datetime import timedelta
 from typing import Final
 
-import msgspec
-
-from berth.api.json_objects import JsonObject
+from berth.apiserver.kinds.errors import StatusError
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.controller_writes import write_step
+from berth.apiserver.storage.object_registry import ObjectRegistry
+from berth.apiserver.storage.store import Change
 from berth.controllers.controllers import Controllers, ReconcileError
 from berth.controllers.plan import API_VERSIONS, Plan, Step, event
 from berth.controllers.state import id_of
-from berth.sandbox.kinds.conform import conformed
-from berth.sandbox.kinds.errors import StatusError
-from berth.sandbox.kinds.served_resources import ServedResource
-from berth.sandbox.storage.object_registry import DeleteOptions, ObjectRegistry, Preconditions
-from berth.sandbox.storage.store import Change, encode
 
 _REST: Final = 5  # sleep this many times as long as a reconciliation took
 _RETRY: Final = timedelta(seconds=5)
 _LOG = logging.getLogger(__name__)
-_decode = msgspec.json.Decoder().decode
 
 
 class ControllerManager:
@@ -98,32 +94,14 @@ class ControllerManager:
             words = f"Error creating: {error}" if step.verb == "create" else f"Error: {error}"
             told = event(plan.kind, plan.obj, plan.now, "FailedCreate", words, warning=True)
             with suppress(StatusError):
-                self._create(self._registry.table.served("", "v1", "events"), told)
+                self._do(Step("create", "Event", told))
 
     def _do(self, step: Step) -> None:
-        registry, metadata = self._registry, step.obj["metadata"]
+        registry = self._registry
         if step.kind == "Event":
-            self._create(registry.table.served("", "v1", "events"), step.obj)
+            write_step(registry, registry.table.served("", "v1", "events"), step)
             return
         resource = self._resources.get(step.kind) or next(
             each for each in registry.table if self._name(each) == step.kind
         )
-        key = (metadata.get("namespace", ""), metadata["name"])
-        if step.verb == "create":
-            self._create(resource, step.obj)
-        elif step.verb in ("update", "update status"):
-            stored = registry.get(resource, key).obj
-            if step.verb == "update":
-                version = {"resourceVersion": stored["metadata"]["resourceVersion"]}
-                wanted, subresource = {**step.obj, "metadata": {**metadata, **version}}, ""
-            else:
-                wanted, subresource = {**stored, "status": step.obj["status"]}, "status"
-            registry.update(resource, key, conformed(resource, wanted, stored)[0], subresource=subresource)
-        else:
-            policy = "Foreground" if step.verb == "delete in foreground" else "Background"
-            registry.delete(resource, key, DeleteOptions(preconditions=Preconditions(metadata["uid"]), policy=policy))
-
-    def _create(self, resource: ServedResource, obj: JsonObject) -> None:
-        # Copy the object: defaults are set in place, and plans share parts of stored objects.
-        obj, _ = conformed(resource, _decode(encode(obj)))
-        self._registry.create(resource, obj["metadata"].get("namespace", ""), obj)
+        write_step(registry, resource, step)

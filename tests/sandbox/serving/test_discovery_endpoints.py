@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from testkit.sandbox.async_client import Client
 
+from berth.apiserver.kinds.catalogue import built_in
 from berth.sandbox.api_server import EmbeddedApiServer, ServerOptions
-from berth.sandbox.kinds.catalogue import built_in
 
 AGGREGATED = (
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,"

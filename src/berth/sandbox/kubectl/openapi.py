@@ -12,8 +12,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from berth.api.json_objects import JsonObject
-from berth.sandbox.kinds.fields import Field, Letter, Message, message, message_of
-from berth.sandbox.kinds.served_resources import ResourceTable, ServedResource
+from berth.apiserver.kinds.fields import Field, Letter, Message, message, message_of
+from berth.apiserver.kinds.served_resources import ResourceTable, ServedResource
 
 _PATCHES: Final = (
     "application/apply-patch+yaml",

@@ -16,8 +16,8 @@ from typing import Any, Final
 import msgspec
 
 from berth.api.json_objects import JsonObject, rfc3339, rfc3339_micro
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.fields import Field, Letter, Message, message, message_at
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.fields import Field, Letter, Message, message, message_at
 from berth.sandbox.serving.calls import Call
 
 CONTENT_TYPE: Final = "application/vnd.kubernetes.protobuf"

@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.served_resources import ServedResource
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.object_registry import ObjectRegistry
+from berth.apiserver.storage.patches import patched
+from berth.apiserver.storage.store import encode
 from berth.sandbox.serving.calls import ApiResponse, Call, decode_body
-from berth.sandbox.storage.object_registry import ObjectRegistry
-from berth.sandbox.storage.patches import patched
-from berth.sandbox.storage.store import encode
 
 _SCALE: Final = ServedResource(group="autoscaling", kind="Scale", plural="scales")
 _SHOWN: Final = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")

@@ -12,14 +12,14 @@ from datetime import datetime
 from typing import Final, Literal
 
 from berth.api.json_objects import JsonObject
-from berth.sandbox.kinds.served_resources import ServedResource
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.store import Change, Entry, encode, watch_line
 from berth.sandbox.kubectl.custom_columns import custom_columns
 from berth.sandbox.kubectl.kind_columns import COLUMNS, PLAIN, TableColumn
 from berth.sandbox.kubectl.pod_columns import POD_COLUMNS, row_conditions
 from berth.sandbox.serving.calls import ApiResponse, Call
 from berth.sandbox.serving.verbs import Verbs
 from berth.sandbox.serving.watch import Encoder
-from berth.sandbox.storage.store import Change, Entry, encode, watch_line
 
 Form = Literal["plain", "table", "metadata"]
 

@@ -16,13 +16,13 @@ import msgspec
 from aiohttp import ClientTimeout
 
 from berth.api.json_objects import JsonObject, section, without
-from berth.sandbox.kinds.conform import conformed
-from berth.sandbox.kinds.errors import StatusError
-from berth.sandbox.kinds.fields import message_of
-from berth.sandbox.kinds.routes import Route, resolve
-from berth.sandbox.storage import strategic_merge
-from berth.sandbox.storage.object_registry import DeleteOptions, ObjectRegistry, Preconditions
-from berth.sandbox.storage.store import ExpiredError
+from berth.apiserver.kinds.conform import conformed
+from berth.apiserver.kinds.errors import StatusError
+from berth.apiserver.kinds.fields import message_of
+from berth.apiserver.kinds.routes import Route, resolve
+from berth.apiserver.storage import strategic_merge
+from berth.apiserver.storage.object_registry import DeleteOptions, ObjectRegistry, Preconditions
+from berth.apiserver.storage.store import ExpiredError
 
 _PODS: Final = "/api/v1/pods"
 _BOUND: Final = "spec.nodeName!=,status.phase!=Succeeded,status.phase!=Failed"

@@ -16,8 +16,8 @@ from typing import Any, Final, Protocol
 import msgspec
 
 from berth.api.json_objects import JsonObject, items, parse_time, rfc3339, rfc3339_micro, section
+from berth.apiserver.kinds.errors import StatusError
 from berth.sandbox.inputs import utc_now
-from berth.sandbox.kinds.errors import StatusError
 from berth.sandbox.nodes.statuses import finished_status, running_status
 
 _LOG = logging.getLogger(__name__)

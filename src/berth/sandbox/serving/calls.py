@@ -8,12 +8,12 @@ import msgspec
 import yaml
 
 from berth.api.json_objects import JsonObject, section, without_nulls
-from berth.sandbox.inputs import load_yaml
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.routes import Route
-from berth.sandbox.kinds.served_resources import ServedResource
-from berth.sandbox.storage.object_registry import DeleteOptions, Preconditions
-from berth.sandbox.storage.store import Key
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.routes import Route
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.kinds.yaml_values import load_yaml
+from berth.apiserver.storage.object_registry import DeleteOptions, Preconditions
+from berth.apiserver.storage.store import Key
 
 _DELETE_OPTIONS: Final = ServedResource(group="meta.k8s.io", kind="DeleteOptions", plural="deleteoptions")
 _POLICIES: Final = ("Foreground", "Background", "Orphan")

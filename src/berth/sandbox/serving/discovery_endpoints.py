@@ -11,8 +11,8 @@ from __future__ import annotations
 from typing import Final
 
 from berth.api.json_objects import JsonObject
-from berth.sandbox.kinds.errors import StatusError
-from berth.sandbox.kinds.served_resources import STATUS_VERBS, ResourceTable, ServedResource
+from berth.apiserver.kinds.errors import StatusError
+from berth.apiserver.kinds.served_resources import STATUS_VERBS, ResourceTable, ServedResource
 
 AGGREGATED: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _HEALTH: Final = ("/healthz", "/livez", "/readyz")

@@ -15,11 +15,11 @@ from typing import Final
 import msgspec
 
 from berth.api.json_objects import JsonObject
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.served_resources import ServedResource
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.store import Entry, Key, Store, encode, encode_entry
 from berth.sandbox.serving.calls import Call, number, version_number
 from berth.sandbox.serving.query_selectors import matcher
-from berth.sandbox.storage.store import Entry, Key, Store, encode, encode_entry
 
 _MAX_SNAPSHOTS: Final = 64
 _decode = msgspec.json.Decoder().decode

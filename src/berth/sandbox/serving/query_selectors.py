@@ -11,9 +11,9 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from berth.api.json_objects import JsonObject, items, section
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.served_resources import ServedResource
+from berth.api.json_objects import JsonObject, section
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.served_resources import ServedResource
 
 _SET_TERM: Final = re.compile(r"\s*([^\s!=<>,()]+)\s+(in|notin)\s*\(([^()]*)\)\s*")
 _COMPARED: Final = re.compile(r"\s*([^\s!=<>,()]+)\s*(==|=|!=|<|>)\s*([^\s!=<>,()]*)\s*")
@@ -73,26 +73,6 @@ def matcher(resource: ServedResource, label_text: str, field_text: str) -> Calla
     if len(tests) == 1:
         return tests[0]
     return lambda obj: all(test(obj) for test in tests)
-
-
-def label_selector(selector: JsonObject | None) -> Callable[[JsonObject], bool]:
-    """Compile a `metav1.LabelSelector`. None matches nothing, and an empty selector matches everything."""
-    if selector is None:
-        return lambda _: False
-    tests = [_compared(key, "=", value) for key, value in section(selector, "matchLabels").items()]
-    tests += [_expression_test(expression) for expression in items(selector, "matchExpressions")]
-    return lambda obj: all(test(obj) for test in tests)
-
-
-def _expression_test(expression: JsonObject) -> Callable[[JsonObject], bool]:
-    key, operator, values = expression["key"], expression["operator"], frozenset(items(expression, "values"))
-    if operator == "In":
-        return lambda obj: _labels(obj).get(key) in values
-    if operator == "NotIn":
-        return lambda obj: _labels(obj).get(key) not in values
-    if operator == "Exists":
-        return lambda obj: key in _labels(obj)
-    return lambda obj: key not in _labels(obj)
 
 
 def _split(text: str) -> list[str]:

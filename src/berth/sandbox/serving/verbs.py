@@ -6,15 +6,15 @@ Each verb takes a `Call` and returns encoded bytes. `conform` normalizes the obj
 from __future__ import annotations
 
 from berth.api.json_objects import JsonObject, section, without
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.conform import conformed
-from berth.sandbox.kinds.routes import Route
-from berth.sandbox.kinds.served_resources import ServedResource
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.conform import conformed
+from berth.apiserver.kinds.routes import Route
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage import patches
+from berth.apiserver.storage.object_registry import ObjectRegistry
+from berth.apiserver.storage.store import Entry, encode, encode_entry
 from berth.sandbox.serving.calls import ApiResponse, Call, decode_body, delete_options, success
 from berth.sandbox.serving.lists import Lists, key_of
-from berth.sandbox.storage import patches
-from berth.sandbox.storage.object_registry import ObjectRegistry
-from berth.sandbox.storage.store import Entry, encode, encode_entry
 
 
 class Verbs:

@@ -16,11 +16,11 @@ import msgspec
 from aiohttp import web
 
 from berth.api.json_objects import JsonObject
-from berth.sandbox.kinds import errors
-from berth.sandbox.kinds.conform import zero
-from berth.sandbox.kinds.fields import message_of
-from berth.sandbox.kinds.served_resources import ServedResource
-from berth.sandbox.storage.store import (
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.conform import zero
+from berth.apiserver.kinds.fields import message_of
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.store import (
     Change,
     Collection,
     Entry,

@@ -1,0 +1,29 @@
+"""Performs the steps of the controllers' plans."""
+
+import msgspec
+
+from berth.apiserver.kinds.conform import conformed
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.object_registry import DeleteOptions, ObjectRegistry, Preconditions
+from berth.apiserver.storage.store import encode
+from berth.controllers.plan import Step
+
+
+def write_step(registry: ObjectRegistry, resource: ServedResource, step: Step) -> None:
+    """Raises `StatusError` if the write is refused."""
+    metadata = step.obj["metadata"]
+    key = (metadata.get("namespace", ""), metadata["name"])
+    if step.verb == "create":
+        # Copy the object: defaults are set in place, and plans share parts of stored objects.
+        registry.create(resource, key[0], conformed(resource, msgspec.json.decode(encode(step.obj)))[0])
+    elif step.verb in ("update", "update status"):
+        stored = registry.get(resource, key).obj
+        if step.verb == "update":
+            version = {"resourceVersion": stored["metadata"]["resourceVersion"]}
+            wanted, subresource = {**step.obj, "metadata": {**metadata, **version}}, ""
+        else:
+            wanted, subresource = {**stored, "status": step.obj["status"]}, "status"
+        registry.update(resource, key, conformed(resource, wanted, stored)[0], subresource=subresource)
+    else:
+        policy = "Foreground" if step.verb == "delete in foreground" else "Background"
+        registry.delete(resource, key, DeleteOptions(preconditions=Preconditions(metadata["uid"]), policy=policy))

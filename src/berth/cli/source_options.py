@@ -1,0 +1,175 @@
+"""The flags that all commands with sources share, and the sources and configurations that they name."""
+
+import asyncio
+import os
+import sys
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from berth.api.durations import Duration
+from berth.cli.flags import EarlyExit, parse_flags
+from berth.cluster.objects import Kind
+from berth.config.effective import EffectiveConfig
+from berth.config.faults import ConfigError
+from berth.config.load import ConfigFile
+from berth.config.options import RunOptions
+from berth.config.versions import resolve_version
+from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig
+from berth.kube.errors import CredentialsError, KubeError, TransportError
+from berth.kube.session import ApiSession
+from berth.runtime.config_loading import load_config, registry_of
+from berth.scheduling.scheduler import Scheduler
+from berth.sources.files import joined, read_source
+from berth.sources.live import read_live
+from berth.worlds.loading import gates_in_use
+from berth.worlds.snapshot import InputError, Snapshot
+
+LIVE: Final = "live"
+DEFAULT_CONFIG: Final = "default"
+_BROKEN_PIPE: Final = 141
+
+
+def add_cluster_options(parser: ArgumentParser) -> None:
+    add = parser.add_argument_group("the cluster, as for kubectl").add_argument
+    add("--kubeconfig", default="", metavar="FILE", help="default: $KUBECONFIG, then ~/.kube/config")
+    add("--context", default="", metavar="NAME", help="the context in the kubeconfig")
+    add("-n", "--namespace", default="", metavar="NAME", help="for names and manifests without a namespace")
+    add("--as", dest="as_user", default="", metavar="USER", help="act as this user")
+    add("--as-group", action="append", default=[], metavar="GROUP", help="act as a member of this group; repeatable")
+    add("--request-timeout", type=seconds, default=0.0, metavar="TIME", help="for each request, such as 10s")
+
+
+def add_world_options(parser: ArgumentParser) -> None:
+    add_cluster_options(parser)
+    add = parser.add_argument_group("the scheduler").add_argument
+    add("--config", action="append", default=[], metavar="FILE", help=f"its configuration, or '{DEFAULT_CONFIG}'")
+    add("--emulated-version", metavar="VERSION", help="decide as this Kubernetes does; default: that of the source")
+    add("--feature-gates", action="append", default=[], metavar="NAME=BOOL", help="as for berth run")
+    add("--plugin", action="append", default=[], metavar="MODULE:CLASS", help="as for berth run")
+    add("--plugin-dir", default="", metavar="FOLDER", help="as for berth run")
+    add("--seed", type=int, metavar="NUMBER", help="breaks ties between equally good nodes")
+    add("--at", default="", metavar="TIME", help="the moment in a recording, such as 10:31:07; default: its end")
+
+
+def seconds(text: str) -> float:
+    """The type of a flag with a duration. A bare number is in seconds."""
+    try:
+        duration = Duration.parse(f"{text}s" if text.isdecimal() else text)
+    except ValueError:
+        raise ArgumentTypeError(f"want a duration such as 30s or 5m, got {text!r}") from None
+    if duration.ns < 0:
+        raise ArgumentTypeError(f"must not be negative, got {text!r}")
+    return duration.seconds
+
+
+def exit_code_of(command: Callable[[], int]) -> int:
+    """Run *command*. For bad input, print the error and return 1."""
+    try:
+        code = command()
+        sys.stdout.flush()
+    except (InputError, ConfigError, KubeError) as error:
+        text = "".join(each if each.isprintable() or each == "\n" else repr(each)[1:-1] for each in str(error))
+        print(f"Error: {text}", file=sys.stderr)
+        return 1
+    except BrokenPipeError:  # as with `| head`; the interpreter would flush again at its end
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return _BROKEN_PIPE
+    return code
+
+
+def _credential_source(args: Namespace) -> Kubeconfig | InCluster:
+    if args.as_group and not args.as_user:
+        raise InputError(f"--as-group {args.as_group[0]} needs --as")
+    usual = os.environ.get("KUBECONFIG") or str(Path.home() / ".kube" / "config")
+    paths = [args.kubeconfig] if args.kubeconfig else [each for each in usual.split(os.pathsep) if Path(each).is_file()]
+    if paths:
+        return Kubeconfig(paths[0], tuple(paths[1:]), args.context, args.as_user, tuple(args.as_group))
+    if os.environ.get("KUBERNETES_SERVICE_HOST") and not (args.context or args.as_user):
+        return InCluster()
+    raise CredentialsError(f"no cluster: there is no kubeconfig {usual}; give --kubeconfig, or read files instead")
+
+
+def namespace_of(args: Namespace) -> str:
+    """The flag, or else the namespace of the context."""
+    if args.namespace:
+        return str(args.namespace)
+    try:
+        source = _credential_source(args)
+        return (source.read().namespace if isinstance(source, Kubeconfig) else "") or "default"
+    except CredentialsError:  # files need no cluster, and `open_session` reports the error
+        return "default"
+
+
+@asynccontextmanager
+async def open_session(args: Namespace) -> AsyncIterator[ApiSession]:
+    keeper = await CredentialKeeper.open(_credential_source(args))
+    async with ApiSession(keeper, timeout_s=args.request_timeout or None) as session:
+        yield session
+
+
+def read_sources(args: Namespace, names: Sequence[str]) -> Snapshot:
+    """Read files, folders, ``-`` and ``live``. Without any name, read the cluster."""
+    namespace = namespace_of(args)
+    sources = [
+        asyncio.run(_read_cluster(args)) if name == LIVE else read_source(name, namespace, args.at)
+        for name in names or [LIVE]
+    ]
+    snapshot = joined(sources)
+    return snapshot if args.seed is None else replace(snapshot, seed=args.seed)
+
+
+async def _read_cluster(args: Namespace) -> Snapshot:
+    async with open_session(args) as session:
+        try:
+            return await read_live(session, _watched_by_plugins(args))
+        except TransportError as error:
+            raise InputError(f"API server {session.server}: {error}") from error
+
+
+def _watched_by_plugins(args: Namespace) -> list[Kind[Any]]:
+    configs = (load_config(_run_options(args, file)).provisional() for file in args.config)
+    return [kind for each in configs if each.user_plugins for kind in _idle_scheduler(each).kinds]
+
+
+def config_for(args: Namespace, snapshot: Snapshot, file: str | None = None) -> EffectiveConfig:
+    """The configuration in *file*, or else that of the last ``--config``, of the source, or the default one."""
+    file = file or (args.config[-1] if args.config else "")
+    options = _run_options(args, file)
+    row, _ = resolve_version(options.emulated_version, snapshot.version)
+    gates = snapshot.gates if snapshot.config is not None else {**gates_in_use(snapshot), **snapshot.gates}
+    known = {name: is_on for name, is_on in gates.items() if name in row.gates}
+    recorded = (
+        None
+        if file or snapshot.config is None
+        else ConfigFile(f"the configuration of {snapshot.origin}", snapshot.config)
+    )
+    loader = load_config(replace(options, feature_gates={**known, **options.feature_gates}), recorded)
+    effective = loader.for_server(snapshot.version)
+    try:
+        _idle_scheduler(effective)
+    except ConfigError as error:
+        raise loader.locate(error) from error
+    return effective
+
+
+def _idle_scheduler(effective: EffectiveConfig) -> Scheduler:
+    return Scheduler(effective.config, effective.row, effective.features, registry=registry_of(effective))
+
+
+def _run_options(args: Namespace, file: str) -> RunOptions:
+    values = {
+        "config": [] if file == DEFAULT_CONFIG else [file],
+        "emulated-version": [args.emulated_version],
+        "feature-gates": args.feature_gates,
+        "plugin": args.plugin,
+        "plugin-dir": [args.plugin_dir],
+    }
+    try:
+        return parse_flags([f"--{flag}={each}" for flag, given in values.items() for each in given if each])
+    except EarlyExit as error:
+        raise InputError(str(error.__cause__)) from error

@@ -1,0 +1,123 @@
+"""The work of the process in a world: changes become events, and the core's writes become changes."""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.api.json_objects import JsonObject, items, merge_patch, section, with_condition, without_nulls
+from berth.apiserver.kinds import errors
+from berth.apiserver.kinds.fields import message_of
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage import strategic_merge
+from berth.apiserver.storage.object_registry import DeleteOptions, Preconditions, check_storage_preconditions
+from berth.apiserver.storage.store import Entry, encode
+from berth.cluster.kinds import NODE, POD
+from berth.cluster.objects import Kind
+from berth.extending.views import Object
+from berth.scheduling.core_events import Answered, CoreEvent, ObjectDeleted, ObjectUpdated, WriteResult
+from berth.scheduling.instructions import (
+    BindPod,
+    CreateObject,
+    DeleteObject,
+    DeletePod,
+    ObjectRequest,
+    PatchPodStatus,
+    Write,
+    WriteRequest,
+)
+from berth.scheduling.scheduler import Scheduler
+from berth.worlds.world_server import WorldServer
+
+_RESULTS: Final = {404: WriteResult.GONE, 409: WriteResult.CONFLICT, 429: WriteResult.FAILED}
+
+
+class WorldInformers:
+    """Decodes objects for the kinds that a scheduler watches."""
+
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._needs_raw_json = scheduler.needs_raw_json
+        self._kinds: dict[tuple[str, str], list[Kind[Any]]] = {}
+        kinds: tuple[Kind[Any], ...] = (POD, NODE, *scheduler.kinds)
+        for kind in kinds:
+            self._kinds.setdefault((kind.group_version.rpartition("/")[0], kind.plural), []).append(kind)
+
+    def events(self, resource: ServedResource, old: Entry | None, new: Entry | None) -> Iterator[CoreEvent]:
+        for kind in self._kinds.get((resource.group, resource.plural), ()):
+            if new is not None and _is_watched(kind, new.obj):
+                yield ObjectUpdated(kind, self._decoded(kind, new))
+            elif old is not None and _is_watched(kind, old.obj):
+                yield ObjectDeleted(kind, self._decoded(kind, old))
+
+    def _decoded(self, kind: Kind[Any], entry: Entry) -> Any:
+        if kind.type is Object:
+            return Object(entry.obj)
+        obj = decoded(entry.obj, kind.type)
+        return replace(obj, raw=entry.raw) if self._needs_raw_json and kind in (POD, NODE) else obj
+
+
+def decoded(obj: JsonObject, struct: Any) -> Any:
+    """Go writes null for some empty lists. Raises `ValidationError`."""
+    try:
+        return msgspec.convert(obj, struct)
+    except msgspec.ValidationError:
+        return msgspec.convert(without_nulls(obj), struct)
+
+
+def _is_watched(kind: Kind[Any], obj: JsonObject) -> bool:
+    if not kind.field_selector:
+        return True
+    phase = section(obj, "status").get("phase")
+    return phase not in ("Succeeded", "Failed") if kind is POD else kind.field_selector == f"status.phase={phase}"
+
+
+def answer_write(server: WorldServer, write: Write) -> Answered:
+    try:
+        return Answered(write.id, object=_perform(server, write.request))
+    except errors.StatusError as error:
+        return Answered(write.id, _RESULTS.get(error.code, WriteResult.REFUSED), error.message, error.message)
+
+
+def _perform(server: WorldServer, request: WriteRequest) -> Any:
+    if not isinstance(request, BindPod | DeletePod | PatchPodStatus):
+        return _write_object(server, request)
+    meta, pods = request.pod.metadata, server.resources["Pod"]
+    key = meta.namespace, meta.name
+    if isinstance(request, BindPod):
+        server.pod_writes.bind(key, request.node_name, {"uid": meta.uid})
+    elif isinstance(request, PatchPodStatus):
+        _patch_status(server, server.registry.get(pods, key).obj, request)
+    elif request.by_eviction:
+        server.pod_writes.evict(key, DeleteOptions(preconditions=Preconditions(meta.uid)))
+    else:
+        server.registry.delete(pods, key, DeleteOptions(preconditions=Preconditions(meta.uid)))
+    return None
+
+
+def _patch_status(server: WorldServer, pod: JsonObject, request: PatchPodStatus) -> None:
+    old, patch = section(pod, "status"), dict[str, Any]()
+    if request.condition is not None:
+        condition = msgspec.to_builtins(request.condition)
+        patch["conditions"] = with_condition(items(old, "conditions"), condition, server.registry.now())
+    if request.nominated_node_name is not None:
+        patch["nominatedNodeName"] = request.nominated_node_name or None
+    if (status := merge_patch(old, patch)) != old:
+        server.put({**pod, "status": status})
+
+
+def _write_object(server: WorldServer, request: ObjectRequest) -> Any:
+    resource, registry = server.resources[request.kind.name], server.registry
+    if isinstance(request, CreateObject):
+        namespace = request.object.metadata.namespace
+        server.add_namespace(namespace)
+        created = registry.create(resource, namespace, msgspec.json.decode(encode(request.object)))
+        return decoded(created.obj, request.kind.type)
+    key = request.metadata.namespace, request.metadata.name
+    if isinstance(request, DeleteObject):
+        registry.delete(resource, key, DeleteOptions(preconditions=Preconditions(request.metadata.uid)))
+        return None
+    old, patch = registry.get(resource, key).obj, msgspec.json.decode(encode(request.patch))
+    check_storage_preconditions(resource, old, section(patch, "metadata"))
+    new = strategic_merge.merge(old, patch, message_of(resource)) if request.strategic else merge_patch(old, patch)
+    return decoded(old if new == old else server.put(new), request.kind.type)

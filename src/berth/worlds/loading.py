@@ -1,0 +1,139 @@
+"""Fills the server of a new world, and names what the sources lack."""
+
+from collections.abc import Iterator
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, replaced, section, without_nulls
+from berth.api.node import Node
+from berth.api.pod import Pod
+from berth.apiserver.storage.bootstrap import create_system_objects
+from berth.controllers.disruption_budget import covers
+from berth.controllers.pods import is_active, ready_since
+from berth.controllers.state import Id, controller_of
+from berth.worlds.generated_claims import device_claim_names
+from berth.worlds.pod_lives import in_phase
+from berth.worlds.snapshot import Snapshot
+from berth.worlds.workloads import PLAYED
+from berth.worlds.world_server import ROLLED_OUT, WorldServer, naming
+
+_STRUCTS: Final = {"Pod": Pod, "Node": Node}
+_NAMED: Final = 3  # objects in a note
+# Admission reads the first kinds. Then come all kinds without pods, at 1.
+_ORDER: Final = {
+    **dict.fromkeys(("Namespace", "PriorityClass", "StorageClass", "ResourceClaimTemplate"), 0),
+    **dict.fromkeys(("Pod", *PLAYED), 3),
+    "DaemonSet": 2,
+}
+
+
+def load_existing(server: WorldServer, snapshot: Snapshot) -> list[JsonObject]:
+    """Store the objects that have a uid. Returns the others, in the order in which to apply them."""
+    create_system_objects(server.registry)
+    manifests = []
+    for obj in snapshot.objects:
+        old = server.stored(obj) if obj["kind"] in ROLLED_OUT else None
+        with naming(obj, snapshot.places):
+            if not obj["metadata"].get("uid") or (old and old.get("spec") != server.checked(obj).get("spec")):
+                manifests.append(obj)
+            else:
+                _add_implied(server, server.put(_completed(server, obj)))
+    server.absent_owners = {key: uid for key, uid in server.absent_owners.items() if uid not in server.ranks}
+    for budget in server.all("PodDisruptionBudget"):
+        _complete_budget(server, budget)
+    return sorted(manifests, key=lambda each: _ORDER.get(each["kind"], 1))
+
+
+def _completed(server: WorldServer, obj: JsonObject) -> JsonObject:
+    """Pods and nodes are many. So they get the slow check of all fields only if they look edited."""
+    kind = server.resource_of(obj).built_in_kind
+    if kind not in _STRUCTS or not _is_well_formed(obj, _STRUCTS[kind]):
+        obj = server.checked(without_nulls(obj))
+    if kind == "Pod" and obj["spec"].get("nodeName") and not section(obj, "status").get("phase"):
+        return in_phase(obj, "Running", server.registry.now())
+    return obj
+
+
+def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
+    try:
+        meta = msgspec.convert(obj, struct).metadata
+    except msgspec.ValidationError:
+        return False
+    has_owners = all(each.uid and each.kind and each.name for each in meta.owner_references)
+    return has_owners and "spec" in obj and "deletionTimestamp" not in obj["metadata"]
+
+
+def _add_implied(server: WorldServer, obj: JsonObject) -> None:
+    """An object shows that its namespace and its owner exist. A pod also shows the value of its PriorityClass."""
+    namespace = obj["metadata"].get("namespace", "")
+    server.add_namespace(namespace)
+    if owner := controller_of(obj):
+        server.absent_owners[Id(owner["kind"], namespace, owner["name"])] = owner["uid"]
+    spec = section(obj, "spec") if obj["kind"] == "Pod" else {}
+    if (name := spec.get("priorityClassName")) and server.get("PriorityClass", "", name) is None:
+        head = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": name}}
+        policy = spec.get("preemptionPolicy") or "PreemptLowerPriority"
+        server.put({**head, "value": spec.get("priority") or 0, "preemptionPolicy": policy})
+
+
+def _complete_budget(server: WorldServer, budget: JsonObject) -> None:
+    """The scheduler's copy of a budget has only the allowed disruptions. The needed pods follow from them."""
+    if budget["spec"].keys() & {"minAvailable", "maxUnavailable"}:
+        return
+    entries = server.store.collection(server.resources["Pod"]).entries(budget["metadata"]["namespace"])
+    pods = filter(covers(budget), (each.obj for each in entries))
+    healthy = sum(is_active(pod) and ready_since(pod) is not None for pod in pods)
+    budget = replaced(budget, ("spec", "minAvailable"), max(healthy - budget["status"]["disruptionsAllowed"], 0))
+    server.put(replaced(budget, ("status", "observedGeneration"), 0))
+
+
+def note_gaps(server: WorldServer) -> None:
+    """Name the objects that pods need, and that no source has."""
+    missing: dict[str, dict[str, None]] = {}
+    for pod in server.all("Pod"):
+        for key in _needs(server, pod) if is_active(pod) else ():
+            if server.get(*key) is None:
+                missing.setdefault(key.kind, {})["/".join(filter(None, key[1:]))] = None
+    for kind, names in missing.items():
+        more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+        effect = ", so new nodes lack these pods" if kind == "DaemonSet" else ""
+        server.note(f"No source has the {kind} {', '.join(list(names)[:_NAMED])}{more}{effect}.")
+
+
+def _needs(server: WorldServer, pod: JsonObject) -> Iterator[Id]:
+    namespace, spec = pod["metadata"]["namespace"], pod["spec"]
+    if spec.get("nodeName"):
+        yield Id("Node", "", spec["nodeName"])
+    if (owner := controller_of(pod)) and owner["kind"] == "DaemonSet":
+        yield Id("DaemonSet", namespace, owner["name"])
+    if group := section(spec, "schedulingGroup").get("podGroupName"):
+        yield Id("PodGroup", namespace, group)
+    if "resourceClaims" in spec:
+        yield from (Id("ResourceClaim", namespace, name) for name in device_claim_names(pod))
+    for volume in items(spec, "volumes"):
+        if name := section(volume, "persistentVolumeClaim").get("claimName"):
+            yield Id("PersistentVolumeClaim", namespace, name)
+            claim = section(server.get("PersistentVolumeClaim", namespace, name) or {}, "spec")
+            if claim.get("volumeName"):
+                yield Id("PersistentVolume", "", claim["volumeName"])
+            elif claim.get("storageClassName"):
+                yield Id("StorageClass", "", claim["storageClassName"])
+
+
+def gates_in_use(snapshot: Snapshot) -> dict[str, bool]:
+    """The gates for pod groups. An API server has these objects and fields only if the gates are on."""
+    names = set()
+    for obj in snapshot.objects:
+        if not isinstance(spec := obj.get("spec"), dict):
+            continue
+        is_group = obj["apiVersion"].startswith("scheduling.k8s.io/") and obj["kind"].endswith("PodGroup")
+        if is_group or (obj["kind"] == "Pod" and "schedulingGroup" in spec):
+            names |= {"GenericWorkload", "GangScheduling"}
+        if obj["kind"] == "CompositePodGroup" and is_group:
+            names |= {"CompositePodGroup", "TopologyAwareWorkloadScheduling"}
+        if is_group and spec.get("schedulingConstraints"):
+            names.add("TopologyAwareWorkloadScheduling")
+        if is_group and spec.get("resourceClaims"):
+            names.add("DRAWorkloadResourceClaims")
+    return dict.fromkeys(sorted(names), True)

@@ -1,0 +1,37 @@
+"""The objects of one more node of a known shape."""
+
+from typing import Final
+
+from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.worlds.world_server import WorldServer
+
+_PASSING_TAINTS: Final = ("node.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOf")
+
+
+def like_node(node: JsonObject, name: str) -> JsonObject:
+    """A new node with the same labels and resources. It has no images, and no taints for the state of *node*."""
+    old = node["metadata"]
+    labels = {key: name if value == old["name"] else value for key, value in section(old, "labels").items()}
+    taints = [each for each in items(section(node, "spec"), "taints") if not each["key"].startswith(_PASSING_TAINTS)]
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": name, "labels": {**labels, "kubernetes.io/hostname": name}},
+        "spec": {"taints": taints} if taints else {},
+        "status": without(section(node, "status"), "images", "conditions", "addresses"),
+    }
+
+
+def node_objects_like(server: WorldServer, node: JsonObject, name: str) -> list[JsonObject]:
+    """The new Node, then its CSINode and its ResourceSlices."""
+    old_name, objects = node["metadata"]["name"], [like_node(node, name)]
+    if limits := server.get("CSINode", "", old_name):
+        objects.append(
+            {**limits, "metadata": {"name": name, "annotations": section(limits["metadata"], "annotations")}}
+        )
+    for each in server.all("ResourceSlice"):
+        if each["spec"].get("nodeName") == old_name:
+            spec = replaced(each["spec"], ("pool", "name"), f"{name}-{each['spec']['pool']['name']}")
+            meta = {"name": f"{name}-{each['metadata']['name']}"}
+            objects.append({**each, "metadata": meta, "spec": {**spec, "nodeName": name}})
+    return objects

@@ -1,0 +1,165 @@
+"""`PodLives`: the work of kubelets in virtual time, and the history of all pods."""
+
+import math
+from collections.abc import Iterator
+from contextlib import contextmanager
+from heapq import heappop, heappush
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, parse_time, section, with_condition
+from berth.apiserver.storage.store import Key
+from berth.controllers.pods import is_active, is_terminating
+from berth.controllers.state import controller_of
+from berth.worlds.generated_claims import create_claims, release_devices
+from berth.worlds.workloads import WorldControllers
+from berth.worlds.world_server import WorldServer, key_in_store, naming
+
+PodChange = Literal["created", "bound", "unschedulable", "preempted", "evicted", "finished", "gone"]
+
+_STUCK_S: Final = 60.0  # a pod that has exceeded its grace period by this time stays
+_DISRUPTIONS: Final[dict[str, PodChange]] = {"PreemptionByScheduler": "preempted", "EvictionByEvictionAPI": "evicted"}
+
+
+class Timing(msgspec.Struct, frozen=True):
+    """The time from a binding until the pod is ready, and the run time of a Job's pod. With None, it never ends."""
+
+    ready_after_s: float = 0.0
+    job_takes_s: float | None = None
+
+
+class PodEvent(msgspec.Struct, frozen=True):
+    """One step in the life of a pod. *pod* and *replaces* are ``namespace/name``; only a creation has the latter."""
+
+    at_s: float
+    what: PodChange
+    pod: str
+    node: str = ""
+    replaces: str = ""
+
+
+class _Timer(NamedTuple):
+    at_s: float
+    key: Key
+    uid: str
+    step: Literal["Running", "Succeeded", "gone"]
+
+
+def in_phase(pod: JsonObject, new_phase: str, now: str) -> JsonObject:
+    status = section(pod, "status")
+    ready = {"type": "Ready", "status": str(new_phase == "Running")}
+    conditions = with_condition(items(status, "conditions"), ready, now)
+    return {**pod, "status": {"startTime": now, **status, "phase": new_phase, "conditions": conditions}}
+
+
+class PodLives:
+    """Containers never fail, and a deleted pod takes its whole grace period."""
+
+    def __init__(self, server: WorldServer, controllers: WorldControllers, timing: Timing) -> None:
+        self.history: list[PodEvent] = []
+        self._server, self._controllers, self._timing = server, controllers, timing
+        self._timers: list[_Timer] = []
+        self._lost: dict[str, tuple[str, ...]] = {}  # pods without a replacement yet, by their controller's uid
+
+    @property
+    def next_timer_s(self) -> float:
+        return self._timers[0].at_s if self._timers else math.inf
+
+    def load(self, pod: JsonObject) -> None:
+        """Record an existing pod. If it is not ready, it stays so."""
+        if is_terminating(pod):
+            if _deletion_s(pod) > self._server.now_s - _STUCK_S:
+                self._set_timer(pod, "gone", _deletion_s(pod))
+        elif self._timing.job_takes_s is not None and _node(pod) and is_active(pod):
+            start = pod["status"].get("startTime")
+            self._started(pod, parse_time(start).timestamp() if start else self._server.now_s)
+
+    def changed(self, old: JsonObject | None, new: JsonObject) -> None:
+        if old is None:
+            self._created(new)
+        if _node(new) and not (old and _node(old)):
+            self._record("bound", new)
+            self._set_timer(new, "Running", self._server.now_s + self._timing.ready_after_s)
+        elif old and not _node(new) and _reason(new, "PodScheduled") and not _reason(old, "PodScheduled"):
+            self._record("unschedulable", new)
+        if old and is_terminating(new) and not is_terminating(old):
+            self._deleted(old, new)
+        elif old and is_active(old) and not is_active(new):
+            self._record("finished", new)
+            release_devices(self._server, new)
+
+    def gone(self, pod: JsonObject) -> None:
+        self._record("gone", pod)
+        release_devices(self._server, pod)
+        if is_terminating(pod):
+            self._controllers.replace_pod(pod, is_gone=True)
+
+    def fire_timer(self) -> None:
+        timer, server = heappop(self._timers), self._server
+        pod = server.get("Pod", *timer.key)
+        if pod is None or pod["metadata"]["uid"] != timer.uid:
+            return
+        if timer.step == "gone":
+            if is_terminating(pod):
+                server.remove(pod)
+        elif is_active(pod) and _node(pod):
+            server.put(in_phase(pod, timer.step, server.registry.now()))
+            if timer.step == "Running":
+                self._started(pod, server.now_s)
+
+    @contextmanager
+    def trial(self) -> Iterator[None]:
+        """Afterwards, each timer has as much time left as before."""
+        timers, lost, events, start_s = list(self._timers), dict(self._lost), len(self.history), self._server.now_s
+        try:
+            yield
+        finally:
+            self._timers = [each._replace(at_s=each.at_s + self._server.now_s - start_s) for each in timers]
+            self._lost = lost
+            del self.history[events:]
+
+    def _created(self, pod: JsonObject) -> None:
+        owner = (controller_of(pod) or {}).get("uid", "")
+        lost = self._lost.pop(owner, ("",))
+        replaces = _name(pod) if _name(pod) in lost else lost[0]
+        if len(lost) > 1:
+            self._lost[owner] = tuple(each for each in lost if each != replaces) or (replaces,)
+        self._record("created", pod, replaces)
+        with naming(pod):
+            create_claims(self._server, pod)
+
+    def _deleted(self, old: JsonObject, pod: JsonObject) -> None:
+        if disruption := _DISRUPTIONS.get(_reason(pod, "DisruptionTarget")):
+            self._record(disruption, pod)
+        self._set_timer(pod, "gone", _deletion_s(pod))
+        if is_active(old) and (owner := controller_of(pod)):
+            self._lost[owner["uid"]] = (*self._lost.get(owner["uid"], ()), _name(pod))
+            self._controllers.replace_pod(pod, is_gone=False)
+
+    def _started(self, pod: JsonObject, start_s: float) -> None:
+        if self._timing.job_takes_s is not None and (controller_of(pod) or {}).get("kind") == "Job":
+            self._set_timer(pod, "Succeeded", start_s + self._timing.job_takes_s)
+
+    def _set_timer(self, pod: JsonObject, step: Literal["Running", "Succeeded", "gone"], at_s: float) -> None:
+        heappush(self._timers, _Timer(at_s, key_in_store(pod), pod["metadata"]["uid"], step))
+
+    def _record(self, what: PodChange, pod: JsonObject, replaces: str = "") -> None:
+        self.history.append(PodEvent(self._server.now_s, what, _name(pod), _node(pod), replaces))
+
+
+def _name(pod: JsonObject) -> str:
+    return "/".join(key_in_store(pod))
+
+
+def _node(pod: JsonObject) -> str:
+    return section(pod, "spec").get("nodeName") or ""
+
+
+def _deletion_s(pod: JsonObject) -> float:
+    return parse_time(pod["metadata"]["deletionTimestamp"]).timestamp()
+
+
+def _reason(pod: JsonObject, condition: str) -> str:
+    conditions = items(section(pod, "status"), "conditions")
+    return next((each.get("reason", "") for each in conditions if each.get("type") == condition), "")

@@ -1,0 +1,359 @@
+"""`ClusterWorld`: a copy of a cluster that can be changed, played in virtual time, and changed back."""
+
+import math
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.pod import Pod
+from berth.apiserver.kinds.errors import StatusError
+from berth.apiserver.storage.object_registry import DeleteOptions
+from berth.apiserver.storage.store import Change, Entry
+from berth.cluster.cache import Cluster
+from berth.config.effective import EffectiveConfig
+from berth.controllers.state import Id
+from berth.scheduling.core_events import ScheduleOne, Tick
+from berth.scheduling.observer import Observer
+from berth.scheduling.scheduler import Scheduler
+from berth.worlds.core_link import decoded
+from berth.worlds.generated_claims import create_claims, release_devices
+from berth.worlds.loading import load_existing, note_gaps
+from berth.worlds.node_copies import node_objects_like
+from berth.worlds.pod_lives import PodEvent, PodLives, Timing
+from berth.worlds.snapshot import Snapshot
+from berth.worlds.workloads import PLAYED, WorldControllers, pending_copy
+from berth.worlds.world_core import WorldCore, limits_of, queue_order
+from berth.worlds.world_server import WorldServer, key_in_store, kind_name, naming
+
+__all__ = ["ClusterWorld", "PodEvent", "Timing"]
+
+_SHORTEST_STEP_S: Final = 0.001
+_CYCLES_PER_POD: Final = 20  # without progress; a hint may wake a pod after each failure
+_SPARE_CYCLES: Final = 20_000  # for the turns of long searches
+
+
+class ClusterWorld:
+    """At first, the pods of all manifests exist, and pending pods are in the queue. No pod was tried yet.
+
+    The core sees each write at once. Returned objects are shared, and must not be changed.
+
+    Attributes:
+        history: the events of all pods since the start.
+
+    Raises:
+        InputError: an object is invalid. All writes may raise this too.
+        ConfigError: a profile cannot be built.
+    """
+
+    def __init__(
+        self,
+        snapshot: Snapshot,
+        effective: EffectiveConfig,
+        *,
+        seed: int | None = None,
+        timing: Timing | None = None,
+        observer: Observer | None = None,
+    ) -> None:
+        self.effective, timing = effective, timing or Timing()
+        self._origin = replace(snapshot, objects=(), seed=snapshot.seed if seed is None else seed)
+        self._server = server = WorldServer(effective.row.minor, snapshot.now_s)
+        self._controllers = WorldControllers(server, jobs_end=timing.job_takes_s is not None)
+        self._lives = PodLives(server, self._controllers, timing)
+        self.history = self._lives.history
+        self._new_core = partial(WorldCore, server, effective, self._origin.seed, observer)
+        self._core, self._is_core_loaded = self._new_core(), False
+        self._journals: list[dict[Id, Entry | None]] = []  # for each open trial, the objects before their first change
+        self._joining: tuple[str, ...] = ()  # new nodes, cordoned until their DaemonSets' pods were tried
+        self._progress_s = server.now_s
+        self._load(snapshot)
+
+    def _load(self, snapshot: Snapshot) -> None:
+        server = self._server
+        manifests = load_existing(server, snapshot)
+        server.changes.clear()
+        for kind in server.resources:
+            for obj in server.all(kind):
+                self._controllers.load(kind, obj)
+                if kind == "Pod":
+                    self._lives.load(obj)
+        for manifest in manifests:
+            with naming(manifest, snapshot.places):
+                server.apply(manifest)
+            if manifest["kind"] in PLAYED:
+                self.reconcile()
+        self.reconcile()
+        while self._lives.next_timer_s <= self.now_s and manifests:
+            self._fire_timers()
+        note_gaps(server)
+        self._core.load(snapshot.places)
+        self._is_core_loaded = True
+        self._deliver()
+
+    # -- reading --------------------------------------------------------------------------------------------------
+
+    @property
+    def scheduler(self) -> Scheduler:
+        """After a trial, this and `cluster` may be other objects."""
+        return self._core.scheduler
+
+    @property
+    def cluster(self) -> Cluster:
+        return self._core.cluster
+
+    @property
+    def now_s(self) -> float:
+        return self._server.now_s
+
+    @property
+    def notes(self) -> list[str]:
+        """The limits of all answers from this world, as sentences."""
+        return list(dict.fromkeys((*self._origin.notes, *limits_of(self.effective), *self._server.notes)))
+
+    def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
+        """A custom *kind* has its group, as in ``PodGroup.scheduling.x-k8s.io``."""
+        return self._server.get(kind, namespace, name)
+
+    def all(self, kind: str) -> list[JsonObject]:
+        """In the order of arrival."""
+        return self._server.all(kind)
+
+    def pod(self, key: str) -> Pod | None:
+        namespace, _, name = key.partition("/")
+        obj = self.get("Pod", namespace, name)
+        return None if obj is None else decoded(obj, Pod)
+
+    def waiting(self) -> list[Pod]:
+        """The pods of all schedulers that have no node, in the order of arrival."""
+        pods = (each for each in self.cluster.unscheduled.values() if each.metadata.deletion_timestamp is None)
+        return sorted(pods, key=lambda each: self._server.ranks[each.uid])
+
+    def snapshot(self) -> Snapshot:
+        """All objects as they are now. In a world that starts from them, all workloads are idle."""
+        objects = [obj for kind in self._server.resources for obj in self.all(kind)]
+        return replace(
+            self._origin, objects=objects, now_s=self.now_s, notes=(*self._origin.notes, *self._server.notes)
+        )
+
+    # -- writing --------------------------------------------------------------------------------------------------
+
+    def apply(self, manifest: JsonObject) -> JsonObject:
+        """Create or update an object, with defaults and admission. A pod of the same name is replaced."""
+        with self._writing(manifest):
+            return self._server.apply(self._cordoned_if_joining(manifest))
+
+    def put(self, obj: JsonObject) -> JsonObject:
+        """Store an object as it is, also its status and its immutable fields. A pending pod enters the queue anew."""
+        with self._writing(obj):
+            pods = self._server.resources["Pod"]
+            old = self._server.store.collection(pods).get(key_in_store(obj)) if obj["kind"] == "Pod" else None
+            if old is not None and not old.obj["spec"].get("nodeName"):
+                self._core.inform(pods, old, None)
+            return self._server.put(self._cordoned_if_joining(obj))
+
+    def recreate(self, pod: JsonObject) -> JsonObject:
+        """Make *pod* pending. It keeps its name, its uid and its claims."""
+        copy, old = pending_copy(self._server, pod), self._server.stored(pod)
+        if old is not None:
+            copy["metadata"] |= {
+                name: old["metadata"][name] for name in ("uid", "finalizers") if name in old["metadata"]
+            }
+            if claims := section(old, "status").get("resourceClaimStatuses"):
+                copy["status"]["resourceClaimStatuses"] = claims
+            self.remove(old)
+        return self.put(copy)
+
+    def remove(self, obj: JsonObject) -> None:
+        """Remove an object at once. An idle workload does not replace such a pod."""
+        with self._writing(obj):
+            self._server.remove(obj)
+
+    def delete(self, obj: JsonObject) -> None:
+        """Delete as kubectl does. A pod keeps its room for its grace period."""
+        with self._writing(obj):
+            options = DeleteOptions(policy="Background")
+            self._server.registry.delete(self._server.resource_of(obj), key_in_store(obj), options)
+
+    def evict(self, pod: JsonObject) -> str:
+        """Use the eviction API. Returns the reason of a refusal, or an empty text."""
+        self.reconcile()
+        try:
+            self._server.pod_writes.evict(key_in_store(pod), DeleteOptions())
+        except StatusError as error:
+            return next((each["message"] for each in items(error.details or {}, "causes")), error.message)
+        self._deliver()
+        return ""
+
+    def add_node(self, like: JsonObject, name: str) -> JsonObject:
+        """Add an empty node with the shape, the volume limits and the devices of *like*."""
+        node, *others = node_objects_like(self._server, like, name)
+        for each in others:
+            self.put(each)
+        return self.put(node)
+
+    @contextmanager
+    def _writing(self, obj: JsonObject) -> Iterator[None]:
+        with naming(obj):
+            yield
+            self._deliver()
+        self._progress_s = self.now_s
+
+    def _cordoned_if_joining(self, obj: JsonObject) -> JsonObject:
+        """Otherwise waiting pods would take the room of a new node's DaemonSets, which tolerate a cordon."""
+        is_new_node = obj["kind"] == "Node" and self._server.stored(obj) is None
+        if not is_new_node or section(obj, "spec").get("unschedulable") or not self.all("DaemonSet"):
+            return obj
+        self._joining += (obj["metadata"]["name"],)
+        return replaced(obj, ("spec", "unschedulable"), True)
+
+    # -- going on -------------------------------------------------------------------------------------------------
+
+    def reconcile(self) -> None:
+        """Run only the controllers. No time passes."""
+        self._deliver()
+        while self._controllers.write_next():
+            self._deliver()
+
+    def schedule(self) -> None:
+        """Run only the core. No time passes."""
+        futile = 0
+        while self.scheduler.has_work and futile < _SPARE_CYCLES + _CYCLES_PER_POD * len(self.cluster.unscheduled):
+            events = len(self.history)
+            self._core.handle(ScheduleOne())
+            self._deliver()
+            futile = futile + 1 if events == len(self.history) else 0
+        joining, self._joining = self._joining, ()
+        for name in joining:
+            if node := self.get("Node", "", name):
+                self.put({**node, "spec": without(node["spec"], "unschedulable")})
+        if joining:
+            self.schedule()
+
+    def run(self, for_s: float | None = None) -> None:
+        """Play until nothing happens any more, or for exactly this long."""
+        end_s = math.inf if for_s is None else self.now_s + for_s
+        while self.step(end_s):
+            pass
+        if self.now_s < end_s < math.inf:
+            self._go_to(end_s)
+
+    def step(self, end_s: float = math.inf) -> bool:
+        """Do all that is due, then go to the next time at which more is. False if there is none until *end_s*."""
+        self._settle()
+        due = self._controllers.next_at
+        next_s = min(self._lives.next_timer_s, due.timestamp() if due else math.inf)
+        if self.now_s < self._progress_s + self._core.patience_s():
+            next_s = min(next_s, self.scheduler.wake_at_s)
+        next_s = max(next_s, self.now_s + _SHORTEST_STEP_S)
+        if next_s == math.inf or next_s > end_s:
+            return False
+        self._go_to(next_s)
+        return True
+
+    def _go_to(self, time_s: float) -> None:
+        self._server.now_s = time_s
+        self._settle()
+
+    def _settle(self) -> None:
+        events, version = len(self.history), None
+        while version != self._server.store.version:
+            version = self._server.store.version
+            self._fire_timers()
+            if self.scheduler.wake_at_s <= self.now_s:
+                self._core.handle(Tick())
+                self._deliver()
+            self.schedule()
+        if events != len(self.history):
+            self._progress_s = self.now_s
+
+    def _fire_timers(self) -> None:
+        while self._lives.next_timer_s <= self.now_s:
+            self._lives.fire_timer()
+            self._deliver()
+        self.reconcile()
+
+    def _deliver(self) -> None:
+        """Pass each change to the core, the controllers and the kubelets."""
+        changes, answers = self._server.changes, self._core.answers
+        while changes or answers:
+            if not changes:
+                self._core.handle(answers.popleft())
+                continue
+            resource, change = changes.popleft()
+            kind, is_gone = kind_name(resource), change.kind == "DELETED"
+            for journal in self._journals:
+                journal.setdefault(Id(kind, *change.key), change.previous)
+            if self._is_core_loaded:
+                self._core.inform(resource, change.previous, None if is_gone else change.entry)
+            self._controllers.observe(kind, change.entry.obj, gone=is_gone)
+            self._react(kind, change)
+
+    def _react(self, kind: str, change: Change) -> None:
+        server, obj, old = self._server, change.entry.obj, change.previous.obj if change.previous else None
+        match kind, change.kind:
+            case "Pod", "DELETED":
+                self._lives.gone(obj)
+            case "Pod", _:
+                self._lives.changed(old, obj)
+            case "Node", "DELETED":
+                for pod in self.all("Pod"):
+                    if pod["spec"].get("nodeName") == obj["metadata"]["name"]:
+                        server.registry.delete(server.resources["Pod"], key_in_store(pod), DeleteOptions(grace_s=0))
+            case "Node", _:
+                self._controllers.add_daemons(old, obj)
+            case "PodGroup", "ADDED":
+                create_claims(server, obj)
+            case "PodGroup", "DELETED":
+                release_devices(server, obj)
+
+    # -- trying ---------------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def trial(self) -> Iterator[None]:
+        """Undo all changes of objects at the end. Time does not go back, and changed pending pods are queued anew.
+
+        The cost depends only on the changes. But if a pod group was changed, or a binding or preemption is unfinished,
+        the core is built anew: it remembers more about these than the objects show.
+        """
+        joining = self._joining
+        self._journals.append({})
+        with self._server.trial(), self._controllers.trial(), self._lives.trial():
+            try:
+                yield
+            finally:
+                self._deliver()
+                self._undo(self._journals.pop())
+                self._joining, self._progress_s = joining, self.now_s
+
+    def _undo(self, journal: dict[Id, Entry | None]) -> None:
+        server, state = self._server, self._controllers.state
+        keeps_core = not self._core.has_tasks and not any(map(self._is_member, journal, journal.values()))
+        restored = [(key, entry) for key, entry in journal.items() if entry is not None]
+        for key, entry in reversed(journal.items()):
+            obj = server.get(*key)
+            if obj and (entry is None or key.kind == "Pod" or entry.obj["metadata"]["uid"] != obj["metadata"]["uid"]):
+                server.remove(obj)
+                state.remove(key.kind, obj)
+        restored.sort(key=lambda each: (queue_order(each[1]) if each[0].kind == "Pod" else -1, server.rank_of(each[1])))
+        for key, entry in restored:
+            state.put(key.kind, server.store.put(server.resources[key.kind], key[1:], entry.obj).obj)
+        changes = [server.changes.popleft() for _ in range(len(server.changes))]
+        if keeps_core:
+            for resource, change in changes:
+                self._core.inform(resource, change.previous, None if change.kind == "DELETED" else change.entry)
+        else:
+            self._core = self._new_core()
+            self._core.load({})
+        self._deliver()
+
+    def _is_member(self, key: Id, before: Entry | None) -> bool:
+        """True for a member of a group that had a node or a nomination, before the trial or at its end."""
+        if key.kind != "Pod" or self.cluster.groups is None:
+            return False
+        pods = [decoded(each, Pod) for each in (before.obj if before else None, self.get(*key)) if each]
+        return any(
+            (pod.spec.node_name or pod.status.nominated_node_name) and self.cluster.group_of(pod) for pod in pods
+        )

@@ -1,0 +1,105 @@
+"""`WorldCore`: the scheduler of a world. Nothing that it does leaves the world."""
+
+from collections import deque
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.apiserver.kinds.served_resources import ServedResource
+from berth.apiserver.storage.store import Entry
+from berth.cluster.cache import Cluster
+from berth.config.effective import EffectiveConfig
+from berth.controllers.state import controller_of
+from berth.extending.answers import SKIP
+from berth.plugins.registry import IN_TREE
+from berth.scheduling.assembly import SchedulerSettings, request_rules
+from berth.scheduling.core_events import Answered, CoreEvent
+from berth.scheduling.instructions import CallPlugin, Prepare, Write
+from berth.scheduling.observer import Observer
+from berth.scheduling.scheduler import Scheduler
+from berth.worlds.core_link import WorldInformers, answer_write
+from berth.worlds.world_server import WorldServer, naming
+
+_NO_VERBS: Final = dict.fromkeys(("filter_verb", "preempt_verb", "prioritize_verb", "bind_verb"), "")
+_NOT_RUN: Final = ("run", "pre_bind", "bind")
+_LONGEST_BINDING_S: Final = 901.0  # the limit of a wait in Permit
+_LONGEST_RETRY_S: Final = 121.0  # the longest rest of a group
+
+
+def limits_of(effective: EffectiveConfig) -> Iterator[str]:
+    """Sentences about the parts of a configuration that a world leaves out."""
+    if effective.config.extenders:
+        yield "Extenders were not asked. They may refuse more nodes, or prefer others."
+    enabled = {name for profile in effective.config.profiles for name in profile.enabled_names()}
+    for name, plugin in effective.user_plugins.items():
+        if name in enabled and (methods := [each for each in _NOT_RUN if hasattr(plugin.cls, each)]):
+            yield f"The plugin {name} ran without its {' and '.join(methods)}, so it may decide otherwise in a cluster."
+
+
+class WorldCore:
+    """Raises `ConfigError` if a profile cannot be built.
+
+    Attributes:
+        answers: for the core, after it has seen the changes that its writes caused.
+    """
+
+    def __init__(self, server: WorldServer, effective: EffectiveConfig, seed: int, observer: Observer | None) -> None:
+        self._server, config = server, effective.config
+        self.cluster = Cluster(request_rules(effective.features))
+        self.scheduler = Scheduler(
+            replace(config, extenders=tuple(replace(each, **_NO_VERBS) for each in config.extenders)),
+            effective.row,
+            effective.features,
+            SchedulerSettings(seed=seed),
+            registry={**IN_TREE, **effective.user_plugins},
+            observer=observer,
+            cluster=self.cluster,
+        )
+        self.answers: deque[Answered] = deque()
+        self._informers = WorldInformers(self.scheduler)
+
+    def load(self, places: Mapping[str, str]) -> None:
+        """Show all objects to the core. Pending pods come last, so that no event has to wake them."""
+        server, pods = self._server, self._server.resources["Pod"]
+        for resource in (*(each for each in server.resources.values() if each is not pods), pods):
+            entries = server.entries(resource)
+            for entry in sorted(entries, key=queue_order) if resource is pods else entries:
+                with naming(entry.obj, places):
+                    self.inform(resource, None, entry)
+
+    def inform(self, resource: ServedResource, old: Entry | None, new: Entry | None) -> None:
+        for event in self._informers.events(resource, old, new):
+            self.handle(event)
+
+    def handle(self, event: CoreEvent) -> None:
+        for instruction in self.scheduler.handle(event, self._server.now_s):
+            match instruction:
+                case Write():
+                    self.answers.append(answer_write(self._server, instruction))
+                case Prepare():
+                    self.answers.append(Answered(instruction.id))
+                case CallPlugin(call_id, call):
+                    self.answers.append(Answered(call_id, object=SKIP if call.point == "Bind" else None))
+
+    @property
+    def has_tasks(self) -> bool:
+        """True during a binding or a preemption."""
+        return any(self.scheduler.counts().running.values())
+
+    def patience_s(self) -> float:
+        """The time within which the core may place a pod without any further event."""
+        if self.has_tasks:
+            return _LONGEST_BINDING_S
+        counts = self.scheduler.counts()
+        retries = any(each.get(place) for each in (counts.queue, counts.groups) for place in ("active", "backoff"))
+        if retries or (self.cluster.unscheduled and self.cluster.nominations):
+            return _LONGEST_RETRY_S + self.scheduler.config.pod_max_backoff_seconds
+        return 0.0
+
+
+def queue_order(pod: Entry) -> int:
+    """Sorts bound pods first, then the pods of DaemonSets."""
+    if pod.obj["spec"].get("nodeName"):
+        return 0
+    return 1 if (controller_of(pod.obj) or {}).get("kind") == "DaemonSet" else 2

@@ -1,0 +1,3 @@
+from testkit.sandbox.fixtures import api, server
+
+__all__ = ["api", "server"]
