@@ -37,6 +37,7 @@ from berth.metrics.client_metrics import ClientMetrics
 from berth.metrics.config_metrics import ConfigMetrics
 from berth.metrics.instruments import Family, MetricRegistry
 from berth.metrics.process_metrics import register_build, register_registrations, register_tasks
+from berth.metrics.recording_metrics import RecordingMetrics
 from berth.metrics.scheduler_metrics import SchedulerMetrics
 from berth.plugins.registry import IN_TREE
 
@@ -334,6 +335,7 @@ def _registries(row: VersionRow) -> dict[str, MetricRegistry]:
     SchedulerMetrics(row, gates, scheduling)
     ClientMetrics(client)
     ConfigMetrics(config, "")
+    RecordingMetrics(process)
     AuthMetrics(access)
     register_build(process, row, gates)
     register_tasks(process)

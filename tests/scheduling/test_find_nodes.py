@@ -68,7 +68,7 @@ def test_sampled_rows(
 
 
 def start_of(search: Search) -> int:
-    return search.algorithm._sampler.start
+    return search.algorithm.sampler.start
 
 
 def test_each_search_goes_on_where_the_last_one_stopped() -> None:

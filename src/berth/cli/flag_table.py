@@ -106,6 +106,8 @@ GROUPS: dict[str, tuple[Flag, ...]] = {
         Flag("plugin-dir", kinds.STRING, "folder whose Python files define plugins"),
         Flag("plugin-memory", kinds.QUANTITY, "memory that each of these plugins may take; 0 for no limit"),
         Flag("plugin-timeout", kinds.DURATION, "time for one call of such a plugin, for all nodes; 0 for no limit"),
+        Flag("record", kinds.STRING, "folder in which the leader records its decisions, for berth replay"),
+        Flag("record-size", kinds.QUANTITY, "limit for that folder; the oldest files are deleted"),
         Flag("self-audit-period", kinds.DURATION, "time between comparisons of cache and informers; 0 for none"),
         Flag("victim-patience", kinds.DURATION, "time that evicted pods may take beyond their grace period"),
     ),

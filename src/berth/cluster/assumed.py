@@ -33,6 +33,10 @@ class AssumeCache(Generic[K]):
         assumed = self._assumed.get((namespace, name))
         return self._objects.get(self._kind, name, namespace) if assumed is None else assumed
 
+    def assumption(self, obj: K) -> K | None:
+        """The assumed version of the object with this name."""
+        return self._assumed.get(_key(obj))
+
     def list(self) -> Iterator[K]:
         for shown in self._objects.list(self._kind):
             yield self._assumed.get(_key(shown), shown)

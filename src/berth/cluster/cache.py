@@ -64,6 +64,7 @@ class Cluster:
         groups: the pod groups. None until a form of groups is switched on.
         rules: how the requests of placed pods are added up.
         in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
+        unrecorded: during a recording, the pods that were just assumed or forgotten, each as it was before.
     """
 
     def __init__(self, rules: RequestRules = DEFAULT_RULES) -> None:
@@ -87,6 +88,7 @@ class Cluster:
         self.preemption_backoff = PreemptionBackoff()
         self.groups: Groups | None = None
         self.rules = rules
+        self.unrecorded: dict[PodUid, PlacedPod | None] | None = None
         self._placed: dict[PodUid, PlacedPod] = {}
         self._assumed: set[PodUid] = set()
 
@@ -163,6 +165,8 @@ class Cluster:
         if info.uid in self._placed:
             raise CacheError(f"pod {_named(info)} is in the cache, so can't be assumed")
         self._place(info, node_name, assumed=True)
+        if self.unrecorded is not None:
+            self.unrecorded.setdefault(info.uid, None)
 
     def forget(self, info: PodInfo, node_name: str) -> None:
         """Undo `assume`. An unknown pod is ignored.
@@ -178,6 +182,8 @@ class Cluster:
         if not placed.assumed:
             raise CacheError(f"pod {_named(info)} wasn't assumed so cannot be forgotten")
         self._displace(placed)
+        if self.unrecorded is not None:
+            self.unrecorded.setdefault(info.uid, placed)
 
     @contextmanager
     def question(self) -> Iterator[None]:

@@ -15,7 +15,7 @@ class Feed:
     """The followers of some objects. *existing* lists these objects."""
 
     def __init__(self, existing: Callable[[], Iterable[Any]]) -> None:
-        self._existing = existing
+        self.existing = existing
         self._followers: list[Change] = []
 
     def follow(self, changed: Change) -> None:
@@ -32,7 +32,7 @@ class Feed:
 
         self._followers.append(note)
         try:
-            for each in list(self._existing()):
+            for each in list(self.existing()):
                 _report(changed, None, each)
                 yield
             while missed:

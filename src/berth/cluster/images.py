@@ -47,6 +47,9 @@ class ImageTable:
         """None if no node has the image."""
         return self._states.get(name)
 
+    def sizes_bytes(self) -> dict[str, int]:
+        return {name: state.size_bytes for name, state in self._states.items()}
+
     def _remove(self, row: int) -> None:
         for image in self._held.pop(row, ()):
             for name in image.names:

@@ -208,6 +208,10 @@ class NodeTable:
             known = self._label_rows[key] = LabelRows((row, self.node(row).metadata.labels[key]) for row in labelled)
         return known
 
+    def row_use(self) -> tuple[list[NodeName], list[int]]:
+        """The name of each row, and the free rows. Rows break ties between nodes."""
+        return self._names.copy(), self._free.copy()
+
     def mark(self) -> Mark:
         """The current position in the log, for `changed_since`."""
         return self._log.mark()
@@ -227,6 +231,14 @@ class NodeTable:
         return None if rows is None else np.array(rows, dtype=np.intp)
 
     # -- writing -------------------------------------------------------------------------------------------------
+
+    def restore_row_use(self, names: list[NodeName], free: list[int]) -> None:
+        """Give an empty table the `row_use` of another one."""
+        self._names, self._free, is_free = names, free, frozenset(free)
+        self._nodes, self._pods = [None] * len(names), [{} for _ in names]
+        self._row_of = {name: row for row, name in enumerate(names) if row not in is_free}
+        while self._capacity < len(names):
+            self._grow()
 
     def set_node(self, node: Node) -> int:
         """Add or update a node, and return its row.

@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import fields, replace
 
 from berth.api.durations import Duration
+from berth.api.quantity import nano_value
 from berth.config.faults import Fault, forbidden, invalid, not_supported, other
 from berth.config.features import FeatureGates
 from berth.config.tls_names import CIPHER_SUITES, TLS_VERSIONS
@@ -110,6 +111,8 @@ class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
     plugin_dir: str = ""
     plugin_memory: str = "512Mi"
     plugin_timeout: Duration = _ONE_SECOND
+    record: str = ""
+    record_size: str = "256Mi"
     self_audit_period: Duration = _ONE_MINUTE
     victim_patience: Duration = _ONE_MINUTE
 
@@ -188,6 +191,8 @@ def validate_options(options: RunOptions, row: VersionRow, gates: FeatureGates) 
             faults.append(invalid(name, str(duration), "must not be negative"))
     if options.plugin_memory.startswith("-"):
         faults.append(invalid("--plugin-memory", options.plugin_memory, "must not be negative"))
+    if nano_value(options.record_size) < nano_value("1Mi"):
+        faults.append(invalid("--record-size", options.record_size, "must be at least 1Mi"))
     oldest = options.min_compatibility_version
     if oldest is not None and _order(oldest) > _order(row.minor):
         faults.append(invalid("--min-compatibility-version", oldest, f"is above the emulated version {row.minor}"))

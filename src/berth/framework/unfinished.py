@@ -1,9 +1,12 @@
 """Long work of a plugin: the cycle ends, the work goes on between other pods, and the cycle runs again."""
 
 from collections.abc import Container, Hashable, Iterator
-from typing import Any
+from typing import Any, Final
 
 import msgspec
+
+CUT_SHORT: Final = "cut short"
+"""A key in `Progress.kept`: a time limit may have changed the outcome, so a replay cannot repeat it."""
 
 
 class Unfinished(BaseException):

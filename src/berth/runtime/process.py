@@ -84,6 +84,11 @@ class Process:
         self._options, self._minor, self._clock, self._files = options, row.minor, clock, files
         self._config_metrics = ConfigMetrics(registry, files.digest)
         self._follow_config()
+        self._recording: contextlib.AbstractAsyncContextManager[None] = contextlib.nullcontext()
+        if options.record:
+            from berth.runtime.recording import Recording  # noqa: PLC0415 - most processes record nothing
+
+            self._recording = Recording(self.scheduler, row.minor, options, registry, clock)
 
     async def run(self, stop: asyncio.Event, others: Sequence[asyncio.Task[None]] = ()) -> None:
         """Run until *stop* is set or a task ends. The tasks in *others* are watched and cancelled like our own.
@@ -126,7 +131,8 @@ class Process:
 
     async def _schedule(self) -> None:
         await self.informers.sync()
-        await self._loop.run()
+        async with self._recording:
+            await self._loop.run()
 
     async def _reload(self) -> None:
         while not await self._files.poll():

@@ -1,6 +1,7 @@
 """Builds the parts of the core that hold its state."""
 
 from collections import deque
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -21,6 +22,9 @@ from berth.scheduling.plugin_writes import CoreUserCalls, PluginWrites
 from berth.scheduling.profiles import Profiles
 from berth.scheduling.tasks import Tasks
 
+if TYPE_CHECKING:
+    from berth.scheduling.journal import Journal
+
 
 class SchedulerSettings(msgspec.Struct, frozen=True, kw_only=True):
     """The settings that are not in the configuration file.
@@ -36,8 +40,8 @@ class SchedulerSettings(msgspec.Struct, frozen=True, kw_only=True):
     victim_patience_s: float = 60.0
 
 
-class Parts(msgspec.Struct, frozen=True):
-    """The state that the steps of the core share."""
+class Parts(msgspec.Struct):
+    """The state that the steps of the core share. Only *journal* is ever replaced: it is set during a recording."""
 
     cluster: Cluster
     queue: SchedulingQueue
@@ -48,6 +52,7 @@ class Parts(msgspec.Struct, frozen=True):
     features: Features
     settings: SchedulerSettings
     observer: Observer
+    journal: "Journal | None" = None
 
 
 def assemble(

@@ -113,7 +113,7 @@ class NodeFinder:
         self.steps = Steps(profile.scheduler_name, observer or Observer())
         own = profile.percentage_of_nodes_to_score
         self._percentage = percentage_of_nodes_to_score if own is None else own
-        self._sampler = Sampler()
+        self.sampler = Sampler()
         self._nominated = NominatedPodsCache(cluster)
         self._equal_pods = EqualPods(profile, self._table)
         self._filters = numbered_filters(profile)
@@ -260,13 +260,13 @@ class NodeFinder:
             rows = self._rows_of(names)
             return self._filter_rows(state, pod, rows if within is None else rows[np.isin(rows, within, kind="table")])
         if within is None:
-            sampler, percentage = self._sampling(extenders) if extenders else (self._sampler, self._percentage)
+            sampler, percentage = self._sampling(extenders) if extenders else (self.sampler, self._percentage)
             return self._filter_all(state, pod, sampler, percentage)
         if len(within) == len(self._table):
-            return self._filter_all(state, pod, self._sampler, 0)
+            return self._filter_all(state, pod, self.sampler, 0)
         if len(within) == 1 or not self._is_cacheable(state) or self._equal_pods.signature(pod) is None:
             return self._filter_rows(state, pod, within)
-        everywhere = self._filter_all(state, pod, self._sampler, 0)
+        everywhere = self._filter_all(state, pod, self.sampler, 0)
         results = everywhere.results()[everywhere.rows.searchsorted(within)]
         return _Filtered(within, lambda: results, within[results == FEASIBLE], len(within), everywhere.caches)
 
@@ -296,8 +296,8 @@ class NodeFinder:
         percentage = self._percentage or (max(5, 50 - len(self._table) // 125) if extenders.samples else 0)
         if extenders.sample_start is not None:
             return Sampler(extenders.sample_start), percentage
-        extenders.sample_start = self._sampler.start
-        return self._sampler, percentage
+        extenders.sample_start = self.sampler.start
+        return self.sampler, percentage
 
     def _is_cacheable(self, state: CycleState) -> bool:
         return all(plugin.name in state.skip_filter for _, plugin in self._cluster_filters)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
@@ -164,9 +164,10 @@ class Attempts:
     def _cycle(self, entry: QueueEntry, start_s: float, progress: Progress) -> Placement | Failure | None:
         """None if the attempt waits for an extender."""
         (pod,), finder = entry.members, self._parts.profiles.finders[entry.profile]
+        run = run_cycle if (journal := self._parts.journal) is None else journal.run_cycle
         if (lines := self._extender_lines()) is None:
-            return run_cycle(finder, self._cluster, pod, entry.attempts, progress=progress)
-        cycle = partial(run_cycle, finder, self._cluster, pod, entry.attempts, progress=progress)
+            return run(finder, self._cluster, pod, entry.attempts, progress=progress)
+        cycle = partial(run, finder, self._cluster, pod, entry.attempts, progress=progress)
         return lines.run(entry, start_s, progress, cycle)
 
     def _attempt(self, entry: QueueEntry, start_s: float, progress: Progress) -> None:
@@ -222,6 +223,7 @@ def run_cycle(
     extenders: Consultation | None = None,
     *,
     progress: Progress | None = None,
+    on_found: Callable[[Found], None] | None = None,
 ) -> Placement | Failure:
     """Find a node and assume the pod there. The number of the *attempt* takes part in breaking ties."""
     observer = finder.steps.observer
@@ -238,6 +240,8 @@ def run_cycle(
         if extenders and extenders.preempts:
             state.write(REVIEW_VICTIMS, extenders.preempt)
         return post_filter(finder, state, pod, outcome)
+    if on_found is not None:
+        on_found(outcome)
     return _reserve_and_permit(finder, cluster, state, pod.on(outcome.node_name), outcome, extenders)
 
 

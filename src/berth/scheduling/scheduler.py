@@ -19,7 +19,7 @@ from berth.config.versions import VersionRow
 from berth.framework.profile import PluginRegistry, Profile
 from berth.framework.user_calls import PermitDecided, PluginChanged
 from berth.plugins.registry import IN_TREE
-from berth.scheduling.assembly import SchedulerSettings, assemble, request_rules
+from berth.scheduling.assembly import Parts, SchedulerSettings, assemble, request_rules
 from berth.scheduling.audit import SelfAudit, Store
 from berth.scheduling.binding_cycle import Bindings
 from berth.scheduling.core_events import (
@@ -110,6 +110,8 @@ class Scheduler:
             ConfigError: see `ReconfigureStep`.
             Exception: a plugin failed to process an object. The scheduler stays usable.
         """
+        if (journal := self._parts.journal) is not None:
+            journal.event_begins(event, now_s)
         self._tasks.now_s = now_s
         match event:
             case ObjectUpdated():
@@ -152,6 +154,11 @@ class Scheduler:
     def has_work(self) -> bool:
         """True if a `ScheduleOne` is due. False while many bindings wait, so that a slow server cannot fill memory."""
         return len(self._tasks.binding_writes) < MAX_BINDINGS and self._attempts.has_work()
+
+    @property
+    def parts(self) -> Parts:
+        """The state, for recordings. Only a replay may change it: its scheduler never gets a `ScheduleOne`."""
+        return self._parts
 
     @property
     def is_binding_group(self) -> bool:

@@ -58,6 +58,7 @@ _LOG = logging.getLogger(__name__)
 NO_DEVICES: Final = -1
 INVALID_POOLS: Final = -2
 UNKNOWN: Final = -3
+REASON_TIMED_OUT: Final = "timed out trying to allocate devices"
 REASON_INVALID_POOLS: Final = "invalid resource pools were encountered"
 
 _MAX_CACHED: Final = 16  # different claims, at each level
@@ -232,7 +233,7 @@ class Allocator:
                 continue
             spent_s += step_s
             if spent_s > limit.seconds and steps >= _FREE_STEPS:
-                raise AllocationError(f"node {node.metadata.name}: timed out trying to allocate devices")
+                raise AllocationError(f"node {node.metadata.name}: {REASON_TIMED_OUT}")
             yield
             if self._slices.pools_of(node) is not pools or self._allocated.versions(pools.ids) != versions:
                 return spent_s

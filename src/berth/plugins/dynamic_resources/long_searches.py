@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from berth.cluster.columns import Mask, Rows, grown
-from berth.framework.unfinished import Progress, Unfinished
+from berth.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.plugins.dynamic_resources.allocator import NO_DEVICES, UNKNOWN, Allocator, RowResults, TimeLimit
 from berth.plugins.dynamic_resources.allocator_types import AllocationError, ClaimRequests
 
@@ -31,6 +31,11 @@ class _LongSearch:
         self.faults: dict[int, str] = {}
         self.rounds = 0
         self._results: RowResults | None = None  # the allocator keeps them up to date while they are held
+
+    def ask(self, rows: Rows, capacity: int) -> None:
+        if len(self.asked) < capacity:
+            self.asked = grown(self.asked, capacity)
+        self.asked[rows] = True
 
     def steps(
         self, allocator: Allocator, wanted: ClaimRequests, limit: TimeLimit, *, is_what_if: bool
@@ -76,9 +81,9 @@ class CycleSearches:
         if not unknown:
             return results.scores[rows]
         search = self._progress.kept.setdefault((allocator, wanted.key, is_what_if), _LongSearch())
-        if len(search.asked) < len(results.scores):
-            search.asked = grown(search.asked, len(results.scores))
-        search.asked[rows] = True
+        search.ask(rows, len(results.scores))
+        if search.faults or search.rounds >= _MAX_ROUNDS:
+            self._progress.kept[CUT_SHORT] = True
         if not is_what_if and (faulty := search.faults.keys() & unknown):
             raise AllocationError(search.faults[min(faulty)])
         if not self._search(results, wanted, [row for row in unknown if row not in search.faults]):

@@ -68,6 +68,8 @@ class Consultation:
         samples: True if an extender gets nodes. It then gets only as many as upstream would look for.
         preempts: True if an extender reviews victims.
         sample_start: the start of the first run's sample of nodes.
+        offered, candidates: the nodes and the victims of the first run.
+        restarts: the number of times that all answers were outdated.
     """
 
     def __init__(
@@ -84,13 +86,13 @@ class Consultation:
         self.samples = bool(self._having("filter") or self._having("prioritize"))
         self.preempts = bool(self._having("preempt"))
         self.sample_start: int | None = None
-        self._offered: dict[str, dict[str, Node]] = {}  # by the last part of the question
-        self._candidates: Mapping[str, Victims] = {}
-        self._restarts = 0
+        self.offered: dict[str, dict[str, Node]] = {}  # by the last part of the question
+        self.candidates: Mapping[str, Victims] = {}
+        self.restarts = 0
 
     def forget(self) -> None:
         """Drop all questions and answers."""
-        self.answers, self._offered, self._candidates = {}, {}, {}
+        self.answers, self.offered, self.candidates = {}, {}, {}
 
     def required_filters(self) -> list[Extender]:
         """The extenders without whose answer the pod cannot be placed."""
@@ -106,9 +108,9 @@ class Consultation:
             return rows, {}
         table = self._table
         row_of: dict[str, int] = {table.name(row): row for row in rows.tolist()}
-        if nominated not in self._offered:
-            self._offered[nominated] = {name: table.node(row) for name, row in row_of.items()}
-        left, statuses = self._offered[nominated], dict[str, Status]()
+        if nominated not in self.offered:
+            self.offered[nominated] = {name: table.node(row) for name, row in row_of.items()}
+        left, statuses = self.offered[nominated], dict[str, Status]()
         for position, extender in filters:
             call = ExtenderCall(extender, "filter", self.pod, tuple(left.values()))
             reply: FilterReply | None = self._reply(("filter", position, nominated), call) if left else None
@@ -141,7 +143,7 @@ class Consultation:
 
     def preempt(self, candidates: Mapping[str, Victims]) -> Mapping[str, Victims]:
         """The candidates that the extenders leave. Raises `PluginError` if one that is not ignorable failed."""
-        left = self._candidates = self._candidates or candidates
+        left = self.candidates = self.candidates or candidates
         stale = {name for name, victims in left.items() if _uids(victims) != _uids(candidates.get(name))}
         try:
             for position, extender in self._having("preempt"):
@@ -178,8 +180,8 @@ class Consultation:
 
     def _restart(self) -> NoReturn:
         """Ask again, because every node that the extenders accepted has changed meanwhile."""
-        self._restarts += 1
-        if self._restarts > _MAX_RESTARTS:
+        self.restarts += 1
+        if self.restarts > _MAX_RESTARTS:
             raise CycleError("the nodes that the extenders accepted changed each time before the answer came")
         self.forget()
         raise Unanswered({})

@@ -55,7 +55,7 @@ class Greedy:
         self, finder: NodeFinder, cluster: Cluster, trial: Trial, attempt: int, progress: Progress | None
     ) -> None:
         self.profile, self.cluster, self.table, self.trial = finder.profile, cluster, cluster.table, trial
-        self._finder, self._attempt, self._progress = finder, attempt, progress
+        self._finder, self.attempt, self._progress = finder, attempt, progress
         self._group_state = CycleState()
         self._specs = set[bytes]()
         self._start_s = finder.steps.now()
@@ -69,7 +69,11 @@ class Greedy:
 
     @property
     def must_end(self) -> bool:
-        return self.steps > MAX_STEPS or self.elapsed_s > _MAX_S
+        return self.steps > MAX_STEPS or self.is_out_of_time
+
+    @property
+    def is_out_of_time(self) -> bool:
+        return self.elapsed_s > _MAX_S
 
     def run(
         self,
@@ -150,7 +154,7 @@ class Greedy:
         state.write(ALTERNATIVES, alternatives)
         extenders = self.extenders.of(member) if self.extenders else None
         try:
-            outcome = self._finder.schedule(state, member, self._attempt, extenders, within=rows)
+            outcome = self._finder.schedule(state, member, self.attempt, extenders, within=rows)
         except CycleError as fault:
             return state, Failure(error(str(fault)))
         self.num_alternatives = max(self.num_alternatives, alternatives.count)

@@ -6,11 +6,14 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and 
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
-from berth.cluster.groups import Form
+from berth.cluster.groups import Form, Group
+from berth.cluster.preemption_rounds import PreemptionRound
+from berth.framework.group_interface import GroupPostFilterResult
 from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
 from berth.framework.status import Code, Status, error, unschedulable
@@ -37,6 +40,41 @@ from berth.scheduling.groups.rests import BRIEF_LOOK_AHEAD_STEPS, Rests
 from berth.scheduling.groups.root_search import place_root
 
 _LOG = logging.getLogger(__name__)
+
+
+class GroupCycle(NamedTuple):
+    """The inputs of a group's cycle. *search* is open."""
+
+    search: GroupSearch
+    root: Group
+    leaves: Sequence[Leaf]
+    last_round: PreemptionRound | None
+    progress: Progress | None
+
+    def decide(self) -> tuple[RootDecision, GroupPostFilterResult | None]:
+        """Also returns the result of PodGroupPostFilter, if that ran. Placed members stay on the trial."""
+        search, groups = self.search, self.search.cluster.groups
+        decision = place_root(search, self.root, self.leaves)
+        if decision.status.ok and self._spoils_plan(decision):
+            search.trial.undo_to(0)
+            decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
+        if decision.status.ok and self.last_round is not None:
+            return replace(decision, nominations=search.greedy.nominated), None
+        if groups is None or decision.status.code is not Code.UNSCHEDULABLE:
+            return decision, None
+        if search.greedy.extenders:
+            search.greedy.extenders.is_what_if = True
+        what_if = GroupWhatIf(search, groups, self.root, decision, self.last_round, self.progress)
+        result = run_pod_group_post_filter(what_if)
+        return after_post_filter(decision, result), result
+
+    def _spoils_plan(self, decision: RootDecision) -> bool:
+        """True if only some members would start, and on other nodes. The others might then need further victims."""
+        if self.last_round is None or not self.last_round.victims_left(self.search.cluster):
+            return False
+        assigned = {each.member.uid: each.node_name for each in decision.assignments}
+        nominated = self.search.greedy.nominated
+        return not (nominated.keys() <= assigned.keys() or assigned.items() <= nominated.items())
 
 
 class GroupAttempts:
@@ -98,39 +136,23 @@ class GroupAttempts:
     ) -> RootDecision:
         """Ties are drawn anew only after an error. So the same cluster gives the same message in each attempt."""
         finder, cluster = self._parts.profiles.finders[entry.profile], self._parts.cluster
+        if (journal := self._parts.journal) is not None:
+            journal.catch_up()
         with GroupSearch(finder, cluster, entry.members, entry.consecutive_errors_count, progress) as search:
-            if isinstance(extenders, GroupConsultation) and (extenders.has_begun or any(map(search.may_fit, leaves))):
-                extenders.ask(self._parts.profiles.config.extenders, finder.profile, entry.members)
-                search.greedy.extenders = extenders
+            if isinstance(extenders, GroupConsultation):
+                search.consult(extenders, self._parts.profiles.config.extenders, leaves)
             if self._rests.is_resting(entry.root.namespace, self._parts.tasks.now_s):
                 search.look_ahead_steps = BRIEF_LOOK_AHEAD_STEPS
-            decision = place_root(search, entry.root, leaves)
-            key, nominated = entry.root.key, search.greedy.nominated
-            if decision.status.ok and self._evictions.spoils_plan(key, decision, nominated):
-                search.trial.undo_to(0)
-                decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
+            cycle = GroupCycle(search, entry.root, leaves, self._evictions.rounds.get(entry.root.key), progress)
+            decision, result = cycle.decide() if journal is None else journal.decide_group(cycle)
             if decision.status.ok:
                 search.keep()
-                return replace(decision, nominations=nominated) if key in self._evictions.rounds else decision
-            return self._post_filter(entry, search, decision, progress)
-
-    def _post_filter(
-        self, entry: GroupEntry, search: GroupSearch, decision: RootDecision, progress: Progress
-    ) -> RootDecision:
-        """A search that finds victims causes no rest, because the group must be tried as soon as they are gone."""
-        groups = self._parts.cluster.groups
-        if groups is None or decision.status.code is not Code.UNSCHEDULABLE:
-            self._start_rest(entry, search)
+                return decision
+            if result is not None and result.status.ok:
+                self._evictions.start(entry, result)
+            if result is None or result.is_ongoing or not result.victims:  # else it is due when its victims are gone
+                self._start_rest(entry, search)
             return decision
-        if search.greedy.extenders:
-            search.greedy.extenders.is_what_if = True
-        last_round = self._evictions.rounds.get(entry.root.key)
-        result = run_pod_group_post_filter(GroupWhatIf(search, groups, entry.root, decision, last_round, progress))
-        if result.status.ok:
-            self._evictions.start(entry, result)
-        if result.is_ongoing or not result.victims:
-            self._start_rest(entry, search)
-        return after_post_filter(decision, result)
 
     def _start_rest(self, entry: GroupEntry, search: GroupSearch) -> None:
         work = search.greedy.steps, search.looked_ahead_steps, search.greedy.elapsed_s

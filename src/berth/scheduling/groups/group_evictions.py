@@ -3,10 +3,9 @@
 A group has at most one round. It is not gated meanwhile, because it may find room elsewhere.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
-from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.cluster.groups import Form, GroupKey
 from berth.cluster.preemption_rounds import PreemptionRound
@@ -16,7 +15,6 @@ from berth.log_lines import preemption
 from berth.queueing.group_entries import GroupEntry
 from berth.scheduling.assembly import Parts
 from berth.scheduling.evictions import Evictions, grace_s
-from berth.scheduling.groups.decision import RootDecision
 from berth.scheduling.instructions import PatchPodStatus
 
 _ALL_NODES: Final = "cluster"
@@ -66,13 +64,6 @@ class GroupEvictions:
             cluster.preemption_backoff.evicted_for(member.pod)
             displaced += self._evictions.displace(result.nominations[member.uid], priority)
         self._tasks.start(self._preempt(root.key, new, eviction, displaced))
-
-    def spoils_plan(self, key: GroupKey, decision: RootDecision, nominated: Mapping[PodUid, str]) -> bool:
-        """True if only some members would start, and on other nodes. The others might then need further victims."""
-        if key not in self.rounds or not self.rounds[key].victims_left(self._cluster):
-            return False
-        assigned = {each.member.uid: each.node_name for each in decision.assignments}
-        return not (nominated.keys() <= assigned.keys() or assigned.items() <= nominated.items())
 
     async def _preempt(
         self, key: GroupKey, plan: PreemptionRound, eviction: Eviction, displaced: Sequence[Pod]

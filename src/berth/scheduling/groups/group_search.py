@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from berth.cluster.cache import Cluster
 from berth.cluster.columns import Rows
 from berth.cluster.pods import PodInfo
+from berth.config.types import Extender
 from berth.framework.run import guarded
 from berth.framework.status import Code, unschedulable
 from berth.framework.unfinished import Progress
@@ -23,6 +24,7 @@ from berth.scheduling.groups.causes import cause_of_bounds, unproven
 from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
 from berth.scheduling.groups.greedy import Greedy, final, is_rejected_by
 from berth.scheduling.groups.look_ahead import LookAhead
+from berth.scheduling.groups.member_extenders import GroupConsultation
 from berth.scheduling.trial import Trial
 
 _BUDGET_STEPS: Final = 512  # plus two per member
@@ -49,7 +51,7 @@ class GroupSearch:
         attempt: int,
         progress: Progress | None = None,
     ) -> None:
-        self.finder, self.cluster, self._members = finder, cluster, members
+        self.finder, self.cluster, self.members = finder, cluster, members
         self.trial = Trial(cluster, finder.profile, finder.steps)
         self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
         self.look_ahead_steps, self.looked_ahead_steps = _LOOK_AHEAD_STEPS + len(members), 0
@@ -58,7 +60,7 @@ class GroupSearch:
 
     def __enter__(self) -> Self:
         nominations = self.cluster.nominations
-        for member in self._members if nominations else ():
+        for member in self.members if nominations else ():
             if node_name := nominations.node_of(member.uid):
                 self.greedy.nominated[member.uid] = node_name
                 nominations.delete(member.uid)
@@ -66,7 +68,7 @@ class GroupSearch:
 
     def __exit__(self, *fault: object) -> None:
         self.trial.undo_to(0)
-        for member in self._members if self.greedy.nominated else ():
+        for member in self.members if self.greedy.nominated else ():
             if not self.cluster.is_assumed(member.uid):
                 self.cluster.nominations.add(member, self.greedy.nominated.get(member.uid, ""))
         self.cluster.objects.released.clear()  # assumed within this block only, so no other pod waits for them
@@ -81,7 +83,7 @@ class GroupSearch:
 
     def renew_budget(self) -> None:
         """Preemption decides again, and counts its own steps."""
-        self._last_step = self.greedy.steps - self.looked_ahead_steps + _BUDGET_STEPS + 2 * len(self._members)
+        self._last_step = self.greedy.steps - self.looked_ahead_steps + _BUDGET_STEPS + 2 * len(self.members)
 
     def spend(self, steps: int) -> None:
         self.greedy.steps += steps
@@ -89,6 +91,12 @@ class GroupSearch:
     def needed(self, leaf: Leaf) -> int:
         """The number of queued members that must fit."""
         return max(1, leaf.min_count - leaf.scheduled) if self.finder.profile.placement_feasible else 1
+
+    def consult(self, extenders: GroupConsultation, configured: Sequence[Extender], leaves: Sequence[Leaf]) -> None:
+        """Use the answers of the extenders. If there is no room anyway, they are not asked. Raises `Unanswered`."""
+        if extenders.has_begun or any(map(self.may_fit, leaves)):
+            extenders.ask(configured, self.finder.profile, self.members)
+            self.greedy.extenders = extenders
 
     def may_fit(self, leaf: Leaf) -> bool:
         """False if the bounds prove that the cluster has no room."""

@@ -21,7 +21,7 @@ from berth.scheduling.groups.bounds import shape_of
 
 _NOT_OFFERED: Final = unschedulable("node(s) had no room when the extenders were asked").by(EXTENDER)
 
-_Replies = Mapping[str, int | Status]
+MemberReplies = Mapping[str, int | Status]
 """By the name of each offered node: its score, or the reason against it."""
 
 
@@ -29,19 +29,21 @@ class GroupConsultation(Consultation):
     """It stands for one member after the other.
 
     Attributes:
+        replies: by member. `ask` leaves out the members that have some.
         is_what_if: True during preemption. A node that was too full to be offered then passes, as for single pods.
     """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._members: dict[PodUid, Consultation | None] = {}
+        self.replies: dict[PodUid, MemberReplies] = {}
         self._asking: PodUid | None = None
-        self._last_replies: _Replies = {}
+        self._last_replies: MemberReplies = {}
         self.is_what_if = False
 
     @property
     def has_begun(self) -> bool:
-        return self._asking is not None
+        return self._asking is not None or bool(self.replies)
 
     def ask(self, configured: Sequence[Extender], profile: Profile, members: Iterable[PodInfo]) -> None:
         """Raises `Unanswered` until all answers are there, and `CycleError` if a required extender fails."""
@@ -49,21 +51,23 @@ class GroupConsultation(Consultation):
         for member in (each for each in members if each.uid not in self._members):
             if member.uid != self._asking:
                 self.forget()
-                self._asking, self._restarts = member.uid, 0
+                self._asking, self.restarts = member.uid, 0
             self._extenders, self.pod = interested(configured, member.pod), member.pod
-            self._members[member.uid] = _Answered(self, self._replies(profile, member)) if self._extenders else None
+            if self._extenders and member.uid not in self.replies:
+                self.replies[member.uid] = self._replies(profile, member)
+            self._members[member.uid] = _Answered(self, self.replies[member.uid]) if self._extenders else None
 
     def of(self, member: PodInfo) -> Consultation | None:
         return self._members[member.uid]
 
-    def _replies(self, profile: Profile, member: PodInfo) -> _Replies:
+    def _replies(self, profile: Profile, member: PodInfo) -> MemberReplies:
         if not (self._having("filter") or self._having("prioritize")):
             return {}
         table = self._table
         rows, rejected = self.filter(np.flatnonzero(shape_of(profile, table, [member], table.live_rows()).slots))
         scores = self.prioritize(rows).tolist() if len(rows) > 1 else [0] * len(rows)
         by_row = (*zip(rows.tolist(), scores, strict=True), *rejected.items())
-        replies: _Replies = {table.name(row): reply for row, reply in by_row}
+        replies: MemberReplies = {table.name(row): reply for row, reply in by_row}
         if replies != self._last_replies:  # equal members mostly share one copy
             self._last_replies = replies
         return self._last_replies
@@ -72,7 +76,7 @@ class GroupConsultation(Consultation):
 class _Answered(Consultation):
     """The consultation of one member. Only `bind` still calls an extender."""
 
-    def __init__(self, group: GroupConsultation, replies: _Replies) -> None:
+    def __init__(self, group: GroupConsultation, replies: MemberReplies) -> None:
         super().__init__(group._extenders, group.pod, group._table, group.steps, group._send)  # noqa: SLF001 - same base
         self._group, self._replies = group, replies
 

@@ -1,0 +1,1 @@
+"""Recordings and dumps: their format, and how they are written, read and replayed."""

@@ -1,0 +1,166 @@
+"""`LineJournal`: turns the events and cycles of a scheduler into lines. It keeps references, and encodes nothing."""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.meta import PodKey
+from berth.cluster.cache import Cluster
+from berth.cluster.kinds import NODE, POD
+from berth.cluster.objects import Kind
+from berth.cluster.pods import PodInfo
+from berth.framework.group_interface import GroupPostFilterResult
+from berth.framework.status import Status
+from berth.framework.unfinished import CUT_SHORT, Progress
+from berth.plugins.dynamic_resources.allocator import REASON_TIMED_OUT
+from berth.records.assumptions import Assumptions
+from berth.records.extender_answers import answers_of
+from berth.records.lines import KINDS, DecisionLine, GroupInputs, Line, ObjectLine
+from berth.scheduling.assembly import Parts
+from berth.scheduling.binding_cycle import Placement
+from berth.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
+from berth.scheduling.extenders.consultation import Consultation
+from berth.scheduling.failures import Failure
+from berth.scheduling.find_nodes import Found, NodeFinder
+from berth.scheduling.groups.decision import RootDecision
+from berth.scheduling.groups.group_cycle import GroupCycle
+from berth.scheduling.groups.group_reports import name_of
+from berth.scheduling.schedule_one import run_cycle
+
+_NAMES = {kind.name: name for name, kind in KINDS.items()}
+
+
+class LineJournal:
+    """Implements `Journal`. After a reload, it calls *reloaded* before it writes the next line.
+
+    Attributes:
+        found: the feasible nodes in the last cycle of a single pod.
+    """
+
+    def __init__(
+        self, parts: Parts, write: Callable[[Line], None], reloaded: Callable[[], None] = lambda: None
+    ) -> None:
+        self._cluster, self._tasks, self._profiles = parts.cluster, parts.tasks, parts.profiles
+        self._write, self._reloaded, self._finders = write, reloaded, parts.profiles.finders
+        self._assumptions = Assumptions(parts.cluster)
+        self.found: Found | None = None
+
+    def close(self) -> None:
+        self.catch_up()
+        self._assumptions.close()
+
+    def catch_up(self) -> None:
+        self._assumptions.report(self._tasks.now_s, self._write)
+
+    def event_begins(self, event: CoreEvent, now_s: float) -> None:
+        self._assumptions.report(self._tasks.now_s, self._write)
+        if self._finders is not self._profiles.finders:
+            self._finders = self._profiles.finders
+            self._reloaded()
+        if isinstance(event, (ObjectUpdated, ObjectDeleted, Difference)) and (name := _NAMES.get(event.kind.name)):
+            obj = event.object
+            if isinstance(event, ObjectUpdated):
+                self._write(ObjectLine(t=now_s, kind=name, before=self._known_version(event.kind, obj), now=obj))
+            elif isinstance(event, ObjectDeleted):
+                self._write(ObjectLine(t=now_s, kind=name, gone=obj))
+            else:
+                self._write(ObjectLine(t=now_s, kind=name, now=obj, audit=event.label))
+
+    def run_cycle(
+        self,
+        finder: NodeFinder,
+        cluster: Cluster,
+        pod: PodInfo,
+        attempt: int,
+        extenders: Consultation | None = None,
+        *,
+        progress: Progress | None = None,
+    ) -> Placement | Failure:
+        self.catch_up()
+        start, found = finder.sampler.start, list[Found]()
+        outcome = run_cycle(finder, cluster, pod, attempt, extenders, progress=progress, on_found=found.append)
+        self.found = found[0] if found else None
+        line = self._line(pod.key, attempt, (pod,), extenders, progress)
+        if extenders and extenders.sample_start is not None:
+            start = extenders.sample_start
+        if isinstance(outcome, Placement):
+            line = _with_node(line, found[0])
+        else:
+            line = replace(line, node=outcome.nominated_node_name or "")
+            line = _with_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
+        self._write(replace(line, start=start, nomination=pod.pod.status.nominated_node_name))
+        return outcome
+
+    def decide_group(self, cycle: GroupCycle) -> tuple[RootDecision, GroupPostFilterResult | None]:
+        inputs, members, greedy = _group_inputs(cycle), cycle.search.members, cycle.search.greedy
+        decision, result = cycle.decide()
+        line = self._line(PodKey(name_of(cycle.root)), greedy.attempt, members, greedy.extenders, cycle.progress)
+        nodes = {each.member.key: each.node_name for each in decision.assignments}
+        if not decision.status.ok:
+            nominations = decision.nominations or {}
+            nodes = {each.key: nominations[each.uid] for each in members if each.uid in nominations}
+            line = _with_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
+        self._write(replace(line, nodes=nodes, group=inputs, cut_short=line.cut_short or greedy.is_out_of_time))
+        return decision, result
+
+    def _line(
+        self,
+        key: PodKey,
+        attempt: int,
+        pods: Iterable[PodInfo],
+        extenders: Consultation | None,
+        progress: Progress | None,
+    ) -> DecisionLine:
+        backoff, now_s = self._cluster.preemption_backoff, self._tasks.now_s
+        return DecisionLine(
+            t=now_s,
+            out="bind",
+            pod=key,
+            attempt=attempt,
+            gets=self._assumptions.reserved(),
+            cut_short=progress is not None and CUT_SHORT in progress.kept,
+            refused=tuple(each.key for each in pods if backoff.must_wait(each.pod, now_s)) if backoff else (),
+            extenders=None if extenders is None else answers_of(extenders),
+        )
+
+    def _known_version(self, kind: Kind[Any], obj: Any) -> str:
+        cluster, meta = self._cluster, obj.metadata
+        known: Any
+        if kind is POD:
+            known = cluster.newest(obj)
+        else:
+            known = cluster.node(meta.name) if kind is NODE else cluster.objects.get(kind, meta.name, meta.namespace)
+        return known.metadata.resource_version if known else ""
+
+
+def _with_node(line: DecisionLine, found: Found) -> DecisionLine:
+    if found.scored is None:
+        return replace(line, node=found.node_name, fits=1, best=1)
+    totals = found.scored.totals
+    score = totals.item(totals.argmax())
+    best = int(np.count_nonzero(totals == score))
+    return replace(line, node=found.node_name, fits=len(totals), best=best, score=score)
+
+
+def _with_failure(line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> DecisionLine:
+    keys, message = tuple(sorted(each.key for each in victims)), status.message
+    out = "preempt" if keys else "wait" if status.rejected else "error"
+    return replace(
+        line, out=out, victims=keys, message=message, cut_short=line.cut_short or REASON_TIMED_OUT in message
+    )
+
+
+def _group_inputs(cycle: GroupCycle) -> GroupInputs:
+    cluster, last = cycle.search.cluster, cycle.last_round
+    inputs = GroupInputs(
+        root=cycle.root.key,
+        members=tuple(each.key for each in cycle.search.members),
+        minimums={leaf.group.key: leaf.min_count for leaf in cycle.leaves},
+        look_ahead=cycle.search.look_ahead_steps,
+    )
+    if last is None:
+        return inputs
+    planned = {uid: "" if last.has_changed(cluster, uid) else node.metadata.name for uid, node in last.nodes.items()}
+    return replace(inputs, awaited=tuple(each.uid for each in last.victims_left(cluster)), planned=planned)

@@ -1,0 +1,136 @@
+"""The files of a recording: JSON lines in zstd. Readers also take plain JSON lines, and unfinished files."""
+
+import io
+import os
+import re
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from itertools import count
+from pathlib import Path
+from typing import IO, Final, NamedTuple
+
+import msgspec
+import zstandard
+
+from berth.records.encoding import decode_line
+from berth.records.lines import Header, Line, StateEnd
+
+_NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
+_ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
+_PLAIN_START: Final = b'{"v":'
+_MAX_LINE_BYTES: Final = 128 << 20  # a few bytes of zstd can unpack to any size
+
+
+class RecordingError(Exception):
+    """The text names the place and the rule."""
+
+
+class IncompleteStateError(RecordingError):
+    """The writer of a segment has not reached the end of the state. Other segments may be whole."""
+
+
+class Segment(NamedTuple):
+    """A file, or the *data* of one."""
+
+    place: str
+    data: bytes | None = None
+
+    def header(self) -> Header:
+        return next(line for _, line in self.lines() if isinstance(line, Header))
+
+    def lines(self) -> Iterator[tuple[int, Line]]:
+        """Each line with its number. The first is a `Header`. Raises `RecordingError`."""
+        number, has_state = 1, False
+        try:
+            with Path(self.place).open("rb") if self.data is None else io.BytesIO(self.data) as file:
+                stream = _unpacked(file)
+                for number in count(1):
+                    text = stream.readline(_MAX_LINE_BYTES)
+                    if not text.endswith(b"\n"):
+                        break
+                    line = decode_line(text)
+                    if isinstance(line, Header) != (number == 1):
+                        raise RecordingError(f'{self.place}:{number}: only the first line must have the key "v"')
+                    has_state = has_state or isinstance(line, StateEnd)
+                    yield number, line
+        except OSError as error:
+            raise RecordingError(f"{self.place}: {error.strerror or error}") from error
+        except (msgspec.DecodeError, zstandard.ZstdError, UnicodeDecodeError, RecursionError) as error:
+            raise RecordingError(f"{self.place}:{number}: this is no line of a recording: {error}") from error
+        if len(text) == _MAX_LINE_BYTES:
+            raise RecordingError(f"{self.place}:{number}: a line must be shorter than {_MAX_LINE_BYTES >> 20} MiB")
+        if not has_state:
+            raise IncompleteStateError(f"{self.place}:{number}: the file ends before the state of the cluster is whole")
+
+
+def _unpacked(file: IO[bytes]) -> IO[bytes]:
+    is_packed = file.read(len(_ZSTD_START)) == _ZSTD_START
+    file.seek(0)
+    if not is_packed:
+        return file
+    return io.BufferedReader(zstandard.ZstdDecompressor().stream_reader(file, read_across_frames=True))
+
+
+def is_recording(path: Path) -> bool:
+    """True for a dump, a segment, or a folder of segments. Raises `OSError`."""
+    if not path.is_file():
+        return path.is_dir() and bool(_files(path))
+    with path.open("rb") as file:
+        return file.read(len(_PLAIN_START)).startswith((_ZSTD_START, _PLAIN_START))
+
+
+def segments_of(path: Path) -> list[Segment]:
+    """The oldest first. Raises `RecordingError` if there are none."""
+    try:
+        files = _files(path) if path.is_dir() else [path]
+    except OSError as error:
+        raise RecordingError(f"{path}: {error.strerror}") from error
+    if not files:
+        raise RecordingError(f"{path}: the folder has no recording; only the leader writes one, with --record")
+    return [Segment(str(file)) for file in files]
+
+
+def _files(folder: Path) -> list[Path]:
+    return sorted(file for file in folder.iterdir() if _NAME.fullmatch(file.name))
+
+
+def compress(data: bytes) -> bytes:
+    return zstandard.compress(data)
+
+
+def open_private(path: Path | str, mode: str) -> IO[bytes]:
+    """A new file gets the mode 0600."""
+    return open(path, mode, opener=lambda name, flags: os.open(name, flags, 0o600))
+
+
+class SegmentWriter:
+    """Writes one segment, and deletes the oldest ones to stay within *limit_bytes*. All calls may raise `OSError`."""
+
+    def __init__(self, folder: Path, start_s: float, limit_bytes: int) -> None:
+        self._older = {file: file.stat().st_size for file in _files(folder)}
+        self._file = open_private(folder / f"{datetime.fromtimestamp(start_s, UTC):%Y%m%dT%H%M%S.%f}Z.jsonl.zst", "xb")
+        self._compressor = zstandard.ZstdCompressor().compressobj()
+        self._limit_bytes, self.size_bytes = limit_bytes, 0
+
+    def write(self, data: bytes) -> None:
+        """Afterwards, a reader finds all of *data*. Raises `RecordingError` if this segment alone is too large."""
+        self._append(self._compressor.compress(data) + self._compressor.flush(zstandard.COMPRESSOBJ_FLUSH_BLOCK))
+
+    def close(self) -> None:
+        with self._file:
+            self._append(self._compressor.flush())
+
+    def abandon(self) -> None:
+        """Close the file after an error. Readers find its whole lines."""
+        self._file.close()
+
+    def _append(self, packed: bytes) -> None:
+        self.size_bytes += len(packed)
+        if self.size_bytes > self._limit_bytes:
+            raise RecordingError(f"one file needs more than the {self._limit_bytes} bytes of --record-size")
+        while self.size_bytes + sum(self._older.values()) > self._limit_bytes:
+            oldest = next(iter(self._older))
+            oldest.unlink(missing_ok=True)
+            del self._older[oldest]
+        self._file.write(packed)
+        self._file.flush()

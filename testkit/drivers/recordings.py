@@ -1,0 +1,62 @@
+"""Records schedulers in memory, and replays them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from testkit.builders.config import decoded, features_of, row_of
+
+from berth.config.effective import EffectiveConfig
+from berth.records.capture import capture
+from berth.records.encoding import LineEncoder
+from berth.records.line_journal import LineJournal
+from berth.records.lines import DecisionLine, Header, Line
+from berth.records.replay import Replay
+from berth.records.segments import Segment
+from berth.scheduling.scheduler import Scheduler
+
+
+class Tape:
+    """Lines are encoded only at the end. So a line that refers to changing state makes a test fail."""
+
+    def __init__(self, scheduler: Scheduler, minor: str = "1.37") -> None:
+        self.scheduler, self._minor = scheduler, minor
+        self._segments: list[tuple[Any, list[Line]]] = []
+        self._journal = scheduler.parts.journal = LineJournal(scheduler.parts, self._add, self.cut)
+        self.cut()
+
+    def _add(self, line: Line) -> None:
+        self._segments[-1][1].append(line)
+
+    def cut(self) -> None:
+        """Begin a segment."""
+        self._journal.catch_up()
+        self._segments.append((capture(self.scheduler, self._minor, self.scheduler.parts.tasks.now_s), []))
+
+    def decisions(self) -> list[DecisionLine]:
+        return [line for _, lines in self._segments for line in lines if isinstance(line, DecisionLine)]
+
+    def data(self) -> list[bytes]:
+        self._journal.catch_up()
+        self._segments, encode = [(list(state), lines) for state, lines in self._segments], LineEncoder().encode
+        return [b"".join(map(encode, state + lines)) for state, lines in self._segments]
+
+    def replay(self, config: dict[str, Any] | None = None) -> Replay:
+        return replayed([Segment(f"segment-{i}", data) for i, data in enumerate(self.data())], config)
+
+    def check(self) -> None:
+        """All decisions must be repeated, and be equal."""
+        replay = self.replay()
+        assert [each.sentence for each in replay.differences] == []
+        assert [note for note in replay.notes if "failed" in note] == []
+        assert (replay.repeated.total(), replay.skipped) == (len(self.decisions()), {})
+
+
+def replayed(segments: list[Segment], config: dict[str, Any] | None = None) -> Replay:
+    def config_of(header: Header) -> EffectiveConfig:
+        row, chosen = row_of(header.minor), decoded(config or header.config, minor=header.minor, gates=header.gates)
+        return EffectiveConfig(row, features_of(row, header.gates), chosen, ())
+
+    replay = Replay(config_of, is_judging=config is not None, keep=None)
+    replay.run(segments)
+    return replay
