@@ -14,6 +14,7 @@ import zstandard
 
 from berth.records.encoding import decode_line
 from berth.records.lines import Header, Line, StateEnd
+from berth.worlds.snapshot import InputError
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
@@ -21,8 +22,8 @@ _PLAIN_START: Final = b'{"v":'
 _MAX_LINE_BYTES: Final = 128 << 20  # a few bytes of zstd can unpack to any size
 
 
-class RecordingError(Exception):
-    """The text names the place and the rule."""
+class RecordingError(InputError):
+    """A dump or a recording cannot be read or written."""
 
 
 class IncompleteStateError(RecordingError):

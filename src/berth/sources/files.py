@@ -11,7 +11,10 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, parse_time, without
+from berth.records.moments import read_moment
+from berth.records.segments import is_recording
 from berth.sources.manifests import ManifestReader
+from berth.sources.recorded import snapshot_of
 from berth.worlds.snapshot import DEFAULT_NOW_S, InputError, Snapshot
 from berth.worlds.world_server import ROLLED_OUT
 
@@ -39,11 +42,14 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
     )
 
 
-def read_source(name: str, namespace: str, at: str) -> Snapshot:
+def read_source(name: str, namespace: str, at: str, pod: str = "") -> Snapshot:
+    """See `read_moment` for *at* and *pod*."""
     reader, origin = ManifestReader(namespace), "standard input" if name == "-" else name
     try:
         if name == "-":
             reader.read(_unpacked(sys.stdin.buffer.read(), origin), origin)
+        elif is_recording(Path(name)):
+            return snapshot_of(read_moment(Path(name), at, pod), name)
         elif Path(name).is_dir():
             _read_folder(Path(name), reader)
         else:
