@@ -37,6 +37,7 @@ class Repair(Part, frozen=True):
         node: the pod's node in the proof.
         fits: the number of feasible nodes in the proof.
         fails: the nearest amount that does not help.
+        commands: shell lines that make the changes.
     """
 
     kind: str
@@ -47,15 +48,20 @@ class Repair(Part, frozen=True):
     node: str = ""
     fits: int = 0
     fails: int | None = None
+    commands: tuple[str, ...] = ()
 
 
 class Verdict(Part, frozen=True):
-    """The rejection by one plugin. *reasons* are upstream's texts, and *detail* is ours."""
+    """The rejection by one plugin. *reasons* are upstream's texts, and *detail* is ours.
+
+    If PreFilter has rejected the *whole_pod*, the event quotes the reasons without a number of nodes.
+    """
 
     plugin: str
     code: str
     reasons: tuple[str, ...]
     detail: str = ""
+    whole_pod: bool = False
 
 
 class NodeKind(Part, frozen=True):
@@ -63,8 +69,8 @@ class NodeKind(Part, frozen=True):
 
     Attributes:
         names: the nearest node first. Empty if the caller may not list nodes.
-        no: all rejections; none if the pod fits. The event counts only the first. Details are about the first node.
-        free: for each requested resource, the free amounts in the order of *names*.
+        no: all rejections; none if the pod fits. The event counts only the first.
+        free: for each resource that some node lacks, the free amounts in the order of *names*.
     """
 
     count: int

@@ -214,6 +214,9 @@ class Victims(msgspec.Struct, frozen=True):
     violations: int
 
 
+LEVEL_NODES: Final = StateKey[int]("LevelNodes")
+"""Set by PostFilter in a question: the number of other nodes whose victims differ only in their age."""
+
 REVIEW_VICTIMS: Final = StateKey[Callable[[Mapping[str, Victims]], Mapping[str, Victims]]](EXTENDER)
 """Set during PostFilter if extenders have a say. The function takes and returns candidates by node name."""
 

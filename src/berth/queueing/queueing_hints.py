@@ -108,6 +108,9 @@ class QueueingHints:
         self._by_profile, self._observer = by_profile, observer
         self._by_event: dict[ClusterEvent, EventHints] = {}
 
+    def events_of(self, profile: str, plugins: set[str]) -> list[ClusterEvent]:
+        return [each.event for plugin, each in self._by_profile.get(profile, ()) if plugin in plugins]
+
     def matching(self, event: ClusterEvent) -> EventHints:
         found = self._by_event.get(event)
         if found is None:

@@ -18,7 +18,7 @@ from berth.cluster.groups import Groups
 from berth.cluster.pods import PodInfo
 from berth.framework.cycle_state import CycleState
 from berth.framework.group_interface import GroupPostFilterResult
-from berth.framework.interface import Plugin
+from berth.framework.interface import LEVEL_NODES, Plugin
 from berth.framework.profile import Profile
 from berth.framework.run import guarded
 from berth.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
@@ -48,6 +48,7 @@ class Attempt(msgspec.Struct, frozen=True):
         fits: the number of feasible nodes.
         nominated: the node on which the *victims* make room.
         violations: the victims that exceed a disruption budget.
+        level_nodes: see `LEVEL_NODES`.
         post_filter: the message of PostFilter.
         gated_by: the plugin whose PreEnqueue rejects the pod.
         cause: the reason why the pod's group, or a part of it, waits.
@@ -60,6 +61,7 @@ class Attempt(msgspec.Struct, frozen=True):
     nominated: str = ""
     victims: tuple[PodInfo, ...] = ()
     violations: int = 0
+    level_nodes: int = 0
     post_filter: str = ""
     gated_by: str = ""
     cause: Cause | None = None
@@ -189,7 +191,11 @@ class Questions:
         attempt = Attempt(failure.status, post_filter=(failure.fit_error or outcome).post_filter_message)
         if eviction := failure.eviction or failure.awaited:
             return replace(
-                attempt, nominated=eviction.node_name, victims=eviction.victims, violations=eviction.violations
+                attempt,
+                nominated=eviction.node_name,
+                victims=eviction.victims,
+                violations=eviction.violations,
+                level_nodes=state.get(LEVEL_NODES) or 0,
             )
         return attempt
 

@@ -51,7 +51,7 @@ _LOG = logging.getLogger(__name__)
 
 MAX_BINDINGS: Final = 32  # each may take a connection, and opening one costs more than a binding
 _FLUSH_S: Final = 1.0
-_LEFTOVER_FLUSH_S: Final = 30.0
+LEFTOVER_FLUSH_S: Final = 30.0
 
 
 class SchedulerCounts(msgspec.Struct, frozen=True):
@@ -233,7 +233,7 @@ class Scheduler:
             _guarded(self._user_plugins.each_second)
             _guarded(self._reconfiguration.retire_plugins)
         if now_s >= self._leftover_flush_at_s:
-            self._leftover_flush_at_s = (now_s // _LEFTOVER_FLUSH_S + 1) * _LEFTOVER_FLUSH_S
+            self._leftover_flush_at_s = (now_s // LEFTOVER_FLUSH_S + 1) * LEFTOVER_FLUSH_S
             _guarded(self._parts.queue.flush_unschedulable_leftover)
             if commits := self._attempts.group_commits:
                 _guarded(commits.reports.find_unmarked)

@@ -40,6 +40,11 @@ def pick_candidate(found: DryRun, candidates: Indices) -> int:
     return _least_loss(candidates, losses_of(found))
 
 
+def num_level(found: DryRun, node: int) -> int:
+    """The other candidates that equal *node* in all criteria but the last."""
+    return int(np.all([each[found.candidates] == each[node] for each in losses_of(found)[:-1]], axis=0).sum()) - 1
+
+
 def losses_of(found: DryRun) -> tuple[Amounts, ...]:
     ranked, victims = found.ranked, np.flatnonzero(found.is_victim)
     nodes, priorities, starts_us = ranked.pods.nodes[victims], ranked.priorities[victims], ranked.starts_us[victims]

@@ -24,11 +24,17 @@ from berth.config.plugin_args import DefaultPreemptionArgs
 from berth.framework.cycle_state import CycleState
 from berth.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.framework.handle import Handle
-from berth.framework.interface import REVIEW_VICTIMS, Eviction, NodeStatuses, PostFilterResult, Victims
+from berth.framework.interface import LEVEL_NODES, REVIEW_VICTIMS, Eviction, NodeStatuses, PostFilterResult, Victims
 from berth.framework.status import SUCCESS, Code, PluginError, Status, error, histogram, unresolvable, unschedulable
 from berth.log_lines import preemption
 from berth.plugins.default_preemption.dry_run import DryRun, select_victims
-from berth.plugins.default_preemption.pick_node import num_candidates, pick_candidate, pick_reviewed, sample_candidates
+from berth.plugins.default_preemption.pick_node import (
+    num_candidates,
+    num_level,
+    pick_candidate,
+    pick_reviewed,
+    sample_candidates,
+)
 from berth.plugins.default_preemption.ranking import Ranking
 from berth.plugins.helpers.event_objects import assigned_pod, required
 
@@ -141,6 +147,8 @@ class DefaultPreemption:
         violations = found.violations()
         if review is None:  # the dry run covers all nodes anyway, so by default the best of all is chosen
             node = pick_candidate(found, found.candidates if self._args == _DEFAULT_ARGS else self._sampled(pod, found))
+            if self._cluster.in_question:
+                state.write(LEVEL_NODES, num_level(found, node))
             return self._evict(pod, self._table.name(rows.item(node)), found.victims(node), violations.item(node))
         offered: dict[str, Victims] = {
             self._table.name(rows.item(node)): Victims(found.victims(node), violations.item(node))

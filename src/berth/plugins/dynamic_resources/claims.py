@@ -89,7 +89,7 @@ def find_claims(pod: Pod, known: DeviceClaims, *, of_groups: bool = False) -> tu
     With *of_groups*, a generated claim may belong to the pod's PodGroup.
     """
     claims: list[ResourceClaim] = []
-    generated = _generated_names(pod)
+    generated = generated_names(pod)
     for entry in pod.spec.resource_claims:
         is_generated = entry.resource_claim_name is None
         if is_generated and entry.resource_claim_template_name is None:
@@ -112,13 +112,13 @@ def find_claims(pod: Pod, known: DeviceClaims, *, of_groups: bool = False) -> tu
 
 def group_claim_names(pod: Pod, of_group: Sequence[PodResourceClaim]) -> set[str | None]:
     """The claims whose entry in the pod equals an entry of its PodGroup."""
-    generated = _generated_names(pod)
+    generated = generated_names(pod)
     return {
         each.resource_claim_name or generated.get(each.name) for each in of_group if each in pod.spec.resource_claims
     }
 
 
-def _generated_names(pod: Pod) -> dict[str, str | None]:
+def generated_names(pod: Pod) -> dict[str, str | None]:
     return {each.name: each.resource_claim_name for each in reversed(pod.status.resource_claim_statuses)}
 
 

@@ -38,7 +38,9 @@ REASON_AFFINITY: Final = "node(s) didn't match pod affinity rules"
 REASON_ANTI_AFFINITY: Final = "node(s) didn't match pod anti-affinity rules"
 REASON_EXISTING_ANTI_AFFINITY: Final = "node(s) didn't satisfy existing pods anti-affinity rules"
 
-_REQUIRED: Final = StateKey[RequiredState]("PreFilterInterPodAffinity", is_brief=True, missing=f"error {NOT_FOUND}")
+REQUIRED_STATE: Final = StateKey[RequiredState](
+    "PreFilterInterPodAffinity", is_brief=True, missing=f"error {NOT_FOUND}"
+)
 _PREFERRED: Final = StateKey[PreferredState]("PreScoreInterPodAffinity", is_brief=True)
 
 
@@ -86,12 +88,12 @@ class InterPodAffinity:
         found = required_state(self._table, self._namespaces, pod)
         if found is None:
             return SKIP_FILTER
-        state.write(_REQUIRED, found)
+        state.write(REQUIRED_STATE, found)
         return ALL_NODES
 
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
         del pod
-        return state.read(_REQUIRED).filter(nodes)
+        return state.read(REQUIRED_STATE).filter(nodes)
 
     def rejection(self, code: int) -> Status:
         return self._rejections[code]

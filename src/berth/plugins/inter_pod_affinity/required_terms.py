@@ -68,7 +68,7 @@ class RequiredState(msgspec.Struct, eq=False):
         def reject(where: Mask, code: int) -> None:
             np.maximum(codes, where.view(np.int8) * np.int8(code), out=codes)  # faster than assigning by a mask
 
-        carriers = nodes.from_movable(self, self._carriers)
+        carriers = nodes.from_movable(self, self.carriers)
         for key in self.existing_anti_affinity.keys() | carriers.keys():
             change = nodes.change((self, EXISTING_ANTI_AFFINITY, key), carriers.get(key, _NO_CARRIERS).__getitem__)
             reject(self._any_in_domain(nodes, key, self.existing_anti_affinity, change), EXISTING_ANTI_AFFINITY)
@@ -120,7 +120,7 @@ class RequiredState(msgspec.Struct, eq=False):
             known.update(zip(new, counts.tolist(), strict=True))
         return known
 
-    def _carriers(self, others: Sequence[PodInfo]) -> Mapping[str, Counter[PodInfo]]:
+    def carriers(self, others: Sequence[PodInfo]) -> Mapping[str, Counter[PodInfo]]:
         """Topology key -> for each of *others*, the number of its anti-affinity terms that match the pod."""
         meta = self.pod.pod.metadata
         found: defaultdict[str, Counter[PodInfo]] = defaultdict(Counter)

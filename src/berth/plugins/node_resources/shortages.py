@@ -20,6 +20,8 @@ from berth.framework.interface import Rejections
 from berth.framework.status import SUCCESS, Code, PluginError, Status
 
 NATIVE: Final = (CPU, MEMORY, EPHEMERAL_STORAGE)
+TOO_MANY_PODS: Final = "Too many pods"
+INSUFFICIENT: Final = "Insufficient "
 _POD_SLOT: Final[tuple[str, ...]] = ()  # stands for "too many pods" in place of resource names
 _MAX_CODE: Final = int(np.iinfo(np.int16).max)
 _CACHED_REASONS: Final = 4096  # over all codes
@@ -160,7 +162,7 @@ class ShortageCodes:
         extended = self._extensions.get(key)
         if extended is None:
             before = self.statuses[code]
-            reasons = ["Too many pods"] if names == _POD_SLOT else [f"Insufficient {name}" for name in names]
+            reasons = [TOO_MANY_PODS] if names == _POD_SLOT else [INSUFFICIENT + name for name in names]
             worst = max(before.code, Code.UNSCHEDULABLE_AND_UNRESOLVABLE if too_small else Code.UNSCHEDULABLE)
             extended = self._extensions[key] = self._code_of(Status(worst, (*before.reasons, *reasons)))
         return extended

@@ -34,7 +34,7 @@ from berth.plugins.pod_topology_spread.spread_hints import SpreadHints
 REASON: Final = "node(s) didn't match pod topology spread constraints"
 REASON_MISSING_LABEL: Final = f"{REASON} (missing required label)"
 
-_HARD: Final = StateKey[list[HardConstraint]]("PreFilterPodTopologySpread", is_brief=True)
+HARD_STATE: Final = StateKey[list[HardConstraint]]("PreFilterPodTopologySpread", is_brief=True)
 _SOFT: Final = StateKey[SoftState]("PreScorePodTopologySpread", is_brief=True)
 
 
@@ -75,11 +75,11 @@ class PodTopologySpread:
             HardConstraint(each, domains, domains.sums(matching_pods(self._table, pod, each)))
             for each, domains in zip(constraints, self._finder.of(pod, constraints, need_all=True), strict=True)
         ]
-        state.write(_HARD, counted)
+        state.write(HARD_STATE, counted)
         return ALL_NODES
 
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
-        first, *others = state.read(_HARD)
+        first, *others = state.read(HARD_STATE)
         codes = first.filter(pod, nodes, self._table)
         for constraint in others:
             codes = np.where(codes == 0, constraint.filter(pod, nodes, self._table), codes)

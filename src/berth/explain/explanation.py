@@ -1,0 +1,237 @@
+"""`explain`: asks the core about one pod, and builds the document. It searches for no repairs."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.cluster.cache import PlacedPod
+from berth.explain import pod_facts
+from berth.explain.document import VERSION, Because, Explanation, Repair, State
+from berth.explain.node_scores import choice_text, node_scores
+from berth.explain.obstacles import Obstacle
+from berth.explain.survey import Survey
+from berth.explain.words import SEES_ALL, Viewer, counted, listed, sentence
+from berth.framework.status import Status
+from berth.scheduling.filters import CycleError
+from berth.scheduling.groups.decision import Cause
+from berth.scheduling.questions import Attempt, Questions
+
+_JUST_NOW_S: Final = 1.0  # the time of a binding is known in whole seconds
+_CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
+_GROUP_ADVICE: Final = {
+    "no_object": "create the group",
+    "quorum": "create the missing members, or lower the group's minimum",
+    "gated_member": "release that member",
+    "mixed": "give all members the same value",
+    "invalid": "correct the group",
+    "size": "split the group",
+    "later": "wait for that attempt",
+}
+
+
+def explain(
+    questions: Questions,
+    pod: Pod,
+    *,
+    repairs: Sequence[Repair] = (),
+    searched: str = "",
+    viewer: Viewer = SEES_ALL,
+    with_queue: bool = True,
+) -> Explanation:
+    """The first of the *repairs* gives the remedy, and its node gives the cause.
+
+    The queue of a copy says nothing about the real one. Clear *with_queue* then.
+    """
+    cluster, placed = questions.cluster, questions.cluster.placed(pod.uid)
+    if pod.status.phase in ("Succeeded", "Failed"):
+        return _about(pod, "ended", f"has ended in the phase {pod.status.phase}, and needs no node.")
+    if pod.metadata.deletion_timestamp and not placed:
+        return _about(pod, "ended", "is being deleted, and needs no node.")
+    with questions.asking():
+        found = _placed(questions, placed, viewer) if placed else _pending(questions, pod, repairs, viewer)
+    claims = *pod_facts.volume_claims(cluster, pod), *pod_facts.device_claims(cluster, pod)
+    return replace(
+        found,
+        repairs=tuple(repairs),
+        searched=searched,
+        queue=pod_facts.queue_place(questions, pod) if with_queue and not placed else None,
+        gates=pod_facts.gates(pod, questions.now_s),
+        claims=tuple(fact for fact, _ in claims),
+        group=pod_facts.group(cluster, pod),
+        nomination=None if placed else pod_facts.nomination(questions, pod, viewer),
+        limits=(*found.limits, *questions.limits(pod), *_limits(questions, pod, found)),
+    )
+
+
+def _about(pod: Pod, state: State, predicate: str) -> Explanation:
+    return Explanation(VERSION, pod.key, state, f"{pod.metadata.name} {predicate}", f"It {predicate}", Because(state))
+
+
+def _waits(pod: Pod, obstacle: Obstacle, repairs: Sequence[Repair]) -> Explanation:
+    """Only a proven repair is said to help."""
+    remedy = f"What helps: {repairs[0].text}." if repairs else f"Next step: {obstacle.advice}."
+    summary = f"{pod.metadata.name} waits: {obstacle.clause.removesuffix('.')}. {remedy}"
+    return Explanation(VERSION, pod.key, "waiting", summary, sentence(obstacle.clause), obstacle.because, remedy)
+
+
+def _last_message(pod: Pod) -> str:
+    """The message of the last failed attempt."""
+    failed = (it for it in pod.status.conditions if (it.type, it.status) == ("PodScheduled", "False"))
+    return next((it.message or it.reason for it in failed if it.reason != "SchedulingGated"), "")
+
+
+def _limits(questions: Questions, pod: Pod, found: Explanation) -> list[str]:
+    limits = []
+    if found.nodes and questions.cluster.group_of(pod):
+        limits.append("Nodes are judged for this pod alone. Its group is placed as a whole.")
+    if pod.spec.scheduling_group and not questions.features.enabled("GenericWorkload"):
+        limits.append("Its group is ignored, because the feature gate GenericWorkload is off.")
+    if found.because.kind == "no-scheduler":
+        limits.append("A scheduler with another configuration may exist. None has reported on this pod.")
+    if found.state in ("waiting", "fits") and " " in (last := _last_message(pod)) and last != found.message:
+        limits.append(f"The last real attempt ended with: {last}")
+    return limits
+
+
+# -- pods that have a node, or would get one ------------------------------------------------------------------------
+
+
+def _placed(questions: Questions, placed: PlacedPod, viewer: Viewer) -> Explanation:
+    pod, node = placed.info.pod, placed.node_name
+    state: State = "binding" if placed.assumed else "bound"
+    if pod.spec.scheduler_name not in questions.profiles or questions.cluster.node(node) is None:
+        why = f'the scheduler "{pod.spec.scheduler_name}"' if questions.cluster.node(node) else "this node"
+        return replace(_about(pod, state, f"is bound to {node}, but {why} is not known here."), node=node)
+    questions.cluster.hide(placed.info)
+    try:
+        found = _with_scores(questions, placed.info.on("").pod, node, viewer)
+    finally:
+        questions.cluster.show(placed.info)
+    is_best = bool(found.scores) and all(each.total <= found.scores[0].total for each in found.scores)
+    is_past = is_best and abs(questions.now_s - placed.info.scheduled_at_s) <= _JUST_NOW_S
+    text = choice_text(found.scores, is_past=is_past) if found.scores else ", but would not be placed there now."
+    text = f"{'is being bound' if placed.assumed else 'went'} to {node}{text}"
+    if waiting := questions.in_permit.get(pod.uid):
+        text += f" It waits in Permit for {listed(waiting.pending)}."
+    elif pod.status.phase == "Pending" and not (placed.assumed or is_past):
+        text += " Its kubelet has not started it yet: see its events."
+    limit = "Nodes are judged as they are now, without this pod. They may have changed since the decision."
+    return _worded(replace(found, limits=found.limits if is_past else (*found.limits, limit)), _about(pod, state, text))
+
+
+def _with_scores(questions: Questions, pod: Pod, node: str, viewer: Viewer) -> Explanation:
+    verdicts = questions.verdicts(pod)
+    found = replace(_about(pod, "fits", ""), node=node, nodes=Survey(questions, verdicts, viewer).node_kinds())
+    try:
+        scores = node_scores(questions, verdicts.pod, node, viewer)
+    except CycleError as fault:
+        return replace(found, limits=(f"There are no scores: {fault}.",))
+    weights = {plugin: verdicts.profile.weights[plugin] for each in scores[:1] for plugin in each.weighted}
+    return replace(found, scores=scores, weights=weights)
+
+
+def _worded(found: Explanation, words: Explanation) -> Explanation:
+    return replace(found, state=words.state, summary=words.summary, cause=words.cause, because=words.because)
+
+
+def _fitting(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) -> Explanation:
+    found, node = _with_scores(questions, pod, attempt.node_name, viewer), viewer.nodes([attempt.node_name])
+    text = f"fits on {counted(attempt.fits, 'node')}, and would go to {node}{choice_text(found.scores, is_past=False)}"
+    if attempt.assignments:
+        text = f"fits with its group, and would go to {node}."
+    elif attempt.fits == 1:
+        text = f"fits, and would go to {node}."
+    return _worded(found if viewer.sees_nodes else replace(found, node=""), _about(pod, "fits", text))
+
+
+# -- pods that wait ---------------------------------------------------------------------------------------------------
+
+
+def _pending(questions: Questions, pod: Pod, repairs: Sequence[Repair], viewer: Viewer) -> Explanation:
+    if pod.spec.scheduler_name not in questions.profiles:
+        obstacle = _without_profile(pod, list(questions.profiles))
+        return _waits(pod, obstacle, repairs if obstacle.because.kind == "no-scheduler" else ())
+    attempt = questions.attempt(pod)
+    if attempt.node_name:
+        return _fitting(questions, pod, attempt, viewer)
+    verdicts, preemption = questions.verdicts(pod), pod_facts.preemption(attempt, pod, viewer)
+    survey = Survey(questions, verdicts, viewer)
+    if attempt.gated_by:
+        obstacle = _of_gate(questions, pod, attempt)
+    elif attempt.victims and preemption:
+        clause = f"it fits after a preemption: {preemption.text}"
+        obstacle, repairs = Obstacle(Because("preemption"), clause, "wait until the victims have ended"), ()
+    else:
+        alone = (
+            _of_pod(questions, pod, verdicts.of_pod[0])
+            if verdicts.of_pod
+            else survey.cause(repairs[0].node if repairs else "")
+        )
+        obstacle = _of_group(questions, pod, attempt.cause, alone) or _of_attempt(questions, attempt.status)
+    message = "" if attempt.gated_by else attempt.status.message
+    if attempt.nominated and not viewer.sees_nodes:
+        message = message.replace(f"node {attempt.nominated},", "a node,")
+    return replace(_waits(pod, obstacle, repairs), message=message, nodes=survey.node_kinds(), preemption=preemption)
+
+
+def _without_profile(pod: Pod, known: Sequence[str]) -> Obstacle:
+    name = pod.spec.scheduler_name
+    if _last_message(pod):
+        clause = f'the scheduler "{name}" has found no node for it, by rules that are not known here'
+        return Obstacle(
+            Because("other-scheduler", subject=name), clause, "name that scheduler's configuration with --config"
+        )
+    clause = f'nobody schedules it: no scheduler here is called "{name}"'
+    advice = f"set spec.schedulerName to {listed(known, 'or')}, or start that scheduler"
+    return Obstacle(Because("no-scheduler", subject=name), clause, advice)
+
+
+def _of_gate(questions: Questions, pod: Pod, attempt: Attempt) -> Obstacle:
+    if pod.uid in questions.cluster.preemptions.gated:
+        return Obstacle(
+            Because("preemption"), "other pods are being evicted for it", "wait until the victims have ended"
+        )
+    if attempt.gated_by != "SchedulingGates":
+        return _of_pod(questions, pod, attempt.status.by(attempt.gated_by))
+    names = listed(gate.name for gate in pod.spec.scheduling_gates)
+    noun, it = ("gate", "it") if len(pod.spec.scheduling_gates) == 1 else ("gates", "them")
+    clause = f"it is held back on purpose by the {noun} {names}; whoever set {it} must remove {it}"
+    return Obstacle(Because("gate", subject=names), clause, f"remove the {noun} {names}")
+
+
+def _of_pod(questions: Questions, pod: Pod, status: Status) -> Obstacle:
+    """A rejection that holds for all nodes."""
+    claims = pod_facts.volume_claims if "Volume" in status.plugin else pod_facts.device_claims
+    for fact, advice in claims(questions.cluster, pod) if status.plugin in _CLAIM_PLUGINS else ():
+        if advice:
+            return Obstacle(Because("claim", subject=fact.name), f'its claim "{fact.name}" {fact.text}', advice)
+    if not status.rejected:
+        return _of_attempt(questions, status)
+    clause = f"the plugin {status.plugin or 'of PreFilter'} holds it back, whatever the node: {status.message}"
+    return Obstacle(Because("plugin", subject=status.plugin), clause, "remove this reason; more nodes do not help")
+
+
+def _of_group(questions: Questions, pod: Pod, cause: Cause | None, alone: Obstacle | None) -> Obstacle | None:
+    """If a member does not even fit alone, that says more. But an affinity may ask for another member."""
+    group = questions.cluster.group_of(pod)
+    if (
+        cause is None
+        or group is None
+        or (alone and cause.kind not in _GROUP_ADVICE and alone.because.kind != "affinity")
+    ):
+        return alone
+    is_incomplete = cause.kind in ("no_object", "quorum", "gated_member")
+    lack = cause.sentence.rpartition("; ")[2] if is_incomplete else cause.sentence
+    clause = f"its group {group.name} {'is not complete' if is_incomplete else 'cannot be placed'}: {lack}"
+    advice = _GROUP_ADVICE.get(cause.kind, "make room for the missing members, or lower the group's minimum")
+    return Obstacle(Because(f"group-{cause.kind.replace('_', '-')}", subject=group.name), clause, advice)
+
+
+def _of_attempt(questions: Questions, status: Status) -> Obstacle:
+    if not len(questions.cluster.table):
+        return Obstacle(Because("no-nodes"), "the cluster has no nodes", "add a node")
+    return Obstacle(
+        Because("error"), f"its attempt fails: {status.message}", "correct the object or plugin that it names"
+    )

@@ -1,0 +1,63 @@
+"""The scores of all feasible nodes by plugin, and the sentence on the choice among them."""
+
+from collections.abc import Sequence
+
+from berth.cluster.pods import PodInfo
+from berth.explain.document import NodeScores
+from berth.explain.words import Viewer, counted, listed
+from berth.framework.cycle_state import CycleState
+from berth.scheduling.find_nodes import Found
+from berth.scheduling.questions import Questions
+from berth.scheduling.verdicts import equal_columns
+
+
+def node_scores(questions: Questions, pod: PodInfo, node_name: str, viewer: Viewer) -> tuple[NodeScores, ...]:
+    """The named node first, then the best. Empty if that node is not feasible. Use it within `Questions.asking`.
+
+    Raises:
+        CycleError: a plugin failed.
+    """
+    finder, state, table = questions.finder(pod.pod), CycleState(None, questions.progress), questions.cluster.table
+    found, own = finder.schedule(state, pod, 1, in_full=True, within=table.live_rows()), table.row_of(node_name)
+    if not isinstance(found, Found) or (scored := found.scored) is None or own is None or own not in found.rows:
+        return ()
+    raw = {it.name: it.score(state, pod, found.rows) for it in finder.profile.score if it.name in scored.by_plugin}
+    alike = equal_columns([*raw.values(), -scored.totals])
+    alike.sort(key=lambda indices: own not in found.rows[indices])
+    scores = []
+    for indices in alike:
+        rows, first = sorted(found.rows[indices].tolist(), key=lambda row: row != own), indices.item(0)
+        scores.append(
+            NodeScores(
+                len(rows),
+                tuple(map(table.name, rows)) if viewer.sees_nodes else (),
+                scored.totals.item(first),
+                {plugin: each.item(first) for plugin, each in scored.by_plugin.items()},
+                {plugin: each.item(first) for plugin, each in raw.items()},
+                _siblings(pod, list(table.pods(rows[0]).values())) if len(rows) == 1 else "",
+            )
+        )
+    return tuple(scores)
+
+
+def _siblings(pod: PodInfo, there: Sequence[PodInfo]) -> str:
+    own, others = pod.pod.metadata, (each.pod.metadata for each in there)
+    names = [it.name for it in others if (it.namespace, it.controller_uid or "") == (own.namespace, own.controller_uid)]
+    return f"{listed(sorted(names))} {'is' if len(names) == 1 else 'are'} there" if names else ""
+
+
+def choice_text(scores: Sequence[NodeScores], *, is_past: bool) -> str:
+    """The end of a sentence that has just named the pod's node. *is_past* if the scores are those of the decision."""
+    if not scores:
+        return "."
+    total, verb = scores[0].total, "scored" if is_past else "scores"
+    equals = sum(each.count for each in scores if each.total == total) - 1
+    rival = next((each for each in scores if each.total != total), None)
+    if rival is None and not equals:
+        return ", the only node that fits."
+    text = f", which {verb} {total}{'' if is_past else ' now'}"
+    if equals and is_past:
+        text += f"; so did {counted(equals, 'other')}, and the lot fell on it"
+    elif equals:
+        text += f"; so {'does' if equals == 1 else 'do'} {counted(equals, 'other')}"
+    return f"{text}. {rival.names[0] if rival.names else 'Another node'} {verb} {rival.total}." if rival else f"{text}."

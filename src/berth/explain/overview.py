@@ -1,0 +1,32 @@
+"""Groups pods by the first sentences of their explanations."""
+
+from collections.abc import Callable, Hashable, Iterable
+
+from berth.api.pod import Pod
+from berth.explain.document import VERSION, Explanation, Overview, SharedCause
+from berth.explain.words import natural
+from berth.scheduling.questions import Questions
+
+
+def overview(questions: Questions, pods: Iterable[Pod], explain_one: Callable[[Pod], Explanation]) -> Overview:
+    """Of waiting pods that no rule can tell apart, only one is explained."""
+    known: dict[Hashable, list[str]] = {}
+    by_cause: dict[str, tuple[Explanation, list[str]]] = {}
+    for pod in sorted(pods, key=lambda pod: natural(pod.key)):
+        if (key := _inputs(questions, pod)) not in known:
+            found = explain_one(pod)
+            known[key] = by_cause.setdefault(found.cause if found.state != "fits" else "", (found, []))[1]
+        known[key].append(pod.key)
+    causes = (SharedCause(tuple(keys), example) for example, keys in by_cause.values())
+    return Overview(VERSION, tuple(sorted(causes, key=lambda cause: -len(cause.pods))))
+
+
+def _inputs(questions: Questions, pod: Pod) -> Hashable:
+    """The members of a gang differ in labels such as their index, but one attempt decides about all of them."""
+    cluster, info, group = questions.cluster, questions.info(pod), questions.cluster.group_of(pod)
+    is_special = cluster.placed(pod.uid) or cluster.nominations.node_of(pod.uid) or pod.metadata.deletion_timestamp
+    if is_special or pod.spec.node_name or info.volumes or pod.spec.resource_claims:
+        return pod.key
+    if group is not None:
+        return (group.key, info.spec_template) if len(group.pending) <= group.missing else pod.key
+    return info.template, tuple(pod.metadata.annotations.items())

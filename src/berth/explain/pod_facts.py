@@ -1,0 +1,163 @@
+"""The parts of an explanation that are about no single node: queue, preemption, gates, claims, group and nomination."""
+
+import math
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import Final
+
+from berth.api.json_objects import parse_time, rfc3339
+from berth.api.pod import Pod
+from berth.api.storage import SELECTED_NODE, WAIT_FOR_FIRST_CONSUMER
+from berth.cluster.cache import Cluster
+from berth.cluster.kinds import STORAGE_CLASS
+from berth.cluster.volumes import claims_of
+from berth.explain.document import Fact, Preemption, QueuePlace
+from berth.explain.words import Viewer, counted, duration_text, listed
+from berth.framework.events import Action, ClusterEvent
+from berth.plugins.default_preemption.dry_run import NO_VICTIMS
+from berth.plugins.default_preemption.plugin import terminating_victims
+from berth.plugins.dynamic_resources.claims import generated_names
+from berth.queueing.entries import QueueEntry
+from berth.queueing.queue import BACKOFF, UNSCHEDULABLE
+from berth.scheduling.questions import Attempt, Questions
+from berth.scheduling.scheduler import LEFTOVER_FLUSH_S
+
+_MISSING: Final = "does not exist"
+
+
+def queue_place(questions: Questions, pod: Pod) -> QueuePlace | None:
+    queue, groups, group = questions.queue, questions.cluster.groups, questions.cluster.group_of(pod)
+    entry = queue.get(pod.key)
+    if entry is None:
+        return QueuePlace("pending") if queue.is_in_flight(pod.uid) else None
+    place, profile, latest_s = "gated" if entry.gated else queue.place_of(pod.key), entry.profile, math.inf
+    if place == BACKOFF:
+        latest_s = entry.backoff_expiration_s + 1
+    elif place == UNSCHEDULABLE:
+        due_s = max(entry.timestamp_s, entry.flushed_at_s or 0) + queue.settings.max_in_unschedulable_s
+        latest_s = (due_s // LEFTOVER_FLUSH_S + 1) * LEFTOVER_FLUSH_S
+    elif not entry.gated and group and groups and queue.groups and (whole := queue.groups.get(groups.root(group).key)):
+        entry, place = whole, whole.place.label
+        latest_s = math.inf if place == "gated" else whole.timer_s
+    wakes = dict.fromkeys(_wakes(questions, entry, profile)) if place == UNSCHEDULABLE or entry.gated else {}
+    return QueuePlace(place, _time_text(entry.timestamp_s), entry.attempts, tuple(wakes), _time_text(latest_s))
+
+
+def _wakes(questions: Questions, entry: QueueEntry, profile: str) -> Iterator[str]:
+    for event in questions.queue.hints.events_of(
+        profile, {entry.gating_plugin} if entry.gated else entry.rejecting_plugins
+    ):
+        is_any_update = Action.UPDATE in event.action
+        for action in event.action:
+            yield ClusterEvent(
+                event.resource, Action.UPDATE if is_any_update and action in Action.UPDATE else action
+            ).label
+
+
+def _time_text(time_s: float) -> str:
+    return rfc3339(datetime.fromtimestamp(time_s, UTC)) if math.isfinite(time_s) else ""
+
+
+def _seconds(text: str | None, default_s: float) -> float:
+    try:
+        return parse_time(text or "").timestamp()
+    except ValueError:  # the time is absent, or of the year 0
+        return default_s
+
+
+def preemption(attempt: Attempt, pod: Pod, viewer: Viewer) -> Preemption | None:
+    if attempt.victims:
+        victims = [each.pod for each in attempt.victims]
+        names = listed(viewer.pod(each, pod.metadata.namespace) for each in victims)
+        nodes = viewer.nodes(list({each.spec.node_name for each in victims}))
+        text = f"{names} {'is' if len(victims) == 1 else 'are'} leaving {nodes}"
+        if any(each.metadata.deletion_timestamp is None for each in victims):
+            budgets = f"{attempt.violations} beyond a budget" if attempt.violations else "no budget broken"
+            text = f"{names} would have to go from {nodes} (priority {max(it.priority for it in victims)}, {budgets})"
+            if attempt.level_nodes:
+                others = f"{counted(attempt.level_nodes, 'other node')} {'is' if attempt.level_nodes == 1 else 'are'}"
+                text += f"; {others} level, {counted(len(victims), 'victim')} each"
+        return Preemption(text, attempt.nominated if viewer.sees_nodes else "", tuple(map(viewer.pod, victims)))
+    _, has_run, result = attempt.post_filter.partition("preemption: ")
+    _, has_searched, counts = result.removesuffix(".").partition(" nodes are available: ")
+    if not has_searched:
+        return Preemption(result.removesuffix(".")) if has_run else None
+    helpful = [each for each in counts.split(", ") if "not helpful" not in each]
+    if not helpful:
+        return Preemption("no eviction can help")
+    if all(each.endswith(NO_VICTIMS.message) for each in helpful):
+        return Preemption(f"nobody on these nodes is less important than priority {pod.priority}")
+    return Preemption(f"evicting all pods below priority {pod.priority} from a node is not enough")
+
+
+def gates(pod: Pod, now_s: float) -> tuple[Fact, ...]:
+    """A gate is as old as its pod."""
+    age = duration_text(now_s - _seconds(pod.metadata.creation_timestamp, now_s))
+    return tuple(Fact(gate.name, f"for {age}") for gate in pod.spec.scheduling_gates)
+
+
+def volume_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[Fact, str]]:
+    """Each claim, with advice if no node can help."""
+    for name in dict.fromkeys(use.name for use in claims_of(pod, pod.spec.volumes)):
+        claim = cluster.assumed_claims.get(name, pod.metadata.namespace)
+        if claim is None:
+            yield Fact(name, _MISSING), "create the claim"
+            continue
+        volume, storage_class = claim.spec.volume_name, cluster.objects.get(STORAGE_CLASS, claim.class_name)
+        if claim.metadata.deletion_timestamp is not None:
+            yield Fact(name, "is being deleted"), "create the claim anew when it is gone"
+        elif volume and cluster.assumed_volumes.get(volume) is None:
+            yield Fact(name, f"names the volume {volume}, which {_MISSING}"), "restore the volume, or replace the claim"
+        elif claim.is_bound:
+            yield Fact(name, f"bound to {volume}"), ""
+        elif claim.class_name and storage_class is None:
+            text = f'is not bound, and its StorageClass "{claim.class_name}" {_MISSING}'
+            yield Fact(name, text), "create the StorageClass, or replace the claim"
+        elif volume or storage_class is None or storage_class.volume_binding_mode != WAIT_FOR_FIRST_CONSUMER:
+            yield Fact(name, "is not bound to a volume"), "provide a volume; the claim's events say what is missing"
+        else:
+            awaited = "its volume" if SELECTED_NODE in claim.metadata.annotations else "its pod"
+            yield Fact(name, f"not bound, waits for {awaited}"), ""
+
+
+def device_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[Fact, str]]:
+    """As `volume_claims`."""
+    generated = generated_names(pod)
+    for entry in pod.spec.resource_claims:
+        name = entry.resource_claim_name or generated.get(entry.name)
+        if name is None:
+            if entry.name not in generated:
+                text = f'is not yet made from the template "{entry.resource_claim_template_name}"'
+                yield Fact(entry.name, text), "create the ResourceClaimTemplate, if it is missing"
+        elif (claim := cluster.device_claims.get(name, pod.metadata.namespace)) is None:
+            yield Fact(name, _MISSING), "create the ResourceClaim"
+        elif allocation := claim.status.allocation:
+            yield Fact(name, f"allocated, {counted(len(allocation.devices.results), 'device')}"), ""
+        else:
+            yield Fact(name, "not allocated, waits for its pod"), ""
+
+
+def group(cluster: Cluster, pod: Pod) -> Fact | None:
+    found = cluster.group_of(pod)
+    if found is None:
+        return None
+    if found.object is None:
+        return Fact(found.name, _MISSING)
+    here, wanted = found.bound + len(found.pending), found.spec.min_count
+    text = f"{here} of {wanted} pods are here" if here < wanted else f"{counted(here, 'pod')}, {found.bound} bound"
+    return Fact(found.name, f"{text}, {found.missing} are needed at once" if found.missing > 1 else text)
+
+
+def nomination(questions: Questions, pod: Pod, viewer: Viewer) -> Fact | None:
+    """The name of the node is no secret, because the pod's status has it."""
+    name, now_s = questions.cluster.nominations.node_of(pod.uid), questions.now_s
+    if name is None:
+        return None
+    victims = [each.pod for each in terminating_victims(questions.cluster, name, pod.priority)]
+    if not victims:
+        return Fact(name, "no victim is terminating there")
+    left_s = max(_seconds(each.metadata.deletion_timestamp, now_s) for each in victims) - now_s
+    names = listed(viewer.pod(each, pod.metadata.namespace) for each in victims)
+    if left_s < 0:
+        return Fact(name, f"{names} should have ended {duration_text(-left_s)} ago")
+    return Fact(name, f"{names} {'has' if len(victims) == 1 else 'have'} up to {duration_text(left_s)} left to end")

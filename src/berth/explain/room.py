@@ -1,0 +1,125 @@
+"""`Room`: the numbers behind the rejections by NodeResourcesFit, and their words."""
+
+from collections.abc import Sequence
+from functools import cache
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from berth.api.requests import CPU, quantity_text
+from berth.cluster.columns import Amounts, Rows
+from berth.cluster.node_view import NodeView
+from berth.cluster.pods import PodInfo
+from berth.explain.document import Because
+from berth.explain.obstacles import Obstacle
+from berth.explain.words import Share, Viewer, amount_text, counted, listed, resource_text
+from berth.framework.status import Status
+from berth.plugins.node_resources.shortages import INSUFFICIENT, TOO_MANY_PODS, ManyNodes
+from berth.scheduling.verdicts import Verdicts
+
+FIT: Final = "NodeResourcesFit"
+
+_CORE: Final = 1000
+_MOST_RESOURCES: Final = 6
+_ADVICE: Final = "ask for less, make room, or add a node"
+
+
+def short_resources(status: Status) -> list[str]:
+    return [it.removeprefix(INSUFFICIENT) for it in status.reasons[:_MOST_RESOURCES] if it != TOO_MANY_PODS]
+
+
+class Room:
+    """Room that is kept for nominated pods does not count as free."""
+
+    def __init__(self, verdicts: Verdicts, viewer: Viewer) -> None:
+        self._verdicts, self._table, self._pod, self._viewer = verdicts, verdicts.table, verdicts.pod, viewer
+        self._amounts = cache(self._read)
+
+    def _read(self, resource: str) -> tuple[Amounts, Amounts]:
+        """Allocatable and free amounts by row."""
+        table, nominated = self._table, self._verdicts.nominated
+        allocatable, free = ManyNodes(table, NodeView(np.arange(len(table.live)))).allocatable_and_free(resource)
+        if nominated.by_row:
+            free[nominated.rows()] = ManyNodes(table, nominated.view()).allocatable_and_free(resource)[1]
+        return allocatable, free
+
+    def free(self, resource: str, rows: Rows) -> Amounts:
+        return self._amounts(resource)[1][rows].clip(min=0)
+
+    def lack(self, status: Status, rows: Rows) -> NDArray[np.float64]:
+        """Shape (len(rows),): the missing shares of all requests, added up."""
+        shares = (1 - self.free(it, rows) / self._pod.asked[it] for it in short_resources(status))
+        return sum(shares, np.zeros(len(rows)))
+
+    def detail(self, status: Status, rows: Rows) -> str:
+        parts = [TOO_MANY_PODS] if TOO_MANY_PODS in status.reasons else []
+        for resource in short_resources(status):
+            asked, free = self._pod.asked[resource], self.free(resource, rows)
+            start, varies = f"{resource}, {quantity_text(resource, asked)} asked", free.min() < free.max()
+            if not self._amounts(resource)[0][rows].any():
+                parts.append(f"{start}, none there at all")
+            elif "/" in resource:
+                parts.append(f"{start}, {'at most ' if varies else ''}{free.max()} free")
+            else:
+                short = quantity_text(resource, asked - int(free.max()))
+                parts.append(f"{INSUFFICIENT}{resource}, {'at least ' if varies else ''}{short} short")
+        return "; ".join(parts) + ("; nominated pods count" if self._has_nominated(rows) else "")
+
+    def obstacle(self, statuses: Sequence[Status], rows: Rows, total: int) -> Obstacle:
+        """*rows* are the suitable ones of *total* nodes. *statuses* are all that they have, the nearest first."""
+        node, nodes = "node" if len(rows) == total else "suitable node", Share(len(rows), total)
+        common = [it for it in short_resources(statuses[0]) if all(it in short_resources(each) for each in statuses)]
+        if common:
+            never = filter(None, (self._never(each, rows, node) for each in common))
+            return next(never, None) or self._too_little(common[0], rows, node, total)
+        short = dict.fromkeys(it for each in statuses for it in short_resources(each))
+        if all(TOO_MANY_PODS in each.reasons for each in statuses):
+            limit = int(self._table.allowed_pods[rows].max())
+            clause = f"{nodes} {nodes.verb('has room, but may not', 'have room, but none may')} hold more than"
+            clause = f"every {node} has reached its limit, which is at most" if short else clause
+            advice = "remove a pod, raise maxPods of a kubelet, or add a node"
+            return Obstacle(Because("pod-limit", "pods", largest=limit), f"{clause} {counted(limit, 'pod')}", advice)
+        needs = [amount_text(each, self._pod.asked[each]) for each in short]
+        needs += ["a place for one more pod"] * any(TOO_MANY_PODS in each.reasons for each in statuses)
+        return Obstacle(Because("combination"), f"no {node} has {listed(needs)} free at once", _ADVICE)
+
+    def _too_little(self, resource: str, rows: Rows, node: str, total: int) -> Obstacle:
+        asked, free = self._pod.asked[resource], self.free(resource, rows)
+        largest, in_all = int(free.max()), sum(free.tolist())
+        best = rows[free == largest]
+        where = self._viewer.nodes([self._table.name(best.item())]) if len(best) == 1 else Share(len(best), total)
+        clause = f"no {node} has {amount_text(resource, asked)} free{' in one piece' if in_all >= asked else ''}"
+        clause += ", beside the room that is kept for nominated pods" if self._has_nominated(rows) else ""
+        clause += f". The most is {quantity_text(resource, largest)}, on {where}" if largest else ". None is left"
+        if in_all > largest:
+            summed = (
+                f"{in_all / _CORE:.12g} CPU" if resource == CPU and in_all > _CORE else amount_text(resource, in_all)
+            )
+            clause += f"; {summed} are free in total"
+        return Obstacle(
+            Because("pieces" if in_all >= asked else "full", resource, asked, largest, in_all), clause, _ADVICE
+        )
+
+    def _never(self, resource: str, rows: Rows, node: str) -> Obstacle | None:
+        asked, allocatable, largest, beside = self._pod.asked[resource], self._amounts(resource)[0], 0, ""
+        for row in rows[np.argsort(-allocatable[rows], kind="stable")].tolist():
+            if allocatable[row] <= largest or largest >= asked:
+                break
+            daemons = sum(pod.taken.get(resource, 0) for pod in self._table.pods(row).values() if _is_daemon(pod))
+            if allocatable.item(row) - daemons >= largest:
+                largest, beside = allocatable.item(row) - daemons, " beside its DaemonSets" if daemons else ""
+        if largest >= asked:
+            return None
+        offer = f"the largest {node} has {quantity_text(resource, largest)}" if largest else f"no {node} has any"
+        clause = f"it can never fit here: it asks for {amount_text(resource, asked)}, and {offer}{beside}"
+        advice = f"ask for less, or add a node with more {resource_text(resource)}"
+        return Obstacle(Because("too-large", resource, asked, largest), clause, advice)
+
+    def _has_nominated(self, rows: Rows) -> bool:
+        return not self._verdicts.nominated.by_row.keys().isdisjoint(rows.tolist())
+
+
+def _is_daemon(pod: PodInfo) -> bool:
+    owners = pod.pod.metadata.owner_references
+    return bool(owners) and owners[0].kind == "DaemonSet" and pod.pod.metadata.deletion_timestamp is None

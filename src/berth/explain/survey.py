@@ -1,0 +1,163 @@
+"""`Survey`: orders the nodes by their distance from a fit, and chooses the cause for the first sentence."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.requests import quantity_text
+from berth.cluster.columns import Rows
+from berth.explain.document import NodeKind, Verdict
+from berth.explain.obstacles import Obstacle, Obstacles
+from berth.explain.room import FIT, Room, short_resources
+from berth.explain.words import Share, Viewer, amount_text, listed
+from berth.framework.status import Code, Status
+from berth.plugins.node_unschedulable import CORDON
+from berth.scheduling.questions import Questions
+from berth.scheduling.verdicts import Verdicts, equal_columns
+
+_TAINTS: Final = "TaintToleration"
+_CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
+_FIXED: Final = ("pinned", "volume")  # these confine a pod so firmly that the other nodes do not matter
+
+
+class _Alike(msgspec.Struct, eq=False):
+    """Nodes with equal verdicts, the nearest first. *obstacles* are by plugin, and lack NodeResourcesFit."""
+
+    rows: Rows
+    statuses: dict[str, Status]
+    obstacles: dict[str, Obstacle]
+    distance: tuple[bool, int, bool, float, int]
+
+    @property
+    def plugins(self) -> list[str]:
+        """The rejecting plugins. A cordoned node also gets a taint, which is no obstacle of its own."""
+        taint = self.obstacles.get(_TAINTS)
+        is_cordon = "NodeUnschedulable" in self.statuses and taint and taint.detail == CORDON.key
+        return [name for name, it in self.statuses.items() if it.rejected and not (is_cordon and name == _TAINTS)]
+
+
+class Survey:
+    """Use it within `Questions.asking`."""
+
+    def __init__(self, questions: Questions, verdicts: Verdicts, viewer: Viewer) -> None:
+        self._verdicts, self._table, self._viewer = verdicts, verdicts.table, viewer
+        self._obstacles, self._room = Obstacles(questions, verdicts, viewer), Room(verdicts, viewer)
+        self._kinds = sorted(self._all_kinds(), key=lambda kind: kind.distance)
+
+    def _all_kinds(self) -> Iterator[_Alike]:
+        """If only taints keep the pod away, each set of them makes a kind."""
+        for rows, codes in self._verdicts.kinds():
+            statuses = {plugin: self._verdicts.status(plugin, code) for plugin, code in codes}
+            if list(statuses) != [_TAINTS] or not self._viewer.sees_nodes:
+                yield self._kind(rows, statuses)
+                continue
+            by_text: dict[str, list[Rows]] = {}
+            for indices in equal_columns([self._table.taints.codes_of(rows)]):
+                text = self._obstacles.untolerated(self._table.taints.get(rows[indices[0]]))
+                by_text.setdefault(text, []).append(rows[indices])
+            yield from (self._kind(np.concatenate(parts), statuses) for parts in by_text.values())
+
+    def _kind(self, rows: Rows, statuses: dict[str, Status]) -> _Alike:
+        obstacles = {
+            name: self._obstacles.of(it, rows, len(self._table)) for name, it in statuses.items() if name != FIT
+        }
+        fit = statuses.get(FIT, Status())
+        lack = self._room.lack(fit, rows)
+        is_control_plane = _TAINTS in statuses and any(
+            it.key == _CONTROL_PLANE for it in self._table.taints.get(rows[0])
+        )
+        is_ruled_out = is_control_plane or any(it.because.kind in _FIXED for it in obstacles.values())
+        is_too_small = fit.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE
+        distance = is_ruled_out, len(statuses), is_too_small, float(lack.min()), -len(rows)
+        return _Alike(rows[np.argsort(lack, kind="stable")], statuses, obstacles, distance)
+
+    def node_kinds(self) -> tuple[NodeKind, ...]:
+        """Rejections of the whole pod come first on each node."""
+        of_pod = [Verdict(it.plugin, it.code.label, it.reasons, whole_pod=True) for it in self._verdicts.of_pod]
+        short = dict.fromkeys(it for kind in self._kinds for it in short_resources(kind.statuses.get(FIT, Status())))
+        kinds = []
+        for kind in self._kinds:
+            no = [
+                Verdict(name, it.code.label, it.reasons, self._detail(kind, name)) for name, it in kind.statuses.items()
+            ]
+            kinds.append(NodeKind(len(kind.rows), (), (*of_pod, *no)))
+            if self._viewer.sees_nodes:
+                free = {resource: tuple(self._room.free(resource, kind.rows).tolist()) for resource in short}
+                kinds[-1] = replace(kinds[-1], names=tuple(map(self._table.name, kind.rows.tolist())), free=free)
+        return tuple(kinds)
+
+    def _detail(self, kind: _Alike, plugin: str) -> str:
+        return self._room.detail(kind.statuses[FIT], kind.rows) if plugin == FIT else kind.obstacles[plugin].detail
+
+    def cause(self, node_name: str) -> Obstacle | None:
+        """The obstacle on the named node, or else on the nearest one. None if the filters accept a node."""
+        if not self._kinds or not all(kind.plugins for kind in self._kinds):
+            return None
+        row = self._table.row_of(node_name)
+        kinds = sorted(self._kinds, key=lambda kind: row is None or row not in kind.rows)
+        for plugin in self._confining(kinds):
+            inside = [kind for kind in kinds if plugin not in kind.statuses]
+            status = next(kind.statuses[plugin] for kind in kinds if plugin in kind.statuses)
+            outside = _rows([kind for kind in kinds if kind.statuses.get(plugin) == status])
+            outer = self._obstacles.of(status, outside, len(self._table))
+            if inside and outer.allowed:
+                if outer.because.kind == "label" and inside[0].plugins == [_TAINTS]:  # a pool for special pods
+                    return self._among(inside, len(self._table))
+                return self._confined(outer, inside)
+        return self._among(kinds, len(self._table))
+
+    def _confining(self, kinds: Sequence[_Alike]) -> list[str]:
+        """The plugins that keep the pod off nodes with no other obstacle, or that tie it to a place."""
+        found = [
+            (it.because.kind in _FIXED, kind, name)
+            for kind in kinds
+            for name, it in kind.obstacles.items()
+            if it.allowed
+        ]
+        alone = [name for _, kind, name in found if len(kind.plugins) == 1]
+        return list(dict.fromkeys([name for is_fixed, _, name in found if is_fixed] + alone))
+
+    def _confined(self, outer: Obstacle, inside: Sequence[_Alike]) -> Obstacle:
+        rows = _rows(inside)
+        inner, nodes = self._among(inside, len(rows)), Share(len(rows), len(rows))
+        lack, rest = inner.because, f". There, {inner.clause.replace('fit here', 'fit')}"
+        if lack.kind in ("pieces", "full") and all(kind.plugins == [FIT] for kind in inside):
+            asked, most = amount_text(lack.resource, lack.asked or 0), quantity_text(lack.resource, lack.largest or 0)
+            rest = f", where no node has {asked} free ({most} at most)"
+            if outer.because.kind == "spread":
+                rest = f", and {nodes} there {nodes.verb('is', 'are')} full"
+            elif outer.because.kind == "pinned" and len(rows) == 1:
+                is_least = all(
+                    it.priority >= self._verdicts.pod.priority for it in self._table.pods(rows.item()).values()
+                )
+                rest = (
+                    ", which is full of pods as important as itself"
+                    if is_least
+                    else f", which has {most} of {asked} free"
+                )
+                inner = replace(inner, advice="ask for less, or make room there")
+        because = replace(lack, kind=outer.because.kind, subject=outer.because.subject)
+        return Obstacle(because, outer.allowed + rest, inner.advice.replace("add a node", "add a node there"))
+
+    def _among(self, kinds: Sequence[_Alike], total: int) -> Obstacle:
+        """Of the obstacles on the first kind, the one on the most nodes leads."""
+        first = kinds[0]
+        plugin, *others = sorted(
+            first.plugins, key=lambda it: -sum(len(kind.rows) for kind in kinds if it in kind.statuses)
+        )
+        status = first.statuses[plugin]
+        if plugin == FIT:
+            suitable = [kind for kind in kinds if FIT in kind.statuses and set(kind.plugins) <= set(first.plugins)]
+            found = self._room.obstacle([kind.statuses[FIT] for kind in suitable], _rows(suitable), total)
+        else:
+            is_everywhere = plugin != _TAINTS and all(kind.statuses.get(plugin) == status for kind in kinds)
+            found = self._obstacles.of(status, _rows(kinds) if is_everywhere else first.rows, total)
+        also = listed(f"{name} ({self._detail(first, name) or first.statuses[name].message})" for name in others)
+        return replace(found, clause=f"{found.clause}. Also in the way: {also}") if others else found
+
+
+def _rows(kinds: Sequence[_Alike]) -> Rows:
+    return np.concatenate([kind.rows for kind in kinds])

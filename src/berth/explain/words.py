@@ -1,0 +1,120 @@
+"""Amounts, counts and names as sentences have them, and `Viewer`, which hides names from a caller without rights."""
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final
+
+import msgspec
+
+from berth.api.pod import Pod
+from berth.api.requests import CPU, quantity_text
+from berth.api.selectors import Requirement
+
+OTHER_TEAM: Final = "another team's pod"
+HOSTNAME: Final = "kubernetes.io/hostname"
+
+_MOST_LISTED: Final = 4
+_NUMBER: Final = re.compile(r"(\d+)")
+
+
+def resource_text(resource: str) -> str:
+    return "CPU" if resource == CPU else resource
+
+
+def amount_text(resource: str, amount: int) -> str:
+    """Such as ``1750m CPU``."""
+    return f"{quantity_text(resource, amount)} {resource_text(resource)}"
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def listed(words: Iterable[str], joint: str = "and") -> str:
+    """Such as ``a, b and c``. Of many words, only the first are named."""
+    words = list(words)
+    if len(words) > _MOST_LISTED + 1:
+        words[_MOST_LISTED:] = [f"{len(words) - _MOST_LISTED} more"]
+    return f"{', '.join(words[:-1])} {joint} {words[-1]}" if len(words) > 1 else "".join(words)
+
+
+def sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:].removesuffix('.')}."
+
+
+def duration_text(seconds: float) -> str:
+    for unit, size in (("d", 86400), ("h", 3600), ("min", 60)):
+        if seconds >= 2 * size:
+            return f"{seconds // size:.0f} {unit}"
+    return f"{max(0, seconds):.0f} s"
+
+
+def natural(name: str) -> str:
+    """A sort key that puts ``node-2`` before ``node-10``."""
+    return _NUMBER.sub(lambda digits: digits[0].zfill(20), name)
+
+
+def requirement_text(rule: Requirement) -> str:
+    """In the syntax of ``kubectl --selector``."""
+    if not rule.values:
+        return rule.key if rule.operator == "Exists" else f"!{rule.key}"
+    if len(rule.values) > 1:
+        return f"{rule.key} {rule.operator.lower()} ({listed(sorted(rule.values), 'or')})"
+    return rule.key + {"In": "=", "NotIn": "!=", "Gt": ">", "Lt": "<"}[rule.operator] + min(rule.values)
+
+
+def domain_noun(topology_key: str) -> str:
+    """Such as ``zone``."""
+    return "node" if topology_key == HOSTNAME else topology_key.rpartition("/")[2]
+
+
+class Share(msgspec.Struct, frozen=True):
+    """Some of *total* nodes, as the subject of a sentence."""
+
+    count: int
+    total: int
+
+    def __str__(self) -> str:
+        if self.count < self.total:
+            return counted(self.count, "node")
+        return {1: "the only node", 2: "both nodes"}.get(self.count, f"all {self.count} nodes")
+
+    def verb(self, singular: str, plural: str) -> str:
+        return singular if self.count == 1 else plural
+
+
+class Viewer(msgspec.Struct, frozen=True):
+    """The caller's rights. Without *sees_nodes*, names, labels and taints of nodes are hidden."""
+
+    sees_namespace: Callable[[str], bool] = lambda _: True
+    sees_nodes: bool = True
+
+    def pod(self, pod: Pod, own_namespace: str = "") -> str:
+        namespace = pod.metadata.namespace
+        if namespace == own_namespace:
+            return pod.metadata.name
+        return pod.key if self.sees_namespace(namespace) else OTHER_TEAM
+
+    def workload(self, pod: Pod, own_namespace: str) -> str:
+        """Such as ``pods of web``."""
+        meta, name = pod.metadata, self.pod(pod, own_namespace)
+        owner = next((each.name for each in meta.owner_references if each.controller and each.kind != "Node"), "")
+        if not owner or name == OTHER_TEAM:
+            return name
+        deployment = owner.removesuffix(f"-{meta.labels.get('pod-template-hash')}")
+        return f"pods of {name.removesuffix(meta.name)}{deployment}"
+
+    def nodes(self, names: Sequence[str]) -> str:
+        return listed(sorted(names)) if self.sees_nodes else counted(len(names), "node")
+
+    def domains(self, topology_key: str, values: Sequence[str]) -> str:
+        """Such as ``zones a and b``."""
+        noun = domain_noun(topology_key)
+        if topology_key == HOSTNAME:
+            return self.nodes(values)
+        if not self.sees_nodes:
+            return counted(len(values), noun)
+        return f"{noun}{'s' * (len(values) > 1)} {listed(sorted(values))}"
+
+
+SEES_ALL: Final = Viewer()

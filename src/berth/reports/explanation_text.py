@@ -1,0 +1,162 @@
+"""An `Explanation` or an `Overview` as text."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from berth.api.requests import quantity_text
+from berth.explain.document import Explanation, NodeKind, Overview, QueuePlace, Verdict
+from berth.explain.words import counted, listed, natural, resource_text
+from berth.reports.terminal import safe, table
+
+_MOST_ROWS: Final = 10
+_POD_STATES: Final = re.compile("^(Assigned|Target|Unscheduled|Unschedulable)")
+_ACTIONS: Final = re.compile("(Add|Delete|Update.*)$")
+_PLACES: Final = {
+    "unschedulable": "waits for an event",
+    "backoff": "backs off",
+    "active": "waits for its turn",
+    "gated": "is held back",
+    "pending": "is being tried",
+}
+_WAKES: Final = {
+    "PodDelete": ("a pod", "leaves a node"),
+    "PodAdd": ("a pod", "gets a node"),
+    "PodUpdatePodScaleDown": ("a pod", "asks for less"),
+    "PodUpdatePodLabel": ("a pod", "gets other labels"),
+    "PodUpdatePodToleration": ("it", "gets a toleration"),
+    "PodUpdatePodSchedulingGatesEliminated": ("it", "loses its last gate"),
+    "PodUpdatePodGeneratedResourceClaim": ("it", "gets its claims"),
+    "NodeAdd": ("a node", "comes"),
+    "NodeDelete": ("a node", "goes"),
+    "NodeUpdateNodeAllocatable": ("a node", "grows"),
+    "NodeUpdateNodeLabel": ("a node", "gets other labels"),
+    "NodeUpdateNodeTaint": ("a node", "gets other taints"),
+}
+
+
+def explanation_text(found: Explanation, *, wide: bool = False) -> str:
+    """With *wide*, each node has a row, and raw scores, commands and the event's text are shown."""
+    facts = [f"{label:12}{text}" for label, text in _facts(found, wide)]
+    blocks = [[found.summary, *_scores(found, wide)], _repairs(found, wide), [*_nodes(found, wide), *facts]]
+    return "\n\n".join("\n".join(map(safe, block)) for block in blocks if block)
+
+
+def overview_text(found: Overview, *, wide: bool = False) -> str:
+    total = sum(len(cause.pods) for cause in found.causes if cause.example.state == "waiting")
+    lines = [f"{counted(total, 'pod')} {'waits' if total == 1 else 'wait'}." if total else "No pod waits."]
+    for cause in found.causes:
+        example, indent = cause.example, " " * 7
+        text = (
+            "It fits now. If it stays Pending, check that its scheduler runs."
+            if example.state == "fits"
+            else example.cause
+        )
+        lines += ["", f"{len(cause.pods):5}  {text}"]
+        names = cause.pods if wide else [listed(cause.pods)]
+        lines += [indent + each for each in (example.remedy, *names) if each]
+    notes = dict.fromkeys(it for cause in found.causes for it in cause.example.limits if wide or "last real" not in it)
+    lines += ["", *(f"Note        {note}" for note in notes), f"Source      {found.source}" if found.source else ""]
+    return "\n".join(map(safe, lines)).rstrip()
+
+
+def _repairs(found: Explanation, wide: bool) -> list[str]:
+    rows = [(f"{number:3}  {it.text}", f"{it.price + 1e-9:.1f}", it.who) for number, it in enumerate(found.repairs, 1)]
+    head, *texts = table(
+        [("What would help, each tried on a copy of the cluster", "price", "who can do it"), *rows], {1}
+    )
+    lines = [head] if rows else []
+    for text, repair in zip(texts, found.repairs, strict=True):
+        lines += [text, *(f"       {command}" for command in repair.commands if wide)]
+    return [*lines, found.searched] if found.searched else lines
+
+
+def _names(names: Sequence[str]) -> str:
+    first, *others = sorted(names, key=natural) or [""]
+    return f"{first} … {others[-1]}" if len(others) > 1 else ", ".join((first, *others))
+
+
+def _nodes(found: Explanation, wide: bool) -> list[str]:
+    if not any(kind.no for kind in found.nodes):
+        return []
+    resources = list(found.nodes[0].free)
+    rows = [["Nodes     ", *(f"free {resource_text(each)}" for each in resources), "refused by"]]
+    for kind in found.nodes if wide else found.nodes[:_MOST_ROWS]:
+        refusal = _refusal(kind.no, in_full=wide or kind is found.nodes[0])
+        if wide and kind.names:
+            for index, name in enumerate(kind.names):
+                rows.append([f"  {name}", *(quantity_text(it, kind.free[it][index]) for it in resources), refusal])
+        else:
+            is_all = len(found.nodes) == 1 and kind.count > 1
+            label = f"  all {kind.count}" if is_all else f"{kind.count:4}  {_names(kind.names)}"
+            mark = "← one change away" if not is_all and _is_one_change_away(found, kind) else ""
+            rows.append([label, *(_range(it, kind.free[it]) for it in resources), refusal, mark])
+    left = 0 if wide else sum(kind.count for kind in found.nodes[_MOST_ROWS:])
+    return table(rows, range(1, 1 + len(resources))) + [f"{left:4}  more: see -o wide"] * bool(left)
+
+
+def _is_one_change_away(found: Explanation, kind: NodeKind) -> bool:
+    return len(kind.no) == 1 and any(len(it.changes) == 1 and it.node in kind.names for it in found.repairs)
+
+
+def _range(resource: str, amounts: Sequence[int]) -> str:
+    return " to ".join(dict.fromkeys(quantity_text(resource, each) for each in (min(amounts), max(amounts))))
+
+
+def _refusal(verdicts: Sequence[Verdict], *, in_full: bool) -> str:
+    if len(verdicts) > 1 and not in_full:
+        return ", ".join(each.plugin for each in verdicts if each.code != "Skip")
+    by_text: dict[str, list[str]] = {}
+    for each in verdicts:
+        is_taint = each.plugin == "TaintToleration" and each.detail
+        text = f" ({each.detail})" if is_taint else f": {each.detail or ', '.join(each.reasons)}"
+        by_text.setdefault(text, []).append(each.plugin or "PreFilter")
+    return "; ".join(", ".join(plugins) + text for text, plugins in by_text.items()) or "-"
+
+
+def _scores(found: Explanation, wide: bool) -> list[str]:
+    if sum(each.count for each in found.scores) <= (0 if wide else 1):
+        return []
+    plugins = [name for name in found.weights if wide or any(each.weighted[name] for each in found.scores)]
+    rows = [["", *(f"{name} \N{MULTIPLICATION SIGN}{found.weights[name]}" for name in plugins), "total"]]
+    for each in found.scores if wide else found.scores[:_MOST_ROWS]:
+        numbers = [f"{each.weighted[name]}{f' (raw {each.raw[name]})' if wide else ''}" for name in plugins]
+        first, *others = each.names or [counted(each.count, "node")]
+        note = f"(as {listed(sorted(others, key=natural))})" if others and not wide else each.note
+        rows += [[f"  {name}", *numbers, str(each.total), note] for name in (first, *(others if wide else ()))]
+    left = 0 if wide else sum(each.count for each in found.scores[_MOST_ROWS:])
+    return table(rows, range(1, 2 + len(plugins))) + [f"  {left} more: see -o wide"] * bool(left)
+
+
+def _facts(found: Explanation, wide: bool) -> Iterator[tuple[str, str]]:
+    sections = {
+        "Preemption": [found.preemption.text] if found.preemption else [],
+        "Promise": [f"{found.nomination.name}; {found.nomination.text}"] if found.nomination else [],
+        "Gates": [f"{each.name}, {each.text}" for each in found.gates],
+        "Claims": [f"{each.name}: {each.text}" for each in found.claims],
+        "Group": [f"{found.group.name}: {found.group.text}"] if found.group else [],
+        "Queue": queue_lines(found.queue) if found.queue else [],
+        "Event": [found.message] if wide else [],
+        "Note": list(found.limits),
+        "Source": [found.source],
+    }
+    for label, lines in sections.items():
+        yield from (("" if index else label, line) for index, line in enumerate(lines) if line)
+
+
+def queue_lines(queue: QueuePlace) -> list[str]:
+    text = _PLACES.get(queue.place, queue.place)
+    if queue.since:
+        text += f" since {_clock(queue.since)}" + f", after {counted(queue.attempts, 'attempt')}" * bool(queue.attempts)
+    verbs: dict[str, dict[str, None]] = {}
+    for label in queue.wakes:
+        event = _POD_STATES.sub("", label.rpartition("/")[2])
+        subject, verb = _WAKES.get(event, (f"a {_ACTIONS.sub('', event)}", "changes"))
+        verbs.setdefault(subject, {})[verb] = None
+    wakes = ", or ".join(f"{subject} {listed(each, 'or')}" for subject, each in verbs.items())
+    latest = f"tried anyway at {_clock(queue.latest)} at the latest" if queue.latest else ""
+    return [each for each in (text, wakes and f"woken when {wakes}", latest) if each]
+
+
+def _clock(time: str) -> str:
+    return time.partition("T")[2].replace("Z", " UTC")

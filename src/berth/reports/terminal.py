@@ -1,0 +1,31 @@
+"""Text for a terminal. Names and messages come from a cluster, so they may hold escape sequences."""
+
+import json
+from collections.abc import Collection, Iterable, Sequence
+from itertools import zip_longest
+
+import msgspec
+import yaml
+
+
+def safe(text: str) -> str:
+    """One line, in which all characters that are not printable appear as escapes."""
+    return text if text.isprintable() else "".join(it if it.isprintable() else ascii(it)[1:-1] for it in text)
+
+
+def table(rows: Iterable[Sequence[str]], right: Collection[int] = ()) -> list[str]:
+    """Safe lines with aligned columns. *right* are the indices of the columns of numbers."""
+    cells = [[safe(cell) for cell in row] for row in rows]
+    widths = [max(map(len, column)) for column in zip_longest(*cells, fillvalue="")]
+    return [
+        "  ".join(cell.rjust(widths[i]) if i in right else cell.ljust(widths[i]) for i, cell in enumerate(row)).rstrip()
+        for row in cells
+    ]
+
+
+def encoded(document: object, output: str) -> str:
+    """``json`` or ``yaml``, in ASCII and without a last newline."""
+    plain = msgspec.json.decode(msgspec.json.encode(document))
+    return (
+        json.dumps(plain, indent=2) if output == "json" else yaml.safe_dump(plain, sort_keys=False, width=120).rstrip()
+    )

@@ -1,0 +1,73 @@
+"""Explains the pods of the recorded decisions, and compares the documents with kube-scheduler's results.
+
+Run: ``python -m suites.conformance.explanations``
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from itertools import islice
+from pathlib import Path
+
+from suites.conformance.records import Outcome, Scenario, read_vectors
+from suites.conformance.scenario import POD, World
+from suites.conformance.settings import NOW_S
+from testkit.builders.config import row_of
+from testkit.builders.versioned import configuration, features
+from testkit.twins.event_twin import added_up
+
+from berth.explain.document import Explanation
+from berth.explain.explanation import explain
+from berth.scheduling.core_events import Tick
+from berth.scheduling.scheduler import Scheduler
+
+
+def explained(every: int = 1) -> Iterator[tuple[str, Outcome, Explanation]]:
+    """The pods of *every* n-th scenario, each with the name of its scenario."""
+    for path in sorted(Path(__file__).parent.glob("vectors/*/*.jsonl.gz")):
+        for scenario in islice(read_vectors(path), 0, None, every):
+            assert isinstance(scenario, Scenario)
+            version, world = scenario.version, World(scenario.objects, features(scenario.version))
+            config = configuration(version, scenario.config)
+            scheduler = Scheduler(config, row_of(version), features(version), cluster=world.cluster)
+            scheduler.handle(Tick(), NOW_S)
+            for raw, recorded in zip(scenario.pods, scenario.expect, strict=True):
+                info = world.arrive(POD.decode(raw))
+                yield f"{version} {scenario.name}", recorded, explain(scheduler.questions(), info.pod)
+                world.follow(info, recorded)
+
+
+def differences(recorded: Outcome, found: Explanation) -> Iterator[str]:
+    """The recordings skip PreEnqueue. So a gated pod has verdicts to compare, but no event and no scores."""
+    if recorded.error is not None:
+        yield from [f"no error: {found.summary}"] * (found.state != "waiting")
+        return
+    first = {name: kind.no[0] for kind in found.nodes if kind.no for name in kind.names}
+    for name, status in recorded.nodes.items():
+        own = first.get(name)
+        if not own or (own.plugin, own.code, set(own.reasons)) != (status.plugin, status.code, set(status.reasons)):
+            yield f"{name}: {own} instead of {status}"
+    is_gated = not found.message and found.because.kind in ("gate", "claim", "plugin")
+    if not is_gated and found.message != recorded.message:
+        yield f"{found.message!r} instead of {recorded.message!r}"
+    after = ", ".join(recorded.post_filter.reasons) if recorded.post_filter else ""
+    if recorded.message and found.nodes and f"{added_up(found)} {after}".strip() != recorded.message:
+        yield f"the verdicts add up to {added_up(found)!r} instead of {recorded.message!r}"
+    scores = {name: each.weighted for each in found.scores for name in each.names}
+    if not is_gated and len(recorded.scores) > 1 and scores != recorded.scores:
+        yield f"scores {scores} instead of {recorded.scores}"
+
+
+def main() -> int:
+    counts = Counter({"pods": 0, "events": 0, "differences": 0})
+    for name, recorded, found in explained():
+        counts.update(pods=1, events=bool(recorded.message))
+        for difference in differences(recorded, found):
+            counts["differences"] += 1
+            print(f"{name} {recorded.pod}: {difference}")
+    print(", ".join(f"{count} {name}" for name, count in counts.items()))
+    return int(counts["differences"] > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
