@@ -12,7 +12,7 @@ from types import ModuleType
 import pytest
 
 from berth.cli import main as main_module
-from berth.cli.main import main
+from berth.cli.main import COMMANDS, main
 
 # a command line; the command that runs, and the words that it gets
 LINES: dict[str, tuple[list[str], str, list[str]]] = {
@@ -83,7 +83,7 @@ def test_an_unknown_command_is_refused(
     assert ran == []
     assert capsys.readouterr() == (
         "",
-        f"Error: unknown command {word!r}; there are: run, config, doctor, plugin, operator, demo, sandbox, version\n",
+        f"Error: unknown command {word!r}; there are: {', '.join(COMMANDS)}, version\n",
     )
 
 

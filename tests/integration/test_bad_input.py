@@ -15,6 +15,7 @@ from testkit.servers.clusters import EmbeddedCluster, RealCluster
 from testkit.servers.controlplane import free_ports
 from testkit.servers.scheduler import COMMAND, CONFIG_TYPE, SchedulerProcess
 
+from berth.cli.main import COMMANDS
 from berth.sandbox.certificates import make_identity
 from berth.sandbox.inputs import utc_now
 
@@ -44,7 +45,7 @@ FLAGS: dict[str, tuple[list[str], list[str]]] = {
     ),
     "an unknown command": (
         ["schedule"],
-        ["Error: unknown command 'schedule'; there are: run, config, doctor, plugin, operator, demo, sandbox, version"],
+        [f"Error: unknown command 'schedule'; there are: {', '.join(COMMANDS)}, version"],
     ),
     "a kubeconfig that does not exist": (
         ["--kubeconfig=/no/such/file"],

@@ -6,9 +6,17 @@ import sys
 from pathlib import Path
 
 
+def called(command: str) -> str:
+    """The name of a command in its usage text."""
+    names = {"kubectl-why": "kubectl why", "kubectl-berth": f"kubectl berth {command}"}
+    return names.get(Path(sys.argv[0]).name, f"berth {command}")
+
+
 def typed(*words: str) -> str:
     """A Berth command with these arguments, ready to copy into the user's shell."""
     program, found = Path(sys.argv[0]), shutil.which("berth")
+    if program.name.startswith("kubectl-"):
+        return shlex.join(["kubectl", "berth", *words])
     if program.name == "__main__.py":
         return shlex.join([_short(Path(sys.executable)), "-m", "berth", *words])
     if found is not None and program.exists() and program.samefile(found):

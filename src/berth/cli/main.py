@@ -16,8 +16,9 @@ from importlib import import_module
 from types import ModuleType
 
 # Each command is a function in the module of its name. Modules are imported on demand, to save memory.
-_COMMANDS = {
+COMMANDS = {
     "run": "schedule pods, with the flags of kube-scheduler (the default command)",
+    "explain": "say why a pod waits and what would help, or why it has its node",
     "config": "check, show or compare configuration files",
     "doctor": "check that Berth can work in a cluster: rights, API groups, clock, extenders, lease",
     "plugin": "write a new plugin, or list plugins",
@@ -25,7 +26,7 @@ _COMMANDS = {
     "demo": "schedule some pods in a sandbox cluster, and show their nodes",
     "sandbox": "run a sandbox cluster for kubectl",
 }
-_LISTED = {**_COMMANDS, "version": "print the version"}
+_LISTED = {**COMMANDS, "version": "print the version"}
 _KILLED = 128  # plus the signal's number: the exit code that shells expect
 _HELP = ("help", "--help", "-h")
 
@@ -39,6 +40,20 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return _run(sys.argv[1:])
     finally:
         _end_on_signals()  # the command has removed its handlers, and the interpreter takes a moment to exit
+
+
+def kubectl_berth() -> int:
+    """`kubectl berth`. Without a command it must not start a scheduler on the user's cluster."""
+    first = sys.argv[1] if sys.argv[1:] else "help"
+    if first in _HELP or first.startswith("-"):
+        print(_overview("kubectl berth").replace(" (the default command)", ""), end="")
+        return 0 if first in _HELP else 1
+    return main()
+
+
+def kubectl_why() -> int:
+    sys.argv.insert(1, "explain")
+    return main()
 
 
 def _end_on_signals() -> None:
@@ -58,7 +73,7 @@ def _run(words: list[str]) -> int:
     elif words == ["version"]:
         words = ["run", "--version"]
     command = words.pop(0) if words and not words[0].startswith("-") else "run"
-    if command not in _COMMANDS:
+    if command not in COMMANDS:
         print(f"Error: unknown command {command!r}; there are: {', '.join(_LISTED)}", file=sys.stderr)
         return 1
     entry: Callable[[Sequence[str]], int] = getattr(_imported(f"berth.cli.{command}"), command)
@@ -80,7 +95,8 @@ def _imported(module: str) -> ModuleType:
         gc.enable()
 
 
-def _overview() -> str:
+def _overview(program: str = "berth") -> str:
     """The list of commands, printed above the scheduler's flags."""
     listed = "\n".join(f"  {name:10}{what}" for name, what in _LISTED.items())
-    return f"Usage: berth [command] [flags]\n\nCommands:\n{listed}\n\n'berth COMMAND --help' lists a command's flags.\n"
+    more = f"'{program} COMMAND --help' lists a command's flags."
+    return f"Usage: {program} [command] [flags]\n\nCommands:\n{listed}\n\n{more}\n"

@@ -39,10 +39,12 @@ def explain(
     searched: str = "",
     viewer: Viewer = SEES_ALL,
     with_queue: bool = True,
+    now_s: float | None = None,
 ) -> Explanation:
     """The first of the *repairs* gives the remedy, and its node gives the cause.
 
-    The queue of a copy says nothing about the real one. Clear *with_queue* then.
+    The queue of a copy says nothing about the real one. Clear *with_queue* then. If trials have moved its clock on,
+    give the real *now_s*.
     """
     cluster, placed = questions.cluster, questions.cluster.placed(pod.uid)
     if pod.status.phase in ("Succeeded", "Failed"):
@@ -57,10 +59,10 @@ def explain(
         repairs=tuple(repairs),
         searched=searched,
         queue=pod_facts.queue_place(questions, pod) if with_queue and not placed else None,
-        gates=pod_facts.gates(pod, questions.now_s),
+        gates=pod_facts.gates(pod, now_s or questions.now_s),
         claims=tuple(fact for fact, _ in claims),
         group=pod_facts.group(cluster, pod),
-        nomination=None if placed else pod_facts.nomination(questions, pod, viewer),
+        nomination=None if placed else pod_facts.nomination(cluster, pod, viewer, now_s or questions.now_s),
         limits=(*found.limits, *questions.limits(pod), *_limits(questions, pod, found)),
     )
 

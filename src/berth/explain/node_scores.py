@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from berth.cluster.pods import PodInfo
 from berth.explain.document import NodeScores
-from berth.explain.words import Viewer, counted, listed
+from berth.explain.words import Viewer, counted, listed, natural
 from berth.framework.cycle_state import CycleState
 from berth.scheduling.find_nodes import Found
 from berth.scheduling.questions import Questions
@@ -43,7 +43,7 @@ def node_scores(questions: Questions, pod: PodInfo, node_name: str, viewer: View
 def _siblings(pod: PodInfo, there: Sequence[PodInfo]) -> str:
     own, others = pod.pod.metadata, (each.pod.metadata for each in there)
     names = [it.name for it in others if (it.namespace, it.controller_uid or "") == (own.namespace, own.controller_uid)]
-    return f"{listed(sorted(names))} {'is' if len(names) == 1 else 'are'} there" if names else ""
+    return f"{listed(sorted(names, key=natural))} {'is' if len(names) == 1 else 'are'} there" if names else ""
 
 
 def choice_text(scores: Sequence[NodeScores], *, is_past: bool) -> str:

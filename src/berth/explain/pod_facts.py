@@ -148,12 +148,12 @@ def group(cluster: Cluster, pod: Pod) -> Fact | None:
     return Fact(found.name, f"{text}, {found.missing} are needed at once" if found.missing > 1 else text)
 
 
-def nomination(questions: Questions, pod: Pod, viewer: Viewer) -> Fact | None:
+def nomination(cluster: Cluster, pod: Pod, viewer: Viewer, now_s: float) -> Fact | None:
     """The name of the node is no secret, because the pod's status has it."""
-    name, now_s = questions.cluster.nominations.node_of(pod.uid), questions.now_s
+    name = cluster.nominations.node_of(pod.uid)
     if name is None:
         return None
-    victims = [each.pod for each in terminating_victims(questions.cluster, name, pod.priority)]
+    victims = [each.pod for each in terminating_victims(cluster, name, pod.priority)]
     if not victims:
         return Fact(name, "no victim is terminating there")
     left_s = max(_seconds(each.metadata.deletion_timestamp, now_s) for each in victims) - now_s

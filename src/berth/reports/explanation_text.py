@@ -4,6 +4,8 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from berth.api.requests import quantity_text
 from berth.explain.document import Explanation, NodeKind, Overview, QueuePlace, Verdict
 from berth.explain.words import counted, listed, natural, resource_text
@@ -42,7 +44,12 @@ def explanation_text(found: Explanation, *, wide: bool = False) -> str:
     return "\n\n".join("\n".join(map(safe, block)) for block in blocks if block)
 
 
-def overview_text(found: Overview, *, wide: bool = False) -> str:
+def overview_text(found: Overview, *, wide: bool = False, in_full: bool = False) -> str:
+    """With *in_full*, a single cause is shown with all its details."""
+    if in_full and len(found.causes) == 1:
+        example, (_, *others) = found.causes[0].example, found.causes[0].pods
+        same = [f"The same {'cause ' * bool(example.remedy)}holds for {listed(others)}."] if others else []
+        return explanation_text(replace(example, limits=(*same, *example.limits), source=found.source), wide=wide)
     total = sum(len(cause.pods) for cause in found.causes if cause.example.state == "waiting")
     lines = [f"{counted(total, 'pod')} {'waits' if total == 1 else 'wait'}." if total else "No pod waits."]
     for cause in found.causes:

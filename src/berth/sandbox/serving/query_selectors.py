@@ -67,7 +67,7 @@ def matcher(resource: ServedResource, label_text: str, field_text: str) -> Calla
     Raises:
         StatusError: 400 for a selector that cannot be parsed or names an unknown field.
     """
-    tests = [*_label_tests(label_text), *_field_tests(resource, field_text)]
+    tests = [*label_tests(label_text), *_field_tests(resource, field_text)]
     if not tests:
         return None
     if len(tests) == 1:
@@ -80,7 +80,7 @@ def _split(text: str) -> list[str]:
     return [term for term in re.split(r",(?![^(]*\))", text) if term.strip()]
 
 
-def _label_tests(text: str) -> list[Callable[[JsonObject], bool]]:
+def label_tests(text: str) -> list[Callable[[JsonObject], bool]]:
     return [_label_test(term) for term in _split(text)]
 
 

@@ -1,0 +1,100 @@
+"""Finds the pods that a command line names: ``indexer``, ``pod/indexer``, ``deploy/web``, a selector or manifests."""
+
+from collections.abc import Callable, Sequence
+from difflib import get_close_matches
+from typing import Final, NamedTuple
+
+from berth.api.json_objects import JsonObject, items, section
+from berth.api.pod import Pod
+from berth.apiserver.kinds.errors import StatusError
+from berth.explain.words import listed
+from berth.sandbox.serving.query_selectors import label_tests
+from berth.worlds.snapshot import InputError, Snapshot
+from berth.worlds.world import ClusterWorld
+
+_SHORT_NAMES: Final = {
+    "Pod": "po",
+    "Deployment": "deploy",
+    "ReplicaSet": "rs",
+    "StatefulSet": "sts",
+    "DaemonSet": "ds",
+    "Job": "job",
+    "PodGroup": "pg",
+}
+KINDS: Final = {
+    word: kind for kind, short in _SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
+}
+
+
+class Named(NamedTuple):
+    """A pod, or an object that has pods."""
+
+    kind: str
+    namespace: str
+    name: str
+
+
+def parse_name(text: str, namespace: str) -> Named:
+    word, slash, name = text.rpartition("/")
+    kind = KINDS.get(word.lower().partition(".")[0]) if slash else "Pod"
+    if kind is None or not name:
+        kinds = ", ".join(_SHORT_NAMES.values())
+        raise InputError(f"want NAME or KIND/NAME, got {text!r}; the kinds are {kinds}, and -n gives the namespace")
+    return Named(kind, namespace, name)
+
+
+def names_in(manifests: Snapshot, namespace: str) -> list[Named]:
+    """A manifest with only ``generateName`` gets a name here, so that its pods can be found."""
+    names = []
+    for number, each in enumerate(manifests.objects):
+        if each["kind"] in _SHORT_NAMES:
+            meta = each["metadata"]
+            meta["name"] = meta.get("name") or f"{meta.get('generateName')}{number}"
+            names.append(Named(each["kind"], meta.get("namespace") or namespace, meta["name"]))
+    if not names:
+        raise InputError(f"{manifests.origin}: want an object of the kinds {', '.join(_SHORT_NAMES)}, got none")
+    return names
+
+
+def parse_selector(text: str) -> Callable[[Pod], bool]:
+    try:
+        tests = label_tests(text)
+    except StatusError as error:
+        raise InputError(f"--selector {text!r}: {error.message}") from error
+    return lambda pod: all(test({"metadata": {"labels": pod.metadata.labels}}) for test in tests)
+
+
+def one_pod(world: ClusterWorld, named: Named) -> Pod:
+    if pod := world.pod(f"{named.namespace}/{named.name}"):
+        return pod
+    known = [each["metadata"] for each in world.all("Pod")]
+    elsewhere = [f"-n {each['namespace']}" for each in known if each["name"] == named.name]
+    workloads = [f"{short}/{named.name}" for kind, short in _SHORT_NAMES.items() if world.get(kind, *named[1:])]
+    waiting = [each.metadata.name for each in world.waiting() if each.metadata.namespace == named.namespace]
+    hint = listed(elsewhere or workloads or get_close_matches(named.name, waiting), "or")
+    raise InputError(f'no pod "{named.name}" in the namespace "{named.namespace}"' + (f"; try {hint}" if hint else ""))
+
+
+def waiting_pods_of(world: ClusterWorld, names: Sequence[Named]) -> list[Pod]:
+    """Raises `InputError` if the named objects have no pod at all."""
+    wanted, keys = set(names), set[str]()
+    for each in world.all("Pod"):
+        if not wanted.isdisjoint(_names_of(each)):
+            keys.add("{namespace}/{name}".format_map(each["metadata"]))
+    for group in world.cluster.groups or ():
+        if Named("PodGroup", group.namespace, group.name) in wanted:
+            keys.update((pod.key for pod in group.pending.values()), (it.info.key for it in group.placed.values()))
+    if not keys:
+        kind, namespace, name = names[0]
+        hint = "; its events say why its controller creates none" if world.get(kind, namespace, name) else ""
+        raise InputError(f'no pod belongs to a {kind} "{name}" in the namespace "{namespace}"{hint}')
+    return [pod for pod in world.waiting() if pod.key in keys]
+
+
+def _names_of(pod: JsonObject) -> list[Named]:
+    """The name of a ReplicaSet tells its Deployment, so a source need not have either."""
+    meta = pod["metadata"]
+    owners = [(each.get("kind", ""), each.get("name", "")) for each in items(meta, "ownerReferences")]
+    suffix = f"-{section(meta, 'labels').get('pod-template-hash')}"
+    owners += [("Deployment", name.removesuffix(suffix)) for _, name in owners if name.endswith(suffix)]
+    return [Named(kind, meta["namespace"], name) for kind, name in (("Pod", meta["name"]), *owners)]
