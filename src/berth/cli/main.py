@@ -19,6 +19,7 @@ from types import ModuleType
 COMMANDS = {
     "run": "schedule pods, with the flags of kube-scheduler (the default command)",
     "explain": "say why a pod waits and what would help, or why it has its node",
+    "simulate": "play other pods, nodes or configurations on a copy of a cluster",
     "config": "check, show or compare configuration files",
     "doctor": "check that Berth can work in a cluster: rights, API groups, clock, extenders, lease",
     "plugin": "write a new plugin, or list plugins",

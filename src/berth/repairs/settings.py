@@ -14,10 +14,11 @@ from berth.api.quantity import nano_value
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, amount, is_scalar
 from berth.api.selectors import label_key_fault, label_value_fault
 from berth.api.tolerations import NO_EXECUTE, NO_SCHEDULE, PREFER_NO_SCHEDULE
+from berth.controllers.state import Id, id_of
 from berth.repairs import edits
 from berth.repairs.edits import Edit
 
-_FORM: Final = re.compile(r"([A-Za-z]+)/([^:]+):([^=]+)=(.+)")
+_FORM: Final = re.compile(r"[A-Za-z]+/([^:]+):([^=]+)=(.+)")
 _SHORT_NAMES: Final = {
     "Node": "no",
     "Pod": "po",
@@ -40,18 +41,35 @@ class SettingError(ValueError):
     """The text names the setting, the rule and the value."""
 
 
-class Setting(msgspec.Struct, frozen=True):
-    """An edit of all objects of one kind whose name, or ``namespace/name``, matches a shell pattern."""
+class Selection(msgspec.Struct, frozen=True):
+    """All objects of one kind whose name, or ``namespace/name``, matches a shell pattern."""
 
     text: str
     kind: str
     pattern: str
-    apply: Edit
 
     def matches(self, obj: JsonObject) -> bool:
-        meta = obj["metadata"]
-        name = f"{meta.get('namespace', '')}/{meta['name']}" if "/" in self.pattern else meta["name"]
-        return obj["kind"] == self.kind and fnmatchcase(name, self.pattern)
+        return self.names(id_of(obj["kind"], obj))
+
+    def names(self, key: Id) -> bool:
+        name = f"{key.namespace}/{key.name}" if "/" in self.pattern else key.name
+        return key.kind == self.kind and fnmatchcase(name, self.pattern)
+
+
+class Setting(Selection, frozen=True):
+    """An edit of the selected objects."""
+
+    apply: Edit
+
+
+def parse_selection(flag: str, text: str) -> Selection:
+    """Raises `SettingError`."""
+    word, _, pattern = text.partition("/")
+    if not pattern:
+        raise SettingError(f"{flag}: want KIND/NAME, such as daemonset/shipper, got {text!r}")
+    if (kind := _KINDS.get(word.lower())) is None:
+        raise SettingError(f"{flag} {text}: want one of the kinds {', '.join(_SHORT_NAMES).lower()}, got {word!r}")
+    return Selection(text, kind, pattern)
 
 
 def parse_setting(text: str) -> Setting:
@@ -59,9 +77,7 @@ def parse_setting(text: str) -> Setting:
     found = _FORM.fullmatch(text)
     if found is None:
         raise SettingError(f"--set: want KIND/NAME:FIELD=VALUE, such as pod/web-*:cpu=500m, got {text!r}")
-    word, pattern, field, value = found.groups()
-    if (kind := _KINDS.get(word.lower())) is None:
-        raise SettingError(f"--set {text}: want one of the kinds {', '.join(_SHORT_NAMES).lower()}, got {word!r}")
+    kind, (pattern, field, value) = parse_selection("--set", text).kind, found.groups()
     try:
         return Setting(text, kind, pattern, _of_node(field, value) if kind == "Node" else _of_pod(kind, field, value))
     except ValueError as fault:

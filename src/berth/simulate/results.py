@@ -1,7 +1,7 @@
 """`Simulation`: the result of `berth simulate`. `-o json` prints it, and the other outputs are views of it.
 
-Amounts are milli-cores for CPU and whole units otherwise. Pods are named `namespace/name`. Times are seconds since the
-start. A field changes its meaning only together with `Simulation.version`.
+Amounts are milli-cores for CPU and whole units otherwise. Pods and workloads are named `namespace/name`. Times are
+seconds since the start. A field changes its meaning only together with `Simulation.version`.
 """
 
 import msgspec
@@ -43,13 +43,14 @@ class RoomForPods(_Result, frozen=True):
 
     Attributes:
         like: its workload.
-        requests: its requests.
+        shape: equal for pods with equal specs.
         fit: the most that fit, by resources, taints, node affinity and host ports. Other rules may allow fewer.
         by_resource: the most that fit if only this resource counts, on the nodes that the pod may use.
         in_one_piece: the same, if all that is free on these nodes were on one.
     """
 
     like: str
+    shape: int
     requests: dict[str, int]
     fit: int
     by_resource: dict[str, int]
@@ -65,7 +66,7 @@ class ClusterUse(_Result, frozen=True):
 
 
 class WaitingPods(_Result, frozen=True):
-    """Pods of one workload that wait at the end, with the cause and the scheduler's message for the first one."""
+    """Pods of one workload that wait at the end, with their cause and the scheduler's message for it."""
 
     workload: str
     pods: list[str]
@@ -114,7 +115,8 @@ class Repeats(_Result, frozen=True):
 class Filling(_Result, frozen=True):
     """The result of `--until-full`: the added pods by node, and the number of nodes for each reason against the next.
 
-    If *is_full* is false, the limit of pods was reached first.
+    If *is_full* is false, the limit of pods was reached first. *sentence* is the cause for the next pod. The pods
+    of a gang come *together*.
     """
 
     like: str
@@ -122,6 +124,8 @@ class Filling(_Result, frozen=True):
     by_node: dict[str, int]
     reasons: dict[str, int]
     is_full: bool
+    sentence: str
+    together: int
 
 
 class RunResult(_Result, frozen=True, kw_only=True):

@@ -31,6 +31,7 @@ from berth.worlds.world_server import WorldServer, key_in_store, kind_name, nami
 
 __all__ = ["ClusterWorld", "PodEvent", "Timing"]
 
+_IDENTITY: Final = ("uid", "creationTimestamp", "finalizers")
 _SHORTEST_STEP_S: Final = 0.001
 _CYCLES_PER_POD: Final = 20  # without progress; a hint may wake a pod after each failure
 _SPARE_CYCLES: Final = 20_000  # for the turns of long searches
@@ -156,15 +157,17 @@ class ClusterWorld:
 
     def recreate(self, pod: JsonObject) -> JsonObject:
         """Make *pod* pending. It keeps its name, its uid and its claims."""
+        return self.put(self.take_off(pod))
+
+    def take_off(self, pod: JsonObject) -> JsonObject:
+        """The first half of `recreate`. `put` the result before any controller runs."""
         copy, old = pending_copy(self._server, pod), self._server.stored(pod)
         if old is not None:
-            copy["metadata"] |= {
-                name: old["metadata"][name] for name in ("uid", "finalizers") if name in old["metadata"]
-            }
+            copy["metadata"] |= {name: old["metadata"][name] for name in _IDENTITY if name in old["metadata"]}
             if claims := section(old, "status").get("resourceClaimStatuses"):
                 copy["status"]["resourceClaimStatuses"] = claims
             self.remove(old)
-        return self.put(copy)
+        return copy
 
     def remove(self, obj: JsonObject) -> None:
         """Remove an object at once. An idle workload does not replace such a pod."""

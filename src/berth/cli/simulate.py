@@ -1,0 +1,121 @@
+"""`berth simulate`: plays a what-if on a copy of a cluster."""
+
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Sequence
+from typing import Final, get_args
+
+from berth.cli.invocation import called
+from berth.cli.source_options import (
+    DEFAULT_CONFIG,
+    add_world_options,
+    config_for,
+    exit_code_of,
+    read_sources,
+    seconds,
+)
+from berth.repairs.settings import Selection, SettingError, parse_selection, parse_setting
+from berth.reports.simulation_text import simulation_text
+from berth.reports.terminal import encoded
+from berth.simulate.results import Simulation
+from berth.simulate.scenario import NewNodes, Order, Scenario
+from berth.simulate.simulation import MAX_COPIES, Measures, run_simulation
+from berth.worlds.snapshot import InputError
+from berth.worlds.world import Timing
+
+_OUTPUTS: Final = ("text", "wide", "json", "yaml")
+_WAITS: Final = 3
+_MAX_COUNT: Final = 150_000  # the pods of the largest cluster that Kubernetes supports
+
+
+def simulate(arguments: Sequence[str]) -> int:
+    """Returns the exit code."""
+    options = simulate_parser().parse_intermixed_args(arguments)
+    return exit_code_of(lambda: _simulate(options))
+
+
+def simulate_parser() -> ArgumentParser:
+    description = "Schedule pods on a copy of a cluster, in virtual time. Nothing is written to the cluster."
+    parser = ArgumentParser(prog=called("simulate"), usage="%(prog)s SOURCE... [flags]", description=description)
+    parser.add_argument(
+        "sources", nargs="+", metavar="SOURCE", help="a file, a folder, - or live; later ones add to it"
+    )
+    add = parser.add_argument_group("changes; each may be repeated").add_argument
+    for flag, form, text in (
+        ("--set", "KIND/NAME:FIELD=VALUE", "change objects, as in 'pod/web-*:cpu=500m'"),
+        ("--remove", "KIND/NAME", "remove a workload with its pods, or let a node fail"),
+        ("--drain", "NODE", "cordon nodes, and evict their pods as disruption budgets allow"),
+    ):
+        add(flag, action="append", default=[], metavar=form, help=text)
+    like = "add nodes like NODE, or like most nodes; their names are new-1, new-2 and so on"
+    add("--add-nodes", action="append", default=[], type=_new_nodes, metavar="[NODE=]COUNT", help=like)
+    add = parser.add_argument_group("order and time").add_argument
+    add("--anew", action="store_true", help="place all pods again, except for static pods and those of DaemonSets")
+    orders = f"let pods come one by one: {', '.join(get_args(Order))}"
+    add("--order", choices=get_args(Order), metavar="ORDER", help=orders)
+    add("--until", type=seconds, metavar="TIME", help="end after this time; default: when nothing happens any more")
+    add("--job-takes", type=seconds, metavar="TIME", help="the run time of a Job's pod; default: it never ends")
+    add(
+        "--ready-after", type=seconds, default=0.0, metavar="TIME", help="the time that a placed pod needs to get ready"
+    )
+    add("--nodes-after", type=seconds, default=0.0, metavar="TIME", help="the time at which the added nodes come")
+    add = parser.add_argument_group("results").add_argument
+    add("--runs", type=_count, default=1, metavar="COUNT", help="try this many seeds, and count where pods wait")
+    copies = "count how many more pods fit: like that of FILE, or like those of the cluster"
+    add("--until-full", nargs="?", const="", metavar="FILE", help=copies)
+    add("--max-pods", type=_count, default=MAX_COPIES, metavar="COUNT", help=f"for --until-full; default: {MAX_COPIES}")
+    add("--fail-if-waiting", action="store_true", help=f"exit with {_WAITS} if a pod waits at the end of any run")
+    add("-o", "--output", default="", metavar="FORMAT", help=", ".join(_OUTPUTS))
+    add_world_options(parser)
+    return parser
+
+
+def _count(text: str) -> int:
+    if not (text.isdecimal() and 1 <= int(text) <= _MAX_COUNT):
+        raise ArgumentTypeError(f"want a number from 1 to {_MAX_COUNT}, got {text!r}")
+    return int(text)
+
+
+def _new_nodes(text: str) -> NewNodes:
+    like, _, count = text.rpartition("=")
+    return NewNodes(_count(count), like.removeprefix("node/"))
+
+
+def _scenario(options: Namespace) -> Scenario:
+    if options.nodes_after and not options.add_nodes:
+        raise InputError("--nodes-after needs --add-nodes")
+    try:
+        return Scenario(
+            settings=list(map(parse_setting, options.set)),
+            removals=[parse_selection("--remove", each) for each in options.remove],
+            new_nodes=options.add_nodes,
+            nodes_after_s=options.nodes_after,
+            drains=[Selection(each, "Node", each.removeprefix("node/")) for each in options.drain],
+            anew=options.anew,
+            order=options.order,
+            until_s=options.until,
+            timing=Timing(options.ready_after, options.job_takes),
+        )
+    except SettingError as error:
+        raise InputError(str(error)) from error
+
+
+def _simulate(options: Namespace) -> int:
+    scenario = _scenario(options)
+    if options.output not in ("", *_OUTPUTS):
+        raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
+    snapshot = read_sources(options, options.sources)
+    template = read_sources(options, [options.until_full]) if options.until_full else None
+    unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"
+    configs = [(file or unnamed, config_for(options, snapshot, file)) for file in options.config or [""]]
+    simulation, _worlds = run_simulation(
+        snapshot, configs, scenario, Measures(options.runs, template, options.max_pods)
+    )
+    print(_render(options, simulation))
+    waits = any(run.waiting or (run.repeats and run.repeats.waits) for run in simulation.runs)
+    return _WAITS if waits and options.fail_if_waiting else 0
+
+
+def _render(options: Namespace, simulation: Simulation) -> str:
+    if options.output in ("json", "yaml"):
+        return encoded(simulation, options.output)
+    return simulation_text(simulation, wide=options.output == "wide", with_shapes=options.until_full == "")

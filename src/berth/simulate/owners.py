@@ -1,0 +1,42 @@
+"""`Owners`: the controllers above an object."""
+
+from berth.api.json_objects import JsonObject, section
+from berth.api.pod import Pod
+from berth.controllers.state import Id, controller_of
+from berth.worlds.world import ClusterWorld
+
+
+def belongs_to_node(pod: JsonObject) -> bool:
+    """True for static pods and for the pods of DaemonSets."""
+    is_mirror = "kubernetes.io/config.mirror" in section(pod["metadata"], "annotations")
+    return is_mirror or (controller_of(pod) or {}).get("kind") in ("DaemonSet", "Node")
+
+
+class Owners:
+    """Valid until a workload is added or removed."""
+
+    def __init__(self, world: ClusterWorld) -> None:
+        self._world, self._lines = world, dict[Id, list[Id]]()
+
+    def above(self, obj: JsonObject) -> list[Id]:
+        """The topmost comes last, and may be in no source."""
+        owner = controller_of(obj)
+        if owner is None or owner["kind"] == "Node":
+            return []
+        key = Id(owner["kind"], obj["metadata"].get("namespace", ""), owner["name"])
+        if key not in self._lines:
+            self._lines[key] = [key]  # ends a cycle of owners
+            if stored := self._world.get(*key):
+                self._lines[key] = [key, *self.above(stored)]
+        return self._lines[key]
+
+    def workload(self, pod: Pod) -> str:
+        """``namespace/name`` of the topmost controller, or else of the pod."""
+        line = self.above(self._manifest(pod))
+        return f"{line[-1].namespace}/{line[-1].name}" if line else pod.key
+
+    def can_move(self, pod: Pod) -> bool:
+        return not belongs_to_node(self._manifest(pod))
+
+    def _manifest(self, pod: Pod) -> JsonObject:
+        return self._world.get("Pod", pod.metadata.namespace, pod.metadata.name) or {"metadata": {}}

@@ -1,0 +1,113 @@
+"""Plays a scenario with each configuration, and collects the results."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.config.effective import EffectiveConfig
+from berth.explain.document import Explanation
+from berth.explain.explanation import explain
+from berth.explain.overview import overview
+from berth.explain.words import counted
+from berth.simulate.choices import ChoiceLog, first_difference
+from berth.simulate.filling import fill
+from berth.simulate.free_room import cluster_use, node_losses
+from berth.simulate.owners import Owners
+from berth.simulate.playing import Play
+from berth.simulate.results import Repeats, RunResult, Simulation, WaitingPods
+from berth.simulate.scenario import Scenario
+from berth.worlds.snapshot import Snapshot
+from berth.worlds.world import ClusterWorld
+
+MAX_COPIES: Final = 10_000
+_MAX_EXPLAINED: Final = 200  # pods that differ; each takes tens of milliseconds in a large cluster
+
+
+class Measures(msgspec.Struct, frozen=True):
+    """The number of seeds to try, and the *template* of which up to *max_pods* copies fill the cluster at the end."""
+
+    runs: int = 1
+    template: Snapshot | None = None
+    max_pods: int = MAX_COPIES
+
+
+def run_simulation(
+    snapshot: Snapshot, configs: Sequence[tuple[str, EffectiveConfig]], scenario: Scenario, measures: Measures
+) -> tuple[Simulation, list[ClusterWorld]]:
+    """*configs* come with their names. Also returns the world of each run, at its end."""
+    runs, worlds, logs, notes = [], [], [ChoiceLog() for _ in configs], list[str]()
+    for (name, effective), log in zip(configs, logs, strict=True):
+        play = Play(snapshot, effective, scenario, snapshot.seed)
+        if len(configs) > 1:
+            play.world.scheduler.parts.journal = log
+        run = _result(name, play)
+        if measures.runs > 1:
+            run = replace(run, repeats=_repeats(play.world, snapshot, scenario, measures.runs))
+        if measures.template is not None:
+            run = replace(run, filling=fill(play.world, measures.template, measures.max_pods))
+        runs.append(run)
+        worlds.append(play.world)
+        notes += (*play.world.notes, *play.notes, *_overfull(run))
+    simulation = Simulation(
+        kubernetes=configs[0][1].row.minor,
+        seed=snapshot.seed,
+        runs=runs,
+        first_difference=first_difference(runs, logs),
+        notes=list(dict.fromkeys(notes)),
+    )
+    return simulation, worlds
+
+
+def _result(config: str, play: Play) -> RunResult:
+    before, world = cluster_use(play.world), play.to_end()
+    return RunResult(
+        config=config,
+        elapsed_s=play.elapsed_s,
+        before=before,
+        after=cluster_use(world),
+        waiting=_waiting(world),
+        timeline=play.timeline,
+        bound=play.steps("bound"),
+        preempted=play.steps("preempted"),
+        drained=play.drained(),
+        losses=node_losses(world),
+    )
+
+
+def _waiting(world: ClusterWorld) -> list[WaitingPods]:
+    questions, owners, answers = world.scheduler.questions(), Owners(world), list[Explanation]()
+    pods: dict[str, Pod] = {each.key: each for each in world.waiting()}
+
+    def explain_one(pod: Pod) -> Explanation:
+        if len(answers) == _MAX_EXPLAINED:
+            cause = f"Only the first {_MAX_EXPLAINED} different pods are explained."
+            return replace(answers[0], state="waiting", cause=cause, message="")
+        answers.append(explain(questions, pod))
+        return answers[-1]
+
+    found: dict[tuple[str, str], WaitingPods] = {}
+    for shared in overview(questions, pods.values(), explain_one).causes:
+        for key in shared.pods:
+            workload, cause = owners.workload(pods[key]), shared.example.cause
+            found.setdefault((workload, cause), WaitingPods(workload, [], cause, shared.example.message)).pods.append(
+                key
+            )
+    return list(found.values())
+
+
+def _repeats(first: ClusterWorld, snapshot: Snapshot, scenario: Scenario, runs: int) -> Repeats:
+    waits: dict[str, list[int]] = {}
+    for seed in range(snapshot.seed, snapshot.seed + runs):
+        world = first if seed == snapshot.seed else Play(snapshot, first.effective, scenario, seed).to_end()
+        for workload in dict.fromkeys(map(Owners(world).workload, world.waiting())):
+            waits.setdefault(workload, []).append(seed)
+    return Repeats(runs, waits)
+
+
+def _overfull(run: RunResult) -> Iterator[str]:
+    if nodes := [each.name for each in run.after.nodes if min(each.free.values()) < 0]:
+        where = f"{counted(len(nodes), 'node')}, first {nodes[0]}"
+        yield f"Pods request more than there is on {where}. They stay there, unless --anew places them again."
