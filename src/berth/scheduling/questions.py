@@ -21,7 +21,7 @@ from berth.framework.group_interface import GroupPostFilterResult
 from berth.framework.interface import LEVEL_NODES, Plugin
 from berth.framework.profile import Profile
 from berth.framework.run import guarded
-from berth.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
+from berth.framework.status import SUCCESS, Status, error, unresolvable, unschedulable
 from berth.framework.unfinished import Progress
 from berth.log_lines.record import muted
 from berth.queueing.group_entries import GroupEntry
@@ -32,10 +32,8 @@ from berth.scheduling.filters import CycleError
 from berth.scheduling.find_nodes import Found, NodeFinder, NoNodes
 from berth.scheduling.groups.commit import failed_members
 from berth.scheduling.groups.decision import Cause, RootDecision
-from berth.scheduling.groups.group_cycle import leaves_of, refusal_of
+from berth.scheduling.groups.group_cycle import GroupCycle, leaves_of, refusal_of
 from berth.scheduling.groups.group_search import GroupSearch
-from berth.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
-from berth.scheduling.groups.root_search import place_root
 from berth.scheduling.schedule_one import Attempts, post_filter
 from berth.scheduling.verdicts import Verdicts
 
@@ -213,22 +211,15 @@ class Questions:
             new = {each.uid: each for each in (*map(self.info, changed), pod)}
             entry.members = tuple(new.get(it.uid, it) for it in entry.members)
             entry.by_leaf = {key: tuple(new.get(it.uid, it) for it in pods) for key, pods in entry.by_leaf.items()}
-            return _attempt_of_member(pod, *self._decide(groups, entry, preempt))
+            return _attempt_of_member(pod, *self._decide(entry, preempt))
 
-    def _decide(self, groups: Groups, entry: GroupEntry, preempt: bool) -> tuple[RootDecision, GroupPostFilterResult]:
-        leaves, result = leaves_of(self._parts, entry), GroupPostFilterResult(unschedulable())
+    def _decide(self, entry: GroupEntry, preempt: bool) -> tuple[RootDecision, GroupPostFilterResult | None]:
+        leaves, last_round = leaves_of(self._parts, entry), self._attempts.group_rounds.get(entry.root.key)
         if refusal := refusal_of(self._parts, entry, leaves):
-            return refusal, result
+            return refusal, None
         finder, attempt = self.finder(entry.pod), entry.consecutive_errors_count
         with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
-            decision = place_root(search, entry.root, leaves)
-            if not preempt or decision.status.code is not Code.UNSCHEDULABLE:
-                return decision, result
-            last_round = self._attempts.group_rounds.get(entry.root.key)
-            result = run_pod_group_post_filter(
-                GroupWhatIf(search, groups, entry.root, decision, last_round, self.progress)
-            )
-            return after_post_filter(decision, result), result
+            return GroupCycle(search, entry.root, leaves, last_round, self.progress).decide(preempt=preempt)
 
     @contextmanager
     def _restoring(self, groups: Groups) -> Iterator[None]:
@@ -246,7 +237,8 @@ class Questions:
                     nominations.add(pod, node_name)
 
 
-def _attempt_of_member(pod: PodInfo, decision: RootDecision, result: GroupPostFilterResult) -> Attempt:
+def _attempt_of_member(pod: PodInfo, decision: RootDecision, result: GroupPostFilterResult | None) -> Attempt:
+    result = result or GroupPostFilterResult(unschedulable())
     assignments = {each.member.uid: each.node_name for each in decision.assignments}
     if own := next((each for each in decision.assignments if each.member is pod), None):
         return Attempt(SUCCESS, own.node_name, own.feasible, cause=decision.cause, assignments=assignments)

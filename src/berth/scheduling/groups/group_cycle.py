@@ -51,7 +51,7 @@ class GroupCycle(NamedTuple):
     last_round: PreemptionRound | None
     progress: Progress | None
 
-    def decide(self) -> tuple[RootDecision, GroupPostFilterResult | None]:
+    def decide(self, *, preempt: bool = True) -> tuple[RootDecision, GroupPostFilterResult | None]:
         """Also returns the result of PodGroupPostFilter, if that ran. Placed members stay on the trial."""
         search, groups = self.search, self.search.cluster.groups
         decision = place_root(search, self.root, self.leaves)
@@ -60,7 +60,7 @@ class GroupCycle(NamedTuple):
             decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
         if decision.status.ok and self.last_round is not None:
             return replace(decision, nominations=search.greedy.nominated), None
-        if groups is None or decision.status.code is not Code.UNSCHEDULABLE:
+        if groups is None or not preempt or decision.status.code is not Code.UNSCHEDULABLE:
             return decision, None
         if search.greedy.extenders:
             search.greedy.extenders.is_what_if = True
