@@ -1,10 +1,13 @@
 """Worlds for tests."""
 
+from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from berth.api.json_objects import JsonObject
 from berth.sources.files import read_files
+from berth.testing import an_object
 from berth.testing.world_api import AnyObject, manifest_of
 from berth.testing.world_config import world_config
 from berth.worlds.snapshot import Snapshot
@@ -28,3 +31,35 @@ def world_of(
 def six_nodes(*more: AnyObject, **options: Any) -> ClusterWorld:
     """The example, with the pod `indexer`."""
     return world_of(*read_files([SIX_NODES / "now.yaml", SIX_NODES / "indexer.yaml"]).objects, *more, **options)
+
+
+def a_workload(kind: str, name: str, *, cpu: str = "1", pod: JsonObject | None = None, **spec: Any) -> JsonObject:
+    """A manifest. Its pods have the label ``app=NAME``, and the further spec *pod*."""
+    container = {"name": "main", "image": "main:1", "resources": {"requests": {"cpu": cpu}}}
+    template: JsonObject = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container], **(pod or {})}}
+    if kind == "Job":
+        template["spec"]["restartPolicy"] = "Never"
+    else:
+        spec["selector"] = {"matchLabels": {"app": name}}
+    version = "batch/v1" if kind == "Job" else "apps/v1"
+    return an_object(version, kind, name, namespace="default", spec={"template": template, **spec})
+
+
+def a_budget(app: str, **spec: Any) -> JsonObject:
+    spec["selector"] = {"matchLabels": {"app": app}}
+    return an_object("policy/v1", "PodDisruptionBudget", app, namespace="default", spec=spec)
+
+
+def ended(*objects: AnyObject, **options: Any) -> ClusterWorld:
+    """A world in which nothing happens any more."""
+    world = world_of(*objects, **options)
+    world.run()
+    return world
+
+
+def waiting(world: ClusterWorld) -> list[str]:
+    return [each.metadata.name for each in world.waiting()]
+
+
+def events(world: ClusterWorld) -> Counter[str]:
+    return Counter(each.what for each in world.history)

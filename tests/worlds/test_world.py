@@ -1,25 +1,20 @@
-from collections import Counter
+from contextlib import suppress
 from typing import Any
 
 import pytest
-from testkit.worlds import six_nodes
+from testkit.worlds import a_workload, ended, events, six_nodes, waiting
 
 from berth.api.json_objects import JsonObject, replaced, without
+from berth.testing import a_node, a_pod, a_pod_group
+from berth.v1 import Plugin
+from berth.worlds.snapshot import InputError
 from berth.worlds.world import ClusterWorld
-
-
-def waiting(world: ClusterWorld) -> list[str]:
-    return [each.metadata.name for each in world.waiting()]
 
 
 def pod(world: ClusterWorld, name: str) -> JsonObject:
     found = world.get("Pod", "default", name)
     assert found is not None
     return found
-
-
-def events(world: ClusterWorld) -> Counter[str]:
-    return Counter(each.what for each in world.history)
 
 
 def state(world: ClusterWorld) -> Any:
@@ -96,3 +91,57 @@ def test_a_trial_is_undone_and_can_be_repeated(change: str, for_s: float | None)
     assert outcomes[0] == outcomes[1]
     world.run()
     assert state(world)[1:3] == before[1:3]
+
+
+def test_an_inner_trial_keeps_the_changes_of_the_outer_one_also_after_an_error() -> None:
+    world = six_nodes()
+    before = state(world)
+    with world.trial():
+        world.evict(pod(world, "web-1"))
+        between = state(world)
+        with suppress(InputError), world.trial():
+            world.run()
+            world.apply(a_workload("Deployment", "bad", cpu="much"))
+        assert state(world) == between
+        world.run()
+        assert world.pod("default/web-1") is None
+    assert state(world) == before
+
+
+def test_a_gang_that_ran_in_a_trial_waits_again_and_keeps_no_room() -> None:
+    job = a_workload("Job", "job", parallelism=3, pod={"schedulingGroup": {"podGroupName": "job"}})
+    world = ended(a_node(cpu="2"), a_pod_group(min_count=3), job, gates={"GenericWorkload": True})
+    before = state(world)
+    assert len(waiting(world)) == 3
+    for _ in range(2):
+        with world.trial():
+            world.add_node(world.all("Node")[0], "new")
+            world.run()
+            assert waiting(world) == []
+        world.run()
+        assert state(world)[1:] == before[1:]
+
+
+@pytest.mark.parametrize("names", ["abc", "cab"])
+def test_pods_are_tried_in_the_order_of_the_source(names: str) -> None:
+    assert waiting(ended(a_node(cpu="1"), *(a_pod(name, cpu="1") for name in names))) == list(names[1:])
+
+
+def test_code_with_outside_effects_is_not_run_and_a_note_says_so() -> None:
+    class Billing(Plugin):
+        async def pre_bind(self, pod: Any, node_name: str) -> None:
+            raise AssertionError(pod, node_name)
+
+        bind = pre_bind
+
+    world = ended(a_node(), a_pod(), plugins=[Billing])
+    assert waiting(world) == []
+    assert "without its pre_bind and bind" in world.notes[0]
+
+
+def test_a_pod_that_fails_with_errors_does_not_keep_the_world_going() -> None:
+    class Broken(Plugin):
+        def pre_filter(self, pod: Any) -> None:
+            raise ValueError(pod)
+
+    assert waiting(ended(a_node(), a_pod(), plugins=[Broken])) == ["web"]

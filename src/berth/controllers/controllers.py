@@ -72,6 +72,8 @@ class Controllers:
             self.state.remove(kind, obj)
         else:
             is_new = self.state.find(metadata["uid"]) is None
+            if kind == "Pod" and (old := self.state.get(*key)):
+                self._enqueue_related(kind, old)  # its labels may change
             self.state.put(kind, obj)
             if "deletionTimestamp" in metadata or (is_new and metadata.get("ownerReferences")):
                 self._due[True, key] = None
@@ -151,7 +153,7 @@ class Controllers:
     def _enqueue_related(self, kind: str, obj: JsonObject) -> None:
         """Queue related objects that are not owners of *obj*."""
         if kind == "Pod":
-            for budget in self.state.in_namespace("PodDisruptionBudget", obj["metadata"]["namespace"]):
+            for budget in self.state.candidates(kind, obj):
                 self._enqueue(id_of("PodDisruptionBudget", budget))
         elif kind == "ServiceAccount":
             self._enqueue(Id("Namespace", "", obj["metadata"]["namespace"]))

@@ -24,7 +24,7 @@ _EVICTION_S: Final = 120  # an evicted pod counts as gone for this long, even if
 def reconcile(budget: JsonObject, state: ControllerCache, now: datetime) -> Plan:
     """Count the budget's pods, and update its status."""
     plan = Plan("PodDisruptionBudget", budget, state, now)
-    covered = filter(covers(budget), state.in_namespace("Pod", budget["metadata"]["namespace"]))
+    covered = filter(covers(budget), state.candidates("PodDisruptionBudget", budget))
     pods = [pod for pod in covered if phase(pod) not in ("Succeeded", "Failed")]
     disrupted = _disrupted(plan, pods)
     healthy = sum(

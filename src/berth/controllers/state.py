@@ -9,7 +9,9 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from berth.api.json_objects import JsonObject, items
+from berth.api.json_objects import JsonObject, items, section
+
+Label = tuple[str, str] | None  # every pod has None
 
 
 class Id(NamedTuple):
@@ -33,24 +35,27 @@ class ControllerCache:
 
     def __init__(self) -> None:
         self.changes = 0
-        self._kinds: dict[str, dict[str, dict[str, JsonObject]]] = defaultdict(lambda: defaultdict(dict))
+        self._kinds: dict[str, dict[tuple[str, str], JsonObject]] = defaultdict(dict)
         self._ids: dict[str, Id] = {}  # by uid
         self._dependents: dict[str, dict[Id, None]] = defaultdict(dict)  # by the owner's uid, or "kind/namespace"
+        self._labelled: dict[tuple[str, str, Label], dict[str, JsonObject]] = {}  # by kind and namespace, then name
 
     def put(self, kind: str, obj: JsonObject) -> None:
         """Add or replace an object."""
         self.remove(kind, obj)
         key = id_of(kind, obj)
-        self._kinds[kind][key.namespace][key.name] = obj
+        self._kinds[kind][key[1:]] = obj
         self._ids[obj["metadata"]["uid"]] = key
         for uid in _owner_uids(key, obj):
             self._dependents[uid][key] = None
+        for label in _labels(kind, obj):
+            self._labelled.setdefault((kind, key.namespace, label), {})[key.name] = obj
 
     def remove(self, kind: str, obj: JsonObject) -> None:
         """Remove an object, if it is known."""
         self.changes += 1
         key = id_of(kind, obj)
-        old = self._kinds[kind][key.namespace].pop(key.name, None)
+        old = self._kinds[kind].pop(key[1:], None)
         if old is None:
             return
         self._ids.pop(old["metadata"]["uid"], None)
@@ -58,16 +63,24 @@ class ControllerCache:
             self._dependents[uid].pop(key, None)
             if not self._dependents[uid]:
                 del self._dependents[uid]
+        for label in _labels(kind, old):
+            named = self._labelled[kind, key.namespace, label]
+            del named[key.name]
+            if not named:
+                del self._labelled[kind, key.namespace, label]
 
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         """The object of that name; None if there is none."""
-        return self._kinds[kind].get(namespace, {}).get(name)
+        return self._kinds[kind].get((namespace, name))
 
     def all(self, kind: str) -> Iterator[JsonObject]:
-        return (obj for named in self._kinds[kind].values() for obj in named.values())
+        return iter(self._kinds[kind].values())
 
-    def in_namespace(self, kind: str, namespace: str) -> Iterator[JsonObject]:
-        return iter(self._kinds[kind].get(namespace, {}).values())
+    def candidates(self, kind: str, obj: JsonObject) -> Iterator[JsonObject]:
+        """The pods that a budget may cover, or the budgets that may cover a pod. *kind* is that of *obj*."""
+        other = "PodDisruptionBudget" if kind == "Pod" else "Pod"
+        for label in _labels(kind, obj):
+            yield from self._labelled.get((other, obj["metadata"]["namespace"], label), {}).values()
 
     def find(self, uid: str) -> Id | None:
         """The key of the object with this uid; None if there is none."""
@@ -75,10 +88,19 @@ class ControllerCache:
 
     def dependents(self, uid: str) -> list[tuple[Id, JsonObject]]:
         """The objects with an owner of this uid."""
-        return [(key, self._kinds[key.kind][key.namespace][key.name]) for key in self._dependents.get(uid, ())]
+        return [(key, self._kinds[key.kind][key[1:]]) for key in self._dependents.get(uid, ())]
 
     def orphans(self, kind: str, namespace: str) -> list[JsonObject]:
         return [obj for _, obj in self.dependents(f"{kind}/{namespace}")]
+
+
+def _labels(kind: str, obj: JsonObject) -> tuple[Label, ...]:
+    """All labels of a pod, or one label that a budget requires."""
+    if kind == "Pod":
+        return None, *section(obj["metadata"], "labels").items()
+    if kind == "PodDisruptionBudget":
+        return (min(section(section(section(obj, "spec"), "selector"), "matchLabels").items(), default=None),)
+    return ()
 
 
 def _owner_uids(key: Id, obj: JsonObject) -> list[str]:

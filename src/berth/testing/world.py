@@ -14,22 +14,22 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, parse_time, section
+from berth.api.json_objects import JsonObject, parse_time
 from berth.api.pod import Pod
-from berth.cluster.kinds import NODE, POD
-from berth.cluster.objects import Kind
+from berth.cluster.kinds import POD
 from berth.config.effective import EffectiveConfig
 from berth.extending.adapter import Adapter
 from berth.runtime.config_loading import registry_of
 from berth.runtime.plugin_host import PluginHost
-from berth.scheduling.core_events import Answered, CoreEvent, ObjectDeleted, ObjectUpdated, ScheduleOne, Tick
+from berth.scheduling.core_events import Answered, CoreEvent, ScheduleOne, Tick
 from berth.scheduling.instructions import CallPlugin, CancelWrite, DeletePod, Instruction, Prepare, Write
 from berth.scheduling.observer import Observer
 from berth.scheduling.scheduler import Scheduler
 from berth.testing.stepped_loop import SteppedLoop
 from berth.testing.world_api import AnyObject, ObjectKey, ObjectStore, WorldApi, key_of, manifest_of
 from berth.testing.world_config import world_config
-from berth.v1 import Object, Plugin
+from berth.v1 import Plugin
+from berth.worlds.core_link import WorldInformers
 
 P = TypeVar("P", bound=Plugin)
 
@@ -91,7 +91,8 @@ class World:
             observer=self._recorder,
         )
         self._loop = loop = SteppedLoop()
-        self._store = ObjectStore(partial(_inform, self._scheduler, self._events), lambda: start_s + loop.elapsed_s)
+        inform = partial(_inform, WorldInformers(self._scheduler), self._events, {})
+        self._store = ObjectStore(inform, lambda: start_s + loop.elapsed_s)
         self.api, self.evicted, self.faults = WorldApi(self._store), list[str](), self._recorder.faults
         self._host = PluginHost(self.api, self._events.append)
         self._calls: dict[int, asyncio.Task[Answered]] = {}
@@ -196,17 +197,18 @@ class World:
                 self._events.append(Answered(instruction.id))
 
 
-def _inform(scheduler: Scheduler, events: deque[CoreEvent], key: ObjectKey, obj: JsonObject, is_gone: bool) -> None:
-    """Do the work of the informers for one change."""
-    kinds: tuple[Kind[Any], ...] = (POD, NODE, *scheduler.kinds)
-    for kind in kinds:
-        if (kind.group_version, kind.plural) == (key.group_version, key.plural):
-            decoded: Any = Object(obj) if kind.type is Object else msgspec.convert(obj, kind.type)
-            if kind in (POD, NODE) and scheduler.needs_raw_json:
-                decoded = replace(decoded, raw=msgspec.json.encode(obj))
-            has_ended = kind is POD and decoded.status.phase in ("Succeeded", "Failed")
-            if kind is POD or kind.field_selector in ("", f"status.phase={section(obj, 'status').get('phase')}"):
-                events.append(ObjectDeleted(kind, decoded) if is_gone or has_ended else ObjectUpdated(kind, decoded))
+def _inform(
+    informers: WorldInformers,
+    events: deque[CoreEvent],
+    shown: dict[ObjectKey, JsonObject],
+    key: ObjectKey,
+    obj: JsonObject,
+    is_gone: bool,
+) -> None:
+    old = shown.pop(key, None)
+    if not is_gone:
+        shown[key] = obj
+    events += informers.events(key.group_version.rpartition("/")[0], key.plural, old, shown.get(key))
 
 
 def a_world(

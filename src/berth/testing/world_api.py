@@ -15,6 +15,8 @@ from berth.kube.transport import MERGE_PATCH
 from berth.scheduling.core_events import Answered, WriteResult
 from berth.scheduling.instructions import BindPod, CreateObject, DeletePod, PatchObject, PatchPodStatus, Write
 from berth.v1 import ApiError
+from berth.worlds.core_link import with_status_patch
+from berth.worlds.world_server import plural_of
 
 AnyObject = Pod | Node | Mapping[str, Any]
 
@@ -57,11 +59,8 @@ def manifest_of(obj: AnyObject) -> JsonObject:
 
 def key_of(obj: AnyObject) -> ObjectKey:
     manifest = manifest_of(obj)
-    stem = re.sub(r"(?<=[^aeiou])y$", "ie", re.sub(r"(s|x|ch|sh)$", r"\1e", manifest["kind"].lower()))
     meta = manifest["metadata"]
-    return ObjectKey(
-        manifest["apiVersion"], manifest.get("plural", f"{stem}s"), meta.get("namespace", ""), meta["name"]
-    )
+    return ObjectKey(manifest["apiVersion"], plural_of(manifest), meta.get("namespace", ""), meta["name"])
 
 
 class ObjectStore:
@@ -131,22 +130,18 @@ class ObjectStore:
         return None
 
     def bind(self, key: ObjectKey, node_name: str) -> JsonObject:
-        conditions = self._with_condition(key, {"type": "PodScheduled", "status": "True"})
+        old = items(section(self.get(key), "status"), "conditions")
+        conditions = with_condition(old, {"type": "PodScheduled", "status": "True"}, self._now())
         status = {"nominatedNodeName": None, "conditions": conditions}
         return self.patch(key, {"spec": {"nodeName": node_name}, "status": status})
 
     def _patch_status(self, request: PatchPodStatus) -> None:
-        key, status = key_of(request.pod), dict[str, Any]()
-        if request.condition is not None:
-            status["conditions"] = self._with_condition(key, msgspec.to_builtins(request.condition))
-        if request.nominated_node_name is not None:
-            status["nominatedNodeName"] = request.nominated_node_name or None
-        if merge_patch(self.get(key), {"status": status}) != self.get(key):
-            self.patch(key, {"status": status})
+        pod = self.get(key := key_of(request.pod))
+        if (patched := with_status_patch(pod, request, self._now())) is not pod:
+            self.put(key, patched)
 
-    def _with_condition(self, key: ObjectKey, condition: JsonObject) -> list[JsonObject]:
-        old = items(section(self.get(key), "status"), "conditions")
-        return with_condition(old, condition, rfc3339(datetime.fromtimestamp(self._clock(), UTC)))
+    def _now(self) -> str:
+        return rfc3339(datetime.fromtimestamp(self._clock(), UTC))
 
 
 class WorldApi:

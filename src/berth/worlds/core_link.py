@@ -9,10 +9,9 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, merge_patch, section, with_condition, without_nulls
 from berth.apiserver.kinds import errors
 from berth.apiserver.kinds.fields import message_of
-from berth.apiserver.kinds.served_resources import ServedResource
 from berth.apiserver.storage import strategic_merge
 from berth.apiserver.storage.object_registry import DeleteOptions, Preconditions, check_storage_preconditions
-from berth.apiserver.storage.store import Entry, encode
+from berth.apiserver.storage.store import encode
 from berth.cluster.kinds import NODE, POD
 from berth.cluster.objects import Kind
 from berth.extending.views import Object
@@ -43,18 +42,18 @@ class WorldInformers:
         for kind in kinds:
             self._kinds.setdefault((kind.group_version.rpartition("/")[0], kind.plural), []).append(kind)
 
-    def events(self, resource: ServedResource, old: Entry | None, new: Entry | None) -> Iterator[CoreEvent]:
-        for kind in self._kinds.get((resource.group, resource.plural), ()):
-            if new is not None and _is_watched(kind, new.obj):
+    def events(self, group: str, plural: str, old: JsonObject | None, new: JsonObject | None) -> Iterator[CoreEvent]:
+        for kind in self._kinds.get((group, plural), ()):
+            if new is not None and _is_watched(kind, new):
                 yield ObjectUpdated(kind, self._decoded(kind, new))
-            elif old is not None and _is_watched(kind, old.obj):
+            elif old is not None and _is_watched(kind, old):
                 yield ObjectDeleted(kind, self._decoded(kind, old))
 
-    def _decoded(self, kind: Kind[Any], entry: Entry) -> Any:
+    def _decoded(self, kind: Kind[Any], obj: JsonObject) -> Any:
         if kind.type is Object:
-            return Object(entry.obj)
-        obj = decoded(entry.obj, kind.type)
-        return replace(obj, raw=entry.raw) if self._needs_raw_json and kind in (POD, NODE) else obj
+            return Object(obj)
+        struct = decoded(obj, kind.type)
+        return replace(struct, raw=encode(obj)) if self._needs_raw_json and kind in (POD, NODE) else struct
 
 
 def decoded(obj: JsonObject, struct: Any) -> Any:
@@ -87,7 +86,9 @@ def _perform(server: WorldServer, request: WriteRequest) -> Any:
     if isinstance(request, BindPod):
         server.pod_writes.bind(key, request.node_name, {"uid": meta.uid})
     elif isinstance(request, PatchPodStatus):
-        _patch_status(server, server.registry.get(pods, key).obj, request)
+        pod = server.registry.get(pods, key).obj
+        if (patched := with_status_patch(pod, request, server.registry.now())) is not pod:
+            server.put(patched)
     elif request.by_eviction:
         server.pod_writes.evict(key, DeleteOptions(preconditions=Preconditions(meta.uid)))
     else:
@@ -95,15 +96,16 @@ def _perform(server: WorldServer, request: WriteRequest) -> Any:
     return None
 
 
-def _patch_status(server: WorldServer, pod: JsonObject, request: PatchPodStatus) -> None:
+def with_status_patch(pod: JsonObject, request: PatchPodStatus, now: str) -> JsonObject:
+    """The same object if nothing changes."""
     old, patch = section(pod, "status"), dict[str, Any]()
     if request.condition is not None:
         condition = msgspec.to_builtins(request.condition)
-        patch["conditions"] = with_condition(items(old, "conditions"), condition, server.registry.now())
+        patch["conditions"] = with_condition(items(old, "conditions"), condition, now)
     if request.nominated_node_name is not None:
         patch["nominatedNodeName"] = request.nominated_node_name or None
-    if (status := merge_patch(old, patch)) != old:
-        server.put({**pod, "status": status})
+    status = merge_patch(old, patch)
+    return pod if status == old else {**pod, "status": status}
 
 
 def _write_object(server: WorldServer, request: ObjectRequest) -> Any:

@@ -5,9 +5,11 @@ from typing import Final
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, replaced, section, without_nulls
+from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.api.quantity import QuantityError
+from berth.apiserver.kinds.quantities import canonical
 from berth.apiserver.storage.bootstrap import create_system_objects
 from berth.controllers.disruption_budget import covers
 from berth.controllers.pods import is_active, ready_since
@@ -25,6 +27,7 @@ _ORDER: Final = {
     **dict.fromkeys(("Namespace", "PriorityClass", "StorageClass", "ResourceClaimTemplate"), 0),
     **dict.fromkeys(("Pod", *PLAYED), 3),
     "DaemonSet": 2,
+    "PodDisruptionBudget": 4,  # so it counts its pods only once
 }
 
 
@@ -41,7 +44,8 @@ def load_existing(server: WorldServer, snapshot: Snapshot) -> list[JsonObject]:
                 _add_implied(server, server.put(_completed(server, obj)))
     server.absent_owners = {key: uid for key, uid in server.absent_owners.items() if uid not in server.ranks}
     for budget in server.all("PodDisruptionBudget"):
-        _complete_budget(server, budget)
+        with naming(budget, snapshot.places):
+            _complete_budget(server, budget)
     return sorted(manifests, key=lambda each: _ORDER.get(each["kind"], 1))
 
 
@@ -49,7 +53,7 @@ def _completed(server: WorldServer, obj: JsonObject) -> JsonObject:
     """Pods and nodes are many. So they get the slow check of all fields only if they look edited."""
     kind = server.resource_of(obj).built_in_kind
     if kind not in _STRUCTS or not _is_well_formed(obj, _STRUCTS[kind]):
-        obj = server.checked(without_nulls(obj))
+        obj = server.checked(obj)
     if kind == "Pod" and obj["spec"].get("nodeName") and not section(obj, "status").get("phase"):
         return in_phase(obj, "Running", server.registry.now())
     return obj
@@ -57,10 +61,17 @@ def _completed(server: WorldServer, obj: JsonObject) -> JsonObject:
 
 def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
     try:
-        meta = msgspec.convert(obj, struct).metadata
-    except msgspec.ValidationError:
+        decoded = msgspec.convert(obj, struct)
+        if isinstance(decoded, Pod):
+            lists = [each.resources.requests for each in (*decoded.spec.containers, *decoded.spec.init_containers)]
+        else:
+            lists = [decoded.status.allocatable]
+        for amounts in lists:
+            for text in amounts.values():
+                canonical(text)
+    except (msgspec.ValidationError, QuantityError):
         return False
-    has_owners = all(each.uid and each.kind and each.name for each in meta.owner_references)
+    has_owners = all(each.uid and each.kind and each.name for each in decoded.metadata.owner_references)
     return has_owners and "spec" in obj and "deletionTimestamp" not in obj["metadata"]
 
 

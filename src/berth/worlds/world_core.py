@@ -9,10 +9,12 @@ from msgspec.structs import replace
 from berth.apiserver.kinds.served_resources import ServedResource
 from berth.apiserver.storage.store import Entry
 from berth.cluster.cache import Cluster
+from berth.cluster.group_kinds import CUSTOM_POD_GROUP
 from berth.config.effective import EffectiveConfig
 from berth.controllers.state import controller_of
 from berth.extending.answers import SKIP
 from berth.plugins.registry import IN_TREE
+from berth.queueing.kept_room import KEPT_S
 from berth.scheduling.assembly import SchedulerSettings, request_rules
 from berth.scheduling.core_events import Answered, CoreEvent
 from berth.scheduling.instructions import CallPlugin, Prepare, Write
@@ -67,9 +69,13 @@ class WorldCore:
             for entry in sorted(entries, key=queue_order) if resource is pods else entries:
                 with naming(entry.obj, places):
                     self.inform(resource, None, entry)
+        if server.all(CUSTOM_POD_GROUP.name) and CUSTOM_POD_GROUP not in self.scheduler.kinds:
+            server.note("The PodGroups of scheduling.x-k8s.io have no effect: no profile enables Coscheduling.")
 
     def inform(self, resource: ServedResource, old: Entry | None, new: Entry | None) -> None:
-        for event in self._informers.events(resource, old, new):
+        for event in self._informers.events(
+            resource.group, resource.plural, old.obj if old else None, new.obj if new else None
+        ):
             self.handle(event)
 
     def handle(self, event: CoreEvent) -> None:
@@ -93,7 +99,9 @@ class WorldCore:
             return _LONGEST_BINDING_S
         counts = self.scheduler.counts()
         retries = any(each.get(place) for each in (counts.queue, counts.groups) for place in ("active", "backoff"))
-        if retries or (self.cluster.unscheduled and self.cluster.nominations):
+        if self.cluster.unscheduled and self.cluster.nominations:
+            return KEPT_S + _LONGEST_RETRY_S
+        if retries:
             return _LONGEST_RETRY_S + self.scheduler.config.pod_max_backoff_seconds
         return 0.0
 

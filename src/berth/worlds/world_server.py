@@ -13,7 +13,9 @@ from typing import Final
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, merge_patch, replaced, rfc3339, without
+from berth.api.json_objects import JsonObject, items, merge_patch, replaced, rfc3339, without, without_nulls
+from berth.api.quantity import QuantityError
+from berth.api.selectors import SelectorError
 from berth.apiserver.kinds.catalogue import built_in
 from berth.apiserver.kinds.conform import MismatchError, conformed
 from berth.apiserver.kinds.errors import StatusError
@@ -48,7 +50,7 @@ def naming(obj: JsonObject, places: Mapping[str, str] | None = None) -> Iterator
     """Turn a refusal of *obj* into an `InputError`."""
     try:
         yield
-    except (StatusError, msgspec.ValidationError) as error:
+    except (StatusError, SelectorError, QuantityError, msgspec.ValidationError) as error:
         cause = error.__cause__
         text = f"{cause.place}: {cause}, got {cause.value!r:.80}" if isinstance(cause, MismatchError) else str(error)
         raise InputError(": ".join(filter(None, ((places or {}).get(title_of(obj)), title_of(obj), text)))) from error
@@ -158,7 +160,7 @@ class WorldServer:
     def checked(self, obj: JsonObject) -> JsonObject:
         """A copy with the right types and canonical quantities. An unknown field of a manifest gets a note."""
         body, unknown = conformed(
-            self.resource_of(obj), msgspec.json.decode(encode(without(obj, "apiVersion", "kind")))
+            self.resource_of(obj), without_nulls(msgspec.json.decode(encode(without(obj, "apiVersion", "kind"))))
         )
         if unknown and not obj["metadata"].get("uid"):
             self.note(f"{title_of(obj)}: unknown fields are ignored: {', '.join(unknown)}.")

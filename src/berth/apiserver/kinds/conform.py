@@ -158,6 +158,8 @@ def _single(known: Message, field: Field, value: Any, old: Any, place: str, unkn
 
 
 def _quantity(value: Any) -> Any:
+    if isinstance(value, bool | list | dict):
+        raise MismatchError(_QUANTITY_RULE)
     try:
         return shown(value)
     except QuantityError as error:

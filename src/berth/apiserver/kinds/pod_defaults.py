@@ -12,8 +12,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from berth.api.json_objects import JsonObject, items, section
-from berth.apiserver.kinds.quantities import amount
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, section, without_nulls
+from berth.api.pod import Pod
+from berth.api.requests import CONTAINERS_ONLY, pod_requests
+from berth.apiserver.kinds.quantities import amount, canonical
 
 CONTAINER_LISTS: Final = ("initContainers", "containers", "ephemeralContainers")
 _TOLERATION_S: Final = 300
@@ -99,6 +103,29 @@ def complete_pod_spec(spec: JsonObject) -> None:
             for port in items(container, "ports"):
                 port.setdefault("hostPort", port.get("containerPort"))
     _add_tolerations(spec)
+
+
+def add_range_defaults(spec: JsonObject, limit_range: JsonObject) -> None:
+    """Give containers the missing limits and requests of a LimitRange. Its bounds are not checked."""
+    for rule in items(section(limit_range, "spec"), "limits"):
+        if rule.get("type") != "Container":
+            continue
+        limits = section(rule, "max") | section(rule, "default")
+        requests = section(rule, "min") | limits | section(rule, "defaultRequest")
+        for container in containers(spec):
+            for field, defaults in (("limits", limits), ("requests", requests)):
+                if defaults:
+                    container["resources"][field] = defaults | section(container["resources"], field)
+
+
+def complete_pod_requests(spec: JsonObject) -> None:
+    """With limits for the whole pod, a missing request is that of all containers, or else the limit."""
+    resources = section(spec, "resources")
+    if limits := section(resources, "limits"):
+        lists = {name: without_nulls(items(spec, name)) for name in CONTAINER_LISTS}
+        sums = pod_requests(msgspec.convert({"spec": lists}, Pod), CONTAINERS_ONLY)
+        added = {name: canonical(f"{sums[name]}n") for name in _QOS_RESOURCES if name in sums}
+        resources["requests"] = limits | added | section(resources, "requests")
 
 
 def merge_label_keys(pod: JsonObject) -> None:

@@ -1,9 +1,10 @@
 """Admission: sets defaults and validates an object before it is stored.
 
 The rules of each kind are in `kinds`. This module adds those that need other objects: namespaces, priority classes,
-default storage classes and runtime classes. `conform` has already checked the types.
+default storage classes, runtime classes and the defaults of LimitRanges. `conform` has already checked the types.
 
-Source: k8s plugin/pkg/admission/{namespace/lifecycle,priority,storage/storageclass/setdefault,runtimeclass}.
+Source: k8s plugin/pkg/admission/{namespace/lifecycle,priority,storage/storageclass/setdefault,runtimeclass,
+limitranger}.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from berth.apiserver.kinds.fields import message_of
 from berth.apiserver.kinds.kind_defaults import COMPLETE, FAULTS, change_faults, with_template_generation
 from berth.apiserver.kinds.older_versions import as_of
 from berth.apiserver.kinds.pod_defaults import (
+    add_range_defaults,
+    complete_pod_requests,
     complete_pod_spec,
     complete_spec,
     first_status,
@@ -133,9 +136,13 @@ class DefaultAdmission:
 
     def _complete_new_pod(self, name: str, pod: JsonObject) -> None:
         spec = pod.setdefault("spec", {})
-        self._set_overhead(name, spec)
+        self._use_runtime_class(name, spec)
         complete_spec(spec)
         complete_pod_spec(spec)
+        ranges = self._store.collection(self._table.served("", "v1", "limitranges"))
+        for entry in ranges.entries(pod["metadata"]["namespace"]):
+            add_range_defaults(spec, entry.obj)
+        complete_pod_requests(spec)
         if node_name := spec.get("nodeName"):
             nodes = self._store.collection(self._table.served("", "v1", "nodes"))
             if labels := topology_labels(nodes, node_name):
@@ -184,7 +191,7 @@ class DefaultAdmission:
         chosen = entry.obj
         return chosen["metadata"]["name"], chosen["value"], chosen.get("preemptionPolicy", "PreemptLowerPriority")
 
-    def _set_overhead(self, name: str, spec: JsonObject) -> None:
+    def _use_runtime_class(self, name: str, spec: JsonObject) -> None:
         class_name = spec.get("runtimeClassName")
         if not class_name:
             return
@@ -194,6 +201,11 @@ class DefaultAdmission:
             raise errors.forbidden(pods, name, f'pod rejected: RuntimeClass "{class_name}" not found')
         if overhead := section(section(entry.obj, "overhead"), "podFixed"):
             spec["overhead"] = overhead
+        scheduling, own = section(entry.obj, "scheduling"), items(spec, "tolerations")
+        if selector := section(scheduling, "nodeSelector"):
+            spec["nodeSelector"] = section(spec, "nodeSelector") | selector
+        if added := [each for each in items(scheduling, "tolerations") if each not in own]:
+            spec["tolerations"] = [*own, *added]
 
     def _set_addresses(self, spec: JsonObject) -> None:
         if spec.get("type", "ClusterIP") == "ExternalName" or spec.get("clusterIP"):

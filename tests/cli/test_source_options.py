@@ -1,0 +1,76 @@
+import json
+import os
+from argparse import ArgumentParser, Namespace
+from pathlib import Path
+
+import pytest
+from testkit.worlds import SIX_NODES
+
+from berth.cli.source_options import add_world_options, config_for, exit_code_of, namespace_of, read_sources
+from berth.config.types import API_VERSION, KIND
+from berth.testing import a_node, a_pod, a_pod_group
+from berth.testing.world_api import manifest_of
+from berth.worlds.snapshot import Snapshot
+from berth.worlds.world import ClusterWorld
+
+
+def flags(*words: str) -> Namespace:
+    parser = ArgumentParser()
+    add_world_options(parser)
+    return parser.parse_args(words)
+
+
+def test_the_files_of_kubeconfig_are_merged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    contexts = [{"name": name, "context": {"cluster": "c", "namespace": f"of-{name}"}} for name in "ab"]
+    clusters = [{"name": "c", "cluster": {"server": "http://127.0.0.1:1"}}]
+    (tmp_path / "1").write_text(json.dumps({"current-context": "a", "clusters": clusters}))
+    (tmp_path / "2").write_text(json.dumps({"current-context": "b", "contexts": contexts}))
+    monkeypatch.setenv("KUBECONFIG", os.pathsep.join(str(tmp_path / name) for name in "012"))
+    assert [namespace_of(flags(*each)) for each in ([], ["--context=b"], ["-nx"])] == ["of-a", "of-b", "x"]
+
+
+@pytest.mark.parametrize(
+    ("source", "flag", "error"),
+    [
+        ("live", "-nx", "no cluster: there is no kubeconfig /absent"),
+        ("live", "--as-group=g", "--as-group g needs --as"),
+        ("\x1b[2J", "-nx", r"\x1b[2J: No such file"),
+        (str(SIX_NODES), "--config=/absent", "cannot read configuration file /absent"),
+        (str(SIX_NODES), "--emulated-version=9.9", "9.9"),
+        (str(SIX_NODES), "--feature-gates=Nothing", "Nothing"),
+    ],
+)
+def test_bad_input_ends_with_an_error(
+    source: str, flag: str, error: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def command() -> int:
+        config_for(flags(flag), read_sources(flags(flag), [source]))
+        return 0
+
+    monkeypatch.setenv("KUBECONFIG", "/absent")
+    monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
+    assert exit_code_of(command) == 1
+    assert error in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("version", ["1.36", "1.37"])
+def test_a_pod_group_switches_its_gates_on(version: str) -> None:
+    snapshot = Snapshot([a_pod_group(min_count=2), *map(manifest_of, (a_node(), a_pod(group="job")))], version=version)
+    world = ClusterWorld(snapshot, config_for(flags(), snapshot))
+    world.run()
+    assert len(world.waiting()) == 1
+    world.put(manifest_of(a_pod("second", group="job")))
+    world.run()
+    assert world.waiting() == []
+
+
+def test_the_configuration_of_the_source_counts_but_its_extenders_are_not_asked() -> None:
+    managed = [{"name": "a.b/c", "ignoredByScheduler": True}]
+    extender = {"urlPrefix": "http://127.0.0.1:1", "filterVerb": "f", "bindVerb": "b", "managedResources": managed}
+    config = {"apiVersion": API_VERSION, "kind": KIND, "extenders": [extender]}
+    snapshot = Snapshot([manifest_of(a_node()), manifest_of(a_pod(requests={"a.b/c": "1"}))], config=config)
+    world = ClusterWorld(snapshot, config_for(flags(), snapshot))
+    world.run()
+    assert world.waiting() == []
+    assert world.notes[0].startswith("Extenders were not asked.")
+    assert not config_for(flags("--config=default"), snapshot).config.extenders
