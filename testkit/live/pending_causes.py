@@ -1,0 +1,159 @@
+"""The usual causes of Pending as small clusters, each with the sentence that a user must get."""
+
+from typing import Any, NamedTuple
+
+from testkit.live.manifests import REQUIRED, a_node, a_pod, a_taint, keep_apart_from, required_node_affinity
+from testkit.live.volume_claims import BOUND, a_claim, a_class, a_pod_with, a_volume
+
+from berth.api.json_objects import JsonObject, replaced
+
+HOST = "kubernetes.io/hostname"
+ZONE = "topology.kubernetes.io/zone"
+
+
+class PendingCause(NamedTuple):
+    """*remedy* is a part of the cheapest repair."""
+
+    objects: list[JsonObject]
+    pod: JsonObject
+    kind: str
+    sentence: str
+    remedy: str
+
+
+def nodes(count: int, zones: str = "", **fields: Any) -> list[JsonObject]:
+    """node-01, node-02 and so on. *zones* has a letter for each."""
+    labels = fields.pop("labels", {})
+    return [
+        a_node(f"node-{i + 1:02}", labels=labels | ({ZONE: zones[i]} if zones else {}), **fields) for i in range(count)
+    ]
+
+
+def running(app: str, *numbers: int, kind: str = "ReplicaSet", **fields: Any) -> list[JsonObject]:
+    """Pods of one controller, on the nodes with these *numbers*."""
+    owner = {"apiVersion": "apps/v1", "kind": kind, "name": app, "uid": f"uid-of-{app}", "controller": True}
+    pods = (
+        a_pod(f"{app}-{index}", labels={"app": app}, nodeName=f"node-{number:02}", **fields)
+        for index, number in enumerate(numbers, 1)
+    )
+    return [replaced(each, ("metadata", "ownerReferences"), [owner]) for each in pods]
+
+
+def pinned_to(name: str) -> JsonObject:
+    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]}
+    return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
+
+
+def _volume_in_zone_b() -> list[JsonObject]:
+    affinity = {"required": required_node_affinity(ZONE, "b")["nodeAffinity"][REQUIRED]}
+    volume = a_volume("pv-1", "", "", nodeAffinity=affinity, claimRef={"namespace": "default", "name": "data"})
+    claim = replaced(a_claim("data", ""), ("spec", "volumeName"), "pv-1")
+    return [volume, replaced(claim, ("metadata", "annotations"), dict(BOUND))]
+
+
+_SIX = range(1, 7)
+_EXAMPLE = [
+    *nodes(6, cpu="3750m"),
+    *running("shipper", *_SIX, kind="DaemonSet", cpu="200m"),
+    *running("web", *_SIX, *_SIX, *_SIX, cpu="600m"),
+]
+_EVENLY = {
+    "maxSkew": 1,
+    "topologyKey": ZONE,
+    "whenUnsatisfiable": "DoNotSchedule",
+    "labelSelector": {"matchLabels": {"app": "web"}},
+}
+
+CAUSES = {
+    "free room in pieces": PendingCause(
+        _EXAMPLE,
+        a_pod("stuck", cpu="2"),
+        "pieces",
+        "No node has 2 CPU free in one piece. The most is 1750m, on all 6 nodes; 10.5 CPU are free in total.",
+        "",
+    ),
+    "larger than any node": PendingCause(
+        _EXAMPLE[:12],
+        a_pod("stuck", cpu="4"),
+        "too-large",
+        "It can never fit here: it asks for 4 CPU, and the largest node has 3550m beside its DaemonSets.",
+        "",
+    ),
+    "taint": PendingCause(
+        [*nodes(14, taints=[a_taint("workergroup", "a100")]), a_node("small", cpu="1")],
+        a_pod("stuck", cpu="4"),
+        "taint",
+        "14 nodes have room for it, but are kept for others by the taint workergroup=a100.",
+        "",
+    ),
+    "label that no node has": PendingCause(
+        [*nodes(3, labels={"disktype": "ssd"}), a_node("slow", labels={"disktype": "hdd"})],
+        a_pod("stuck", nodeSelector={"disktype": "SSD"}),
+        "label",
+        "No node has the label disktype=SSD; 3 have disktype=ssd.",
+        "",
+    ),
+    "spread": PendingCause(
+        [*nodes(4, "abcc"), *running("web", 1, 1, 2, 2, cpu="1"), *running("batch", 3, 4, cpu="4")],
+        a_pod("stuck", cpu="1", labels={"app": "web"}, topologySpreadConstraints=[_EVENLY]),
+        "spread",
+        "Only zone c may take the next pod (they have 2, 2 and 0, and may differ by 1), and both nodes there are full.",
+        "",
+    ),
+    "anti-affinity": PendingCause(
+        [*nodes(3), *running("etcd", 1, 2, 3, affinity=keep_apart_from("etcd", HOST))],
+        a_pod("stuck", labels={"app": "etcd"}, affinity=keep_apart_from("etcd", HOST)),
+        "anti-affinity",
+        "All 3 nodes run a pod of app=etcd already, beside which it must not be.",
+        "",
+    ),
+    "host port": PendingCause(
+        [*nodes(3), *running("exporter", 1, 2, 3, kind="DaemonSet", host_port=9100)],
+        a_pod("stuck", host_port=9100),
+        "port",
+        "Port 9100 is taken on all 3 nodes, by pods of exporter.",
+        "",
+    ),
+    "volume in a full zone": PendingCause(
+        [*nodes(3, "abb"), *_volume_in_zone_b(), *running("batch", 2, 3, cpu="3250m")],
+        a_pod_with("stuck", "data", cpu="1"),
+        "volume",
+        "Its volume pv-1 is in zone b, where no node has 1 CPU free (750m at most).",
+        "",
+    ),
+    "missing claim": PendingCause(
+        [*nodes(1), a_class("late-binding")],
+        a_pod_with("stuck", "data"),
+        "claim",
+        'Its claim "data" does not exist.',
+        "",
+    ),
+    "pod limit": PendingCause(
+        [*nodes(3, pods=2), *running("web", 1, 1, 2, 2, 3, 3)],
+        a_pod("stuck", cpu="1"),
+        "pod-limit",
+        "All 3 nodes have room, but none may hold more than 2 pods.",
+        "",
+    ),
+    "pinned": PendingCause(
+        [*nodes(4), *running("web", 4, 4, cpu="2")],
+        a_pod("stuck", cpu="1", affinity=pinned_to("node-04")),
+        "pinned",
+        "It may only run on node-04, which is full of pods as important as itself.",
+        "",
+    ),
+    "gate": PendingCause(
+        nodes(1),
+        a_pod("stuck", schedulingGates=[{"name": "example.com/quota"}]),
+        "gate",
+        "It is held back on purpose by the gate example.com/quota; whoever set it must remove it.",
+        "",
+    ),
+    "no scheduler": PendingCause(
+        nodes(1),
+        a_pod("stuck", schedulerName="my-sched"),
+        "no-scheduler",
+        'Nobody schedules it: no scheduler here is called "my-sched".',
+        "",
+    ),
+}

@@ -1,0 +1,136 @@
+import json
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+import yaml
+from testkit.live.manifests import a_node, a_pod
+from testkit.worlds import SIX_NODES
+
+from berth.api.json_objects import replaced
+from berth.cli.explain import explain
+from berth.cli.kubectl_completion import complete_berth
+from berth.cli.main import kubectl_berth
+
+Ask = Callable[[str], str]
+WEB = {
+    "apiVersion": "apps/v1",
+    "kind": "Deployment",
+    "metadata": {"name": "web", "namespace": "default"},
+    "spec": {
+        "replicas": 3,
+        "selector": {"matchLabels": {"app": "web"}},
+        "template": {"metadata": {"labels": {"app": "web"}}, "spec": a_pod("", cpu="5")["spec"]},
+    },
+}
+
+
+@pytest.fixture
+def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Ask:
+    """Returns the output, or the error. There is no cluster, but the files c.yaml, node.yaml and web.yaml."""
+    gated = replaced(a_pod("gated", schedulingGates=[{"name": "a"}]), ("metadata", "namespace"), "ml")
+    files = {"c": [a_node("n"), gated, WEB, a_pod("big", cpu="5")], "node": [a_node("n")], "web": [WEB]}
+    for name, objects in files.items():
+        (tmp_path / f"{name}.yaml").write_text(yaml.safe_dump_all(objects))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("KUBECONFIG", "absent")
+    monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
+
+    def run(line: str) -> str:
+        code = explain(line.split())
+        out, err = capsys.readouterr()
+        return err if code else out
+
+    return run
+
+
+def test_the_example_as_a_document(ask: Ask, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(SIX_NODES)
+
+    found = yaml.safe_load(ask("-f indexer.yaml now.yaml -o yaml"))
+
+    assert (found["version"], found["pod"], found["state"]) == (1, "default/indexer", "waiting")
+    assert found["because"] == {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1750, "free": 10500}
+    assert found["nodes"][0]["no"][0]["reasons"] == ["Insufficient cpu"]
+
+
+@pytest.mark.parametrize(
+    ("line", "sizes"),
+    [
+        ("-A c.yaml", [4, 1]),
+        ("c.yaml", [4]),
+        ("c.yaml -n ml", [1]),
+        ("-A -l app!=web c.yaml", [1, 1]),
+        ("deploy/web c.yaml", [3]),
+        ("deployment web c.yaml", [3]),
+        ("-f web.yaml node.yaml", [3]),
+    ],
+)
+def test_waiting_pods_are_grouped_by_cause(ask: Ask, line: str, sizes: list[int]) -> None:
+    assert [len(each["pods"]) for each in json.loads(ask(f"{line} -o json"))["causes"]] == sizes
+
+
+@pytest.mark.parametrize(
+    ("line", "start"),
+    [
+        ("pod/gated -n ml c.yaml", "gated waits: it is held back"),
+        ("-A c.yaml", "5 pods wait.\n\n    4  It can never fit here"),
+        ("-A node.yaml", "No pod waits."),
+        ("deploy/web c.yaml", "web-"),
+        ("gated c.yaml", 'Error: no pod "gated" in the namespace "default"; try -n ml'),
+        ("web c.yaml", 'Error: no pod "web" in the namespace "default"; try deploy/web'),
+        ("bigg c.yaml", 'Error: no pod "bigg" in the namespace "default"; try big'),
+        ("ml/gated c.yaml", "Error: want NAME or KIND/NAME, got 'ml/gated'"),
+        ("job/web c.yaml", 'Error: no pod belongs to a Job "web"'),
+        ("-l a=(b c.yaml", "Error: --selector 'a=(b'"),
+        ("-f node.yaml c.yaml", "Error: node.yaml: want an object of the kinds Pod"),
+        ("big c.yaml --config a --config b", "Error: --config: want one, got 2"),
+        ("big other.yaml", "Error: other.yaml: No such file"),
+        ("big", "Error: no cluster"),
+    ],
+)
+def test_texts_and_errors(ask: Ask, line: str, start: str) -> None:
+    assert ask(line).startswith(start)
+
+
+@pytest.mark.parametrize(
+    ("program", "name"), [("kubectl-why", "kubectl why"), ("kubectl-berth", "kubectl berth explain")]
+)
+def test_the_usage_has_the_name_that_was_called(
+    program: str, name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", [f"/bin/{program}"])
+    with pytest.raises(SystemExit):
+        explain(["--help"])
+
+    assert capsys.readouterr().out.startswith(f"usage: {name} [POD")
+
+
+def test_kubectl_berth_without_a_command_starts_no_scheduler(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["kubectl-berth", "--kubeconfig=absent"])
+
+    assert kubectl_berth() == 1
+    assert capsys.readouterr().out.startswith("Usage: kubectl berth")
+
+
+@pytest.mark.usefixtures("ask")
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("ex", "explain :4"),
+        ("explain -o j", "json :4"),
+        ("explain --kube", "--kubeconfig :4"),
+        ("explain -f we", ":0"),
+        ("explain we", ":1"),
+    ],
+)
+def test_completion(
+    typed: str, offered: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["kubectl_complete-berth", *typed.split()])
+    complete_berth()
+
+    assert capsys.readouterr().out.split() == offered.split()
