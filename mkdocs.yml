@@ -44,6 +44,7 @@ nav:
       - how-to/upgrade.md
       - how-to/check.md
       - how-to/reload.md
+      - groups.md
       - how-to/waiting-pods.md
       - how-to/monitor.md
   - Extending:

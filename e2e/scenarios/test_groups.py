@@ -19,9 +19,8 @@ GROUP = "podgroups.scheduling.x-k8s.io/training"
 
 @pytest.fixture
 def coscheduling(chart: Chart, warnings: Warnings) -> Iterator[None]:
-    """The annotation replaces the replicas. A reload would let the old profile place the first pods."""
     command = ("upgrade", RELEASE, str(CHART), *chart.values(), *WAIT)
-    helm(*command, "--set=podGroups.coscheduling=true,podAnnotations.scenario=groups")
+    helm(*command, "--set=podGroups.coscheduling=true")
     until("two replicas and the operator are ready", lambda: [is_ready(pod) for pod in chart.pods()] == [True] * 3)
     chart.leader()
     warnings.follow()

@@ -45,7 +45,8 @@ class GroupSimulation:
         after_event: called each time the core has handled an event.
     """
 
-    def __init__(self, minor: str = "1.37", *gates: str) -> None:
+    def __init__(self, minor: str = "1.37", *gates: str, **profile: Any) -> None:
+        self._profile = {**COSCHEDULING_PROFILE, **profile}
         self.built_in, self._gates = BuiltInGroups(minor), gates
         self.now_s, self.cycles = 1000.0, 0
         self.failing: dict[str, WriteResult] = {}
@@ -60,7 +61,7 @@ class GroupSimulation:
     def restart(self) -> None:
         """Replace the scheduler. Its open writes are lost."""
         minor, gates = self.built_in.minor, dict.fromkeys(self.built_in.gates(*self._gates), True)
-        config = decoded(with_profile(**COSCHEDULING_PROFILE), minor=minor, gates=gates)
+        config = decoded(with_profile(**self._profile), minor=minor, gates=gates)
         self.scheduler = Scheduler(config, row_of(minor), features_of(row_of(minor), gates))
         self.watch_events: deque[CoreEvent] = deque()
         self.writes: list[Write] = []

@@ -11,6 +11,7 @@ import pytest
 import yaml
 from testkit.builders.config import a_document, names
 from testkit.live.manifests import a_node, a_pod
+from testkit.live.pod_groups import COSCHEDULING_PROFILE
 from testkit.live.scene import Scene
 from testkit.servers.client import object_path
 from testkit.servers.controlplane import free_ports
@@ -81,3 +82,12 @@ def test_a_wrong_clock_a_missing_resource_and_a_dead_extender_are_named(
     assert f"ok     extender {alive} accepts connections" in printed
     assert f"note   extender {alive}: [SSL: CERTIFICATE_VERIFY_FAILED]" in printed
     assert "hidden" not in printed
+
+
+def test_missing_apis_of_pod_groups_are_named(real_scene: Scene, capsys: pytest.CaptureFixture[str]) -> None:
+    connection, file = {"kubeconfig": str(real_scene.cluster.kubeconfig)}, real_scene.folder / "config.yaml"
+    file.write_text(json.dumps(a_document(clientConnection=connection, profiles=[COSCHEDULING_PROFILE])))
+    assert doctor([f"--config={file}", "--feature-gates=GenericWorkload=true"]) == 1
+    custom, built_in = (line for line in capsys.readouterr().out.splitlines() if line.startswith("wrong"))
+    assert custom.endswith("scheduling.x-k8s.io/v1alpha1 has no resource podgroups; watched by Coscheduling")
+    assert built_in.endswith("has no resource podgroups; watched by GenericWorkload")

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 from deploy.render import CHART
 from e2e.helm import find as find_helm
-from testkit.live.deployed import OPERATOR_ACCOUNT, Deployed, permissions_of
+from testkit.live.deployed import ACCOUNT, OPERATOR_ACCOUNT, Deployed, permissions_of
+from testkit.live.manifests import a_node
 from testkit.live.pod_groups import GROUP_LABEL, BuiltInGroups, CustomGroups, members
 from testkit.live.scene import Scene, path_of
 from testkit.servers.audit_log import Audit
-from testkit.servers.client import PODS, ApiError
+from testkit.servers.client import NODES, PODS, ApiError, object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 from testkit.servers.scheduler import SchedulerProcess
@@ -24,6 +27,8 @@ pytestmark = pytest.mark.timeout(300)
 CUSTOM = CustomGroups()
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 CRD = f"{CRDS}/podgroups.scheduling.x-k8s.io"
+PAGE = (CHART.parents[1] / "docs" / "groups.md").read_text("utf-8").partition("## Examples")[2]
+EXAMPLES = re.findall(r"```yaml\n(.*?)```.*?`kubectl (describe .*?)`.*?```text\n(.*?)\n```", PAGE, re.DOTALL)
 
 
 def helm(cluster: RealCluster, *arguments: str) -> None:
@@ -155,3 +160,44 @@ def test_the_crd_stores_a_spec_unchanged(spec: dict[str, Any], installed: RealCl
 def test_the_crd_names_a_malformed_quantity(installed: RealCluster) -> None:
     with pytest.raises(ApiError, match=r"spec.minResources.cpu: Invalid value: .*much"):
         installed.api.create(CUSTOM.group("g", 1, minResources={"cpu": "much"}))
+
+
+@pytest.fixture(scope="module")
+def scheduler(installed: RealCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SchedulerProcess]:
+    scene = Scene(installed, tmp_path_factory.mktemp("scheduler"))
+    args, kubeconfig = args_and_kubeconfig(scene, "berth")
+    config = yaml.safe_load(scene.api.get("/api/v1/namespaces/kube-system/configmaps/berth")["data"]["config.yaml"])
+    installed.plane.start_controller_manager("--controllers=job,statefulset")
+    yield scene.start_scheduler(*args, config=config, kubeconfig=kubeconfig)
+    scene.close()
+
+
+@pytest.mark.parametrize("example", EXAMPLES, ids=["a Job", "a leader with workers", "Ray"])
+def test_an_example_waits_as_the_page_says_and_then_starts(
+    example: tuple[str, str, str],
+    scene: Scene,
+    installed: RealCluster,
+    scheduler: SchedulerProcess,
+    built_in: BuiltInGroups,
+    requests: Audit,
+) -> None:
+    manifests, describe, sentence = example
+    kubectl = [
+        installed.plane.assets / "kubectl",
+        f"--kubeconfig={installed.kubeconfig}",
+        f"--cache-dir={scene.folder}",
+    ]
+    pattern = re.compile(".*".join(map(re.escape, sentence.split("…"))))
+    scene.watch_over(scheduler)
+    scene.create(*({**a_node(f"node-{i}", cpu="8"), "spec": {"unschedulable": i == 2}} for i in range(3)))
+    objects = scene.create(*yaml.safe_load_all(manifests.replace(BuiltInGroups().api_version, built_in.api_version)))
+    scene.until(sentence, lambda: pattern.search(subprocess.check_output([*kubectl, *describe.split()], text=True)))
+    assert scene.placements() == {}
+
+    scene.api.patch(f"{NODES}/node-2", {"spec": {"unschedulable": False}})
+    (minimum,) = re.findall(r"min(?:Count|Member): (\d+)", manifests)
+    scene.until("all members are bound", lambda: len(scene.placements()) == int(minimum))
+    assert scene.overcommitted() == []
+    assert [right for right, codes in requests.permissions(by=ACCOUNT).items() if 403 in codes] == []
+    for each in objects:
+        scene.api.request("DELETE", object_path(each), {"propagationPolicy": "Background"})

@@ -29,6 +29,10 @@ spec:
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: {{ include "berth.restartFields" . | sha256sum }}
+        {{- if .Values.podGroups.coscheduling }}
+        # Replaces the replicas. Until a reload, the old ones would place the members of a group one by one.
+        berth.dev/coscheduling: "true"
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
