@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import logging
+import os
 import sys
 from collections.abc import Sequence
 
@@ -23,6 +24,7 @@ def operator(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     configure(RunOptions(v=options.v))
     logging.getLogger("kopf").setLevel(logging.WARNING)  # it logs a line for each event
+    os.environ.setdefault("POD_ID", "berth")  # else kopf needs the name of the user, and a container may have none
     try:
         asyncio.run(operate(choose_source(options.kubeconfig)))
     except CredentialsError as error:
