@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.scheduler_core import GONE
-from testkit.live.manifests import a_node, a_pod
+from testkit.live.manifests import REQUIRED, a_node, a_pod, a_taint, affinity_term, keep_apart_from
 from testkit.live.pod_groups import CustomGroups, GroupForm
 from testkit.live.pod_stream import names
 
@@ -151,6 +151,33 @@ class GangWalk:
             return False
         domains = list(RACKS) if gang.in_one_rack else [RACKS]
         return any(_packs(smallest, self.free_cpus(racks, without)) for racks in domains)
+
+
+class ConstrainedGangWalk(GangWalk):
+    """Pods have ports, selectors and rules between pods, and nodes get taints. `fits` does not know these."""
+
+    def new_pod(self, prefix: str, priority: int, cpu: int = 0) -> JsonObject:
+        chance = self.chance
+        app, key = chance.choice("xy"), chance.choice(("rack", "kubernetes.io/hostname"))
+        term = affinity_term(app, key)
+        rules: list[dict[str, Any]] = [
+            {},
+            {},
+            {"host_port": 80},
+            {"nodeSelector": {"rack": chance.choice(RACKS)}},
+            {"affinity": keep_apart_from(app, key)},
+            {"affinity": {"podAffinity": {REQUIRED: [term]}}},
+            {"topologySpreadConstraints": [{**term, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}]},
+        ]
+        name, labels = f"{prefix}-{next(self._numbers)}", {"app": chance.choice("xyz")}
+        return a_pod(name, cpu=str(cpu or 1), priority=priority, labels=labels, **chance.choice(rules))
+
+    def step(self) -> None:
+        if self.chance.random() < 0.8:
+            super().step()
+            return
+        node = self.chance.choice(list(self.sim.listed("nodes").values()))
+        self.sim.put({**node, "spec": {"taints": [] if node["spec"].get("taints") else [a_taint("closed")]}})
 
 
 def cpus_of(pod: JsonObject) -> int:

@@ -126,9 +126,10 @@ class GroupSimulation:
             self._send(ScheduleOne())
 
     def perform(self, index: int = 0) -> None:
-        """Perform and answer one of the open writes, if there are any."""
+        """Perform and answer one of the open writes, if there are any. The writes for one pod keep their order."""
         if self.writes:
-            answer = self._answer(self.writes.pop(index % len(self.writes)))
+            pods = [getattr(getattr(write.request, "pod", None), "uid", "") for write in self.writes]
+            answer = self._answer(self.writes.pop(pods.index(pods[index % len(pods)])))
             if answer.id:
                 self._send(answer)
 

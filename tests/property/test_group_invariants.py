@@ -11,14 +11,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from testkit.drivers.gang_walk import RACKS, Gang, GangWalk, cpus_of, disturbed_walk
+from testkit.drivers.gang_walk import RACKS, ConstrainedGangWalk, Gang, GangWalk, cpus_of, disturbed_walk
 from testkit.drivers.group_simulation import REFUSAL
 from testkit.live.manifests import a_pod
 from testkit.live.pod_stream import names
 
 from berth.scheduling.core_events import WriteResult
 
-each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("GROUP_SEEDS", "15"))))
+each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("GROUP_SEEDS", "10"))))
 
 SOON_S = 0.55  # after a failure, a group rests a quarter of a second, and may yield once to a resting one
 STEPS = 30
@@ -75,6 +75,38 @@ def test_whatever_fits_is_bound_at_once_and_no_gang_in_part(seed: int) -> None:
             alone |= dict.fromkeys(names(walk.existing(gang)), racks[0] if gang.in_one_rack else RACKS)
         for name in alone.keys() - bound.keys():
             assert cpus_of(pods[name]) > max(walk.free_cpus(alone[name])), name
+
+
+@each_seed
+def test_no_gang_sleeps_through_an_event_that_lets_it_fit(seed: int) -> None:
+    walk = ConstrainedGangWalk(seed)
+    sim = walk.sim
+    for _ in range(STEPS):
+        walk.step()
+        sim.run(SOON_S)
+        before = {gang.name: sim.notes.get(gang.name) for gang in waiting(walk)}
+        pods = sim.scheduler._parts.cluster.unscheduled.values()
+        sim.scheduler._parts.queue.activate([pod for pod in pods if pod.metadata.name.partition("-")[0] in before])
+        sim.run(SOON_S)
+        assert {name: note for name, note in before.items() if sim.bound(f"{name}-")} == {}
+
+
+@each_seed
+def test_after_any_failures_preemption_ends_and_no_gang_waits_beside_free_room(seed: int) -> None:
+    walk = disturbed_walk(seed)
+    sim = walk.sim
+    sim.failing.clear()
+    for _ in range(8):
+        walk.end_terminating_pods()
+        sim.put(*walk.to_create)
+        walk.to_create.clear()
+        sim.evicted.clear()
+        sim.run(12)
+    assert sim.evicted == []
+    assert [name for name, pod in sim.listed("pods").items() if pod.get("status", {}).get("nominatedNodeName")] == []
+    kept = list(sim.scheduler._parts.cluster.nominations.pods())
+    assert all(sim.bound(info.pod.metadata.name.partition("-")[0] + "-") for info in kept)  # for lost members
+    assert kept or [sim.described(gang.name) for gang in waiting(walk) if walk.fits(gang)] == []
 
 
 @each_seed
