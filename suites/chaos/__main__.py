@@ -15,6 +15,7 @@ from pathlib import Path
 
 from e2e.controlplane import build
 from suites.api_servers import cluster_named
+from suites.chaos.gangs import GANG_SUITES
 from suites.chaos.scenarios import SUITES
 from suites.chaos.stage import Figures, Stage
 from testkit.servers.clusters import Cluster
@@ -42,8 +43,10 @@ def main(words: Sequence[str] | None = None) -> int:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="berth-chaos-")))
         for server in arguments.server or ("embedded", "real"):
-            cluster = stack.enter_context(cluster_named(server, folder, arguments.kubernetes))
+            cluster = stack.enter_context(cluster_named(server, folder, arguments.kubernetes, groups=True))
             for name in arguments.suite or SUITES:
+                if name in GANG_SUITES and server != "real":
+                    continue
                 logs = folder / f"{server}-{name}"
                 logs.mkdir()
                 figures = run_suite(name, cluster, logs, arguments.seed)

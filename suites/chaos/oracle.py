@@ -18,7 +18,7 @@ import ssl
 import threading
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, NamedTuple, Self
@@ -64,12 +64,14 @@ class Judge:
         world: as of the last change.
         violations: in words.
         bindings: how many bindings were judged.
+        further_checks: a suite's own. Each gets every change, and returns violations.
     """
 
     def __init__(self, grace_s: float = GRACE_S) -> None:
         self.world = ClusterView()
         self.violations: list[str] = []
         self.bindings = 0
+        self.further_checks: list[Callable[[Change], list[str]]] = []
         self._grace_s = grace_s
         self._nodes: deque[Departed] = deque()
         self._pods: deque[Departed] = deque()
@@ -79,6 +81,7 @@ class Judge:
     def take(self, change: Change, *, initial: bool = False) -> None:
         """Apply the next change. Bindings in the *initial* state are not checked."""
         self._expire(change.seen_s)
+        self.violations += [text for check in self.further_checks for text in check(change)]
         kind, obj = change.kind, change.obj
         known = self.world.get(kind, obj["metadata"]["name"], obj["metadata"].get("namespace", ""))
         if kind == "pods" and not initial and not change.deleted:

@@ -15,13 +15,12 @@ from typing import Any
 
 from suites.chaos.contended import devices_under_errors, evictions_fail
 from suites.chaos.faults import CALM, ROUGH, FaultPlan, Rates
-from suites.chaos.stage import Stage, path_of_node
+from suites.chaos.gangs import GANG_SUITES
+from suites.chaos.stage import QUICK, Stage, path_of_node
 from suites.chaos.workload import a_large_node, some_nodes, some_pods
 from testkit.live.scene import path_of
 from testkit.servers.clusters import REPLICAS, Cluster, RealCluster
 from testkit.servers.scheduler import LEADING, SchedulerProcess
-
-QUICK = {"leaseDuration": "4s", "renewDeadline": "3s", "retryPeriod": "500ms"}
 
 
 def rough_network(stage: Stage) -> None:
@@ -153,6 +152,7 @@ SUITES: Mapping[str, Callable[[Stage], None]] = {
         nodes_come_back,
         evictions_fail,
         devices_under_errors,
+        *GANG_SUITES.values(),
     )
 }
 

@@ -28,6 +28,7 @@ from berth.api.json_objects import JsonObject
 GRACE_S = 30.0  # the lag of a watch that was refused repeatedly
 LIVE_WITHIN_S = 25.0  # the longest backoff of a pod and of a watch, plus a margin
 START_S = 60.0
+QUICK = {"leaseDuration": "4s", "renewDeadline": "3s", "retryPeriod": "500ms"}
 _PAUSE_S = 0.05
 _UNEXPECTED = re.compile(r"Traceback \(most recent call last\)|likely a bug|never awaited|was destroyed")
 

@@ -73,10 +73,10 @@ def main(words: Sequence[str] | None = None) -> int:
     arguments = parser.parse_args(words)
     sys.setrecursionlimit(20_000)  # for encoding deeply nested JSON
     for number in arguments.only:
-        print(f"{number}: {shown(arguments.seed, number)}")
+        print(f"{number}: {shown(arguments.seed, number, arguments.kubernetes)}")
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="berth-fuzz-")))
-        cluster = stack.enter_context(cluster_named(arguments.server, folder, arguments.kubernetes))
+        cluster = stack.enter_context(cluster_named(arguments.server, folder, arguments.kubernetes, groups=True))
         stand = FuzzRun(cluster, folder, watched=arguments.watch)
         stack.callback(stand.scheduler.kill)
         figures = fuzz(stand, cluster, arguments.seed, arguments.seconds, arguments.only)

@@ -44,7 +44,7 @@ class Author:
 
     def __init__(self, seed: int, number: int, *, plain: bool = False) -> None:
         self.chance = random.Random(f"{seed}/{number}")
-        self.plain = plain
+        self.number, self.plain = number, plain
         self.name = f"odd-{number}"
 
     def one_of(self, *choices: T) -> T:

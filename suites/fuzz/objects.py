@@ -6,7 +6,8 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from suites.fuzz.author import Author
-from testkit.live.manifests import IMAGE, REQUIRED
+from testkit.live.manifests import IMAGE, REQUIRED, a_pod, keep_apart_from
+from testkit.live.pod_groups import BuiltInGroups, CustomGroups
 
 from berth.api.json_objects import JsonObject
 
@@ -15,6 +16,10 @@ FAR_AWAY: Final = "far-away"
 """A node for odd pods with a `nodeName`. No other pod runs there."""
 
 PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
+GROUP_EVERY: Final = 40
+GROUP_OBJECTS: Final = 8
+"""Of every 40 numbers, the first 8 are a PodGroup and its members."""
+
 DRIVER: Final = "odd.example.com"
 
 
@@ -240,6 +245,39 @@ def _slice(author: Author) -> JsonObject:
     return _object("resource.k8s.io/v1", "ResourceSlice", author, spec=spec)
 
 
+# -- pod groups --------------------------------------------------------------------------------------------------------
+
+
+def _group_or_member(author: Author, built_in: BuiltInGroups) -> JsonObject:
+    """The forms take turns. The PodGroup is written, and deleted, at any place among its members."""
+    turn, place = divmod(author.number, GROUP_EVERY)
+    name, form = f"group-{turn}", CustomGroups() if turn % 2 else built_in
+    if place != turn // 2 % GROUP_OBJECTS:
+        member = _pod(author) if author.chance.random() < 0.3 else _competing_member(author, name)
+        return form.join(member, name)
+    min_count = author.one_of(1, 2, 4, GROUP_OBJECTS - 1, 2**31 - 1)
+    if isinstance(form, BuiltInGroups):
+        key = author.one_of("", "zone", "kubernetes.io/hostname", author.key())
+        group = form.group(name, author.one_of(min_count, min_count, None), topology_key=key)
+    else:
+        amounts = author.one_of(
+            {}, {"cpu": author.quantity()}, dict(author.some(3000, lambda i: (author.key(i), author.one_of(0, -1, 1))))
+        )
+        timeout_s = author.one_of(0, -1, 1, 2**31 - 1)
+        group = form.group(name, min_count, minResources=amounts, scheduleTimeoutSeconds=timeout_s)
+    group["metadata"] |= {"namespace": NAMESPACE, "annotations": {author.key(): author.text(10_000)}}
+    return group
+
+
+def _competing_member(author: Author, group: str) -> JsonObject:
+    """Members differ in size and exclude each other, which makes the search for a placement long."""
+    apart = keep_apart_from(group, author.one_of("zone", "kubernetes.io/hostname"))
+    spec: JsonObject = {} if author.plain else {"affinity": apart, "cpu": str(author.chance.randint(1, 40))}
+    pod = a_pod(author.name, labels={"app": group}, **spec)
+    pod["metadata"]["namespace"] = NAMESPACE
+    return pod
+
+
 KINDS: Final[dict[str, Callable[[Author], JsonObject]]] = {
     "Pod": _pod,
     "Node": _node,
@@ -262,7 +300,9 @@ KINDS: Final[dict[str, Callable[[Author], JsonObject]]] = {
 }
 
 
-def written_by(author: Author) -> JsonObject:
-    """Build the author's object. Every second one is a pod."""
+def written_by(author: Author, built_in: BuiltInGroups) -> JsonObject:
+    """Build the author's object. Outside of groups, every second one is a pod."""
+    if author.number % GROUP_EVERY < GROUP_OBJECTS:
+        return _group_or_member(author, built_in)
     kind = author.one_of("Pod", author.one_of(*KINDS))
     return KINDS[kind](author)

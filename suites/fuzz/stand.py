@@ -20,6 +20,7 @@ from suites.fuzz.objects import DRIVER, FAR_AWAY, NAMESPACE, written_by
 from suites.requeue.runner import Metrics
 from testkit.live.device_claims import a_device_class
 from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
 from testkit.servers.client import PODS, ApiError, object_path
 from testkit.servers.clusters import Cluster
 from testkit.servers.controlplane import free_ports
@@ -48,6 +49,7 @@ class Writer:
     def __init__(self, cluster: Cluster, seed: int, numbers: range | list[int], *, plain: bool) -> None:
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._api, self._seed, self._numbers, self._plain = cluster.api, seed, numbers, plain
+        self._built_in = BuiltInGroups.of(self._api)
         self._stopping = threading.Event()
         self._alive: deque[str] = deque()
         self.accepted: Counter[str] = Counter()
@@ -62,7 +64,7 @@ class Writer:
         for number in self._numbers:
             if self._stopping.wait(PAUSE_S):
                 return
-            self._write(written_by(Author(self._seed, number, plain=self._plain)), number)
+            self._write(written_by(Author(self._seed, number, plain=self._plain), self._built_in), number)
             if len(self._alive) > ALIVE:
                 self._delete(self._alive.popleft())
 
@@ -85,7 +87,7 @@ class Writer:
 
     def _delete(self, path: str) -> None:
         with suppress(ApiError, OSError):
-            if "persistentvolume" in path:  # no controller removes their finalizers
+            if "persistentvolume" in path or "podgroups" in path:  # no controller removes their finalizers
                 self._api.patch(path, {"metadata": {"finalizers": None}})
             self._api.delete(path)
 
@@ -114,8 +116,13 @@ class FuzzRun:
             f"--secure-port={self._port}",
             "--bind-address=127.0.0.1",
             "--authorization-always-allow-paths=/metrics,/livez",
+            BuiltInGroups.of(cluster.api).gates_flag("TopologyAwareWorkloadScheduling"),
         )
-        config = {"clientConnection": {"kubeconfig": str(cluster.kubeconfig)}, "leaderElection": {"leaderElect": False}}
+        config = {
+            "clientConnection": {"kubeconfig": str(cluster.kubeconfig)},
+            "leaderElection": {"leaderElect": False},
+            "profiles": [COSCHEDULING_PROFILE],
+        }
         command = (sys.executable, "-m", "suites.fuzz.watched") if watched else (str(COMMAND),)
         self.scheduler = SchedulerProcess(folder, *flags, config=config, command=command).start().wait_synced()
 
@@ -192,6 +199,6 @@ def milliseconds(waited: list[float]) -> float:
     return 1000 * median(waited) if waited else float("nan")
 
 
-def shown(seed: int, number: int, most: int = 2000) -> str:
+def shown(seed: int, number: int, minor: str, most: int = 2000) -> str:
     """The beginning of an object as JSON."""
-    return json.dumps(written_by(Author(seed, number)))[:most]
+    return json.dumps(written_by(Author(seed, number), BuiltInGroups(minor)))[:most]

@@ -65,9 +65,8 @@ class GroupSimulation:
         self.scheduler = Scheduler(config, row_of(minor), features_of(row_of(minor), gates))
         self.watch_events: deque[CoreEvent] = deque()
         self.writes: list[Write] = []
-        self._informers: dict[Kind[Any], dict[tuple[str, str], Any]] = {
-            kind: {} for kind in (POD, NODE, *self.scheduler.kinds)
-        }
+        kinds: tuple[Kind[Any], ...] = (POD, NODE, *self.scheduler.kinds)
+        self._informers: dict[Kind[Any], dict[tuple[str, str], Any]] = {kind: {} for kind in kinds}
         for key, obj in sorted(self._store.objects.items(), key=lambda item: item[0].name):
             self._changed(key, obj, False)
         while self.watch_events:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from suites.api_servers import real_cluster
+from testkit.live.pod_groups import BuiltInGroups
 from testkit.servers.clusters import Cluster, EmbeddedCluster, RealCluster
 
 
@@ -17,8 +18,8 @@ def chaos_embedded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Embedde
 
 
 @pytest.fixture(scope="session")
-def chaos_real(envtest_assets: Path) -> Iterator[RealCluster]:
-    with real_cluster(envtest_assets) as cluster:
+def chaos_real(envtest_assets: Path, built_in: BuiltInGroups) -> Iterator[RealCluster]:
+    with real_cluster(envtest_assets, built_in) as cluster:
         yield cluster
 
 

@@ -8,6 +8,7 @@ import pytest
 from suites.fuzz.__main__ import main
 from suites.fuzz.author import Author
 from suites.fuzz.objects import KINDS, written_by
+from testkit.live.pod_groups import BuiltInGroups
 
 SECONDS = 4  # make fuzz runs longer
 
@@ -22,8 +23,9 @@ def test_a_short_run_prints_what_ordinary_pods_waited(capsys: pytest.CaptureFixt
     assert "has ended" not in told
 
 
-def test_the_same_seed_and_number_make_the_same_object() -> None:
-    assert json.dumps(written_by(Author(7, 3))) == json.dumps(written_by(Author(7, 3)))
+@pytest.mark.parametrize("number", [0, 3, 13])
+def test_the_same_seed_and_number_make_the_same_object(number: int, built_in: BuiltInGroups) -> None:
+    assert json.dumps(written_by(Author(7, number), built_in)) == json.dumps(written_by(Author(7, number), built_in))
 
 
 @pytest.mark.parametrize("kind", KINDS)
