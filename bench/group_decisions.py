@@ -8,12 +8,14 @@ import gc
 import time
 from collections.abc import Iterator, Sequence
 
+from testkit.builders.devices import a_device_claim, a_device_class, a_slice
 from testkit.builders.groups import a_group, a_member, members_of
-from testkit.drivers.group_search import SearchWorld, apart, nodes_with
+from testkit.drivers.group_search import SearchWorld, apart, claiming, nodes_with
 
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.cluster.group_kinds import POD_GROUP
+from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.scheduling.core_events import ScheduleOne
 from berth.testing.builders import a_node
 
@@ -25,13 +27,20 @@ def gangs(size: int) -> Iterator[tuple[str, list[Pod]]]:
     yield "four sizes in turn", [a_member(f"p{i}", cpu=str(1 + i % 4)) for i in range(size)]
     yield "one per node", members_of("g", size, cpu="1", labels={"role": "w"}, spec=apart("w", "host"))
     yield "all different", [a_member(f"p{i}", cpu=f"{1 + i}m") for i in range(size)]
+    yield "a claim each", [claiming(f"p{i}") for i in range(size)]
     yield "one GPU is missing", members_of("g", size, requests={"example.com/gpu": "1"})
     yield "the last is too large", [*members_of("g", size - 1, cpu="1"), a_member("last", cpu="999")]
 
 
 def with_gang(nodes: list[Node], members: list[Pod]) -> SearchWorld:
-    world = SearchWorld(nodes).add(*members)
-    world.put(POD_GROUP, a_group("g", len(members)))
+    world = SearchWorld(nodes)
+    if members[0].spec.resource_claims:
+        world.put(DEVICE_CLASS, a_device_class())
+        for name in (node.metadata.name for node in nodes):
+            world.put(RESOURCE_SLICE, a_slice(name, *"abcdefgh", on=name, pool=name))
+        for member in members:
+            world.put(RESOURCE_CLAIM, a_device_claim(member.metadata.name, owner=member))
+    world.add(*members).put(POD_GROUP, a_group("g", len(members)))
     return world
 
 

@@ -3,12 +3,12 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from testkit.builders.config import a_document, decoded, features_of, row_of
-from testkit.builders.groups import a_group
+from testkit.builders.groups import a_group, a_member
 from testkit.drivers.scheduler_core import DEFAULT, World
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
 from berth.api.node import Node
-from berth.api.pod import Pod
+from berth.api.pod import Pod, PodResourceClaim, PodResourceClaimStatus
 from berth.api.selectors import LabelSelector
 from berth.cluster.group_kinds import POD_GROUP
 from berth.scheduling.groups.decision import Decision, Leaf
@@ -36,6 +36,13 @@ def apart(role: str, key: str) -> dict[str, Affinity]:
 def _required(role: str, key: str) -> PodAffinity:
     term = PodAffinityTerm(label_selector=LabelSelector(match_labels={"role": role}), topology_key=key)
     return PodAffinity(required_during_scheduling_ignored_during_execution=(term,))
+
+
+def claiming(name: str) -> Pod:
+    """A member whose claim comes from a template, and has the member's name."""
+    claims = (PodResourceClaim(name="gpu", resource_claim_template_name="gpu"),)
+    made = (PodResourceClaimStatus(name="gpu", resource_claim_name=name),)
+    return a_member(name, cpu="1", spec={"resource_claims": claims}, status={"resource_claim_statuses": made})
 
 
 def nodes_of(decision: Decision) -> dict[str, str]:
