@@ -16,6 +16,7 @@ from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.cluster.group_kinds import POD_GROUP
 from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.runtime.garbage_collection import COLLECT_AFTER
 from berth.scheduling.core_events import ScheduleOne
 from berth.testing.builders import a_node
 
@@ -57,6 +58,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--nodes", type=int, default=5000, help="%(default)s if absent")
     parser.add_argument("--members", type=int, default=1000, help="%(default)s if absent")
     options = parser.parse_args(arguments)
+    gc.set_threshold(*COLLECT_AFTER)
     last = a_node("gpu", pods=str(options.members), resources={"example.com/gpu": str(options.members - 1)})
     nodes = [*nodes_with(*[16] * (options.nodes - 1)), last]
     attempt_ms(with_gang(nodes[:1], members_of("g", 1)))  # imports the code of groups

@@ -52,6 +52,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         needed: for each PodGroup, the number of these members that must be placed together; 0 if it has its minimum.
             For a composite group, the number of children that must have theirs.
         by_spec, by_template: one member of each spec and of each template, for hints.
+        planned: the nodes that members had found when the attempt was postponed. They hold no room.
         first: a member with the highest priority. It gives the entry its position.
         incumbent_age: the `Group.age` of the oldest incumbent in the tree.
         timer_s: when it leaves its place without an event. If it is gated, when it is reported.
@@ -70,6 +71,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     needed: dict[GroupKey, int] = msgspec.field(default_factory=dict)
     by_spec: tuple[PodInfo, ...] = ()
     by_template: tuple[PodInfo, ...] = ()
+    planned: dict[PodUid, str] = msgspec.field(default_factory=dict)
     place: Place = Place.GATED
     first: PodInfo | None = None
     incumbent_age: tuple[float, int] | None = None

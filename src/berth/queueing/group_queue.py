@@ -167,7 +167,7 @@ class GroupQueue:
         if entry.place is not Place.IN_FLIGHT:
             return
         self._end_flight(entry)
-        now_s = self._clock()
+        now_s, entry.planned = self._clock(), {}
         if not (retry is Retry.AT_ONCE and entry.has_advanced):
             entry.pace_s = max(PACE_S, _PACE_PER_MEMBER_S * len(entry.members))
             entry.paced_until_s = max(entry.paced_until_s, now_s) + entry.pace_s
@@ -182,6 +182,11 @@ class GroupQueue:
         else:
             entry.unschedulable_count, entry.consecutive_errors_count = entry.unschedulable_count + 1, 0
             self._reject(entry, retry)
+
+    def postpone(self, entry: GroupEntry, until_s: float) -> None:
+        """End an attempt without a result. The group keeps its position in the queue."""
+        entry.backoff_expiration_s = until_s
+        self._end_flight(entry)
 
     def abandon(self, uid: str) -> None:
         """If a group with this uid is in flight, end its attempt without a result."""

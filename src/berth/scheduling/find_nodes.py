@@ -141,6 +141,7 @@ class NodeFinder:
         *,
         in_full: bool = False,
         within: Rows | None = None,
+        uses_caches: bool = True,
     ) -> Outcome:
         """Find the node for *pod*.
 
@@ -151,6 +152,7 @@ class NodeFinder:
             extenders: None if no extender is interested in the pod.
             in_full: score even a single feasible node, and return the scores of each plugin.
             within: for a member of a group: the only rows, ascending. All are evaluated, and none comes first.
+            uses_caches: False if the rows *within* are too few to be worth filling a cache for all nodes.
 
         Raises:
             CycleError: a plugin or an extender failed.
@@ -169,7 +171,7 @@ class NodeFinder:
             raise CycleError(narrowed.status.message)
         try:
             nominated = self._filter_nominated_node(state, pod, extenders) if within is None else None
-            filtered = nominated or self._filter(state, pod, narrowed.node_names, extenders, within)
+            filtered = nominated or self._filter(state, pod, narrowed.node_names, extenders, within, uses_caches)
         except CycleError:
             steps.ran("Filter", "Error", start_s)
             raise
@@ -219,6 +221,10 @@ class NodeFinder:
         cache = None if version is None else nodes.cache
         return _Statuses(self.profile, state, pod, nodes, fit_error.num_all_nodes, self._nominated, cache, version)
 
+    def signature(self, pod: PodInfo) -> Hashable:
+        """Equal for pods that share cached results. None if the pod's results cannot be cached."""
+        return self._equal_pods.signature(pod)
+
     def forget(self) -> None:
         """Drop all cached results. Filters and scores are computed again for the next pods."""
         self._equal_pods.clear()
@@ -255,6 +261,7 @@ class NodeFinder:
         names: Iterable[str] | None,
         extenders: Consultation | None,
         within: Rows | None,
+        uses_caches: bool,
     ) -> _Filtered:
         if names is not None:
             rows = self._rows_of(names)
@@ -264,7 +271,7 @@ class NodeFinder:
             return self._filter_all(state, pod, sampler, percentage)
         if len(within) == len(self._table):
             return self._filter_all(state, pod, self._sampler, 0)
-        if len(within) == 1 or not self._is_cacheable(state) or self._equal_pods.signature(pod) is None:
+        if len(within) == 1 or not (uses_caches and self._is_cacheable(state)) or self.signature(pod) is None:
             return self._filter_rows(state, pod, within)
         everywhere = self._filter_all(state, pod, self._sampler, 0)
         results = everywhere.results()[everywhere.rows.searchsorted(within)]

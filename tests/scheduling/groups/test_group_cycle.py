@@ -14,8 +14,9 @@ from berth.cluster.group_kinds import POD_GROUP
 from berth.framework.unfinished import Unfinished
 from berth.log_lines.record import V2
 from berth.plugins.node_ports import NodePorts
+from berth.plugins.node_resources.fit import NodeResourcesFit
 from berth.scheduling.core_events import Answered, WriteResult
-from berth.scheduling.groups import greedy
+from berth.scheduling.groups import greedy, rests
 from berth.scheduling.instructions import Prepare
 from berth.scheduling.observer import Observer
 from berth.testing.builders import a_node, a_pod
@@ -82,7 +83,9 @@ def test_members_beyond_the_minimum_wait_for_the_next_attempt(monkeypatch: pytes
     assert (num_assumed(world), world.patches_sent) == (2, [])
 
 
-def test_a_group_rests_after_a_costly_failure_while_others_go_on() -> None:
+@pytest.mark.parametrize(("credit_s", "placed"), [(rests._CREDIT_S, 303), (0, 3)])
+def test_a_group_rests_only_without_credit(monkeypatch: pytest.MonkeyPatch, credit_s: float, placed: int) -> None:
+    monkeypatch.setattr(rests, "_CREDIT_S", credit_s)
     even = TopologySpreadConstraint(
         max_skew=1,
         topology_key="zone",
@@ -91,32 +94,57 @@ def test_a_group_rests_after_a_costly_failure_while_others_go_on() -> None:
     )
     world = with_gang(members_of("g", 300, labels={"a": "b"}, spec={"topology_spread_constraints": (even,)}))
     world.set_node(a_node("n1", pods="999", labels={"zone": "a"}))
-    world.set_node(a_node("n2", pods="140", labels={"zone": "b"}))
-    assert num_assumed(world) == 0
+    for pods in ("140", "141"):
+        world.set_node(a_node("n2", pods=pods, labels={"zone": "b"}))
+        assert num_assumed(world) == 0
     world.set_node(a_node("n2", pods="999", labels={"zone": "b"}))
     world.put(POD_GROUP, a_group("small", 2))
-    world.add(a_pod(), *members_of("small", 2)).tick(1)
-    assert num_assumed(world) == 3
+    world.add(a_pod(), *members_of("small", 2)).tick(0.3)
+    assert num_assumed(world) == placed
     world.tick(10)
     assert num_assumed(world) == 303
 
 
-def test_slow_plugins_end_an_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
-    calls, real, observer = list[object](), NodePorts.pre_filter, Observer()
+def slowed(monkeypatch: pytest.MonkeyPatch, owner: object, method: str) -> Observer:
+    """By the observer's stopwatch, each call takes 0.3 s."""
+    calls, real, observer = list[object](), getattr(owner, method), Observer()
 
-    def takes_a_second(*arguments: Any) -> Any:
+    def slow(*arguments: Any) -> Any:
         calls.append(arguments)
         return real(*arguments)
 
-    monkeypatch.setattr(NodePorts, "pre_filter", takes_a_second)
-    monkeypatch.setattr(observer, "stopwatch", calls.__len__)
+    monkeypatch.setattr(owner, method, slow)
+    monkeypatch.setattr(observer, "stopwatch", lambda: 0.3 * len(calls))
+    return observer
+
+
+def test_a_group_fails_if_even_checking_its_nodes_takes_too_long(monkeypatch: pytest.MonkeyPatch) -> None:
+    real, observer = NodePorts.pre_filter, slowed(monkeypatch, NodePorts, "pre_filter")
     world = with_gang(members_of("g", 20), observer=observer)
-    assert num_assumed(world) == 0
-    world.tick(60)
-    assert (num_assumed(world), len(calls)) == (0, 6)
+    assert (num_assumed(world), observer.stopwatch()) == (0, 1.2)
+    world.tick(2)
+    assert (num_assumed(world), observer.stopwatch()) == (0, 2.4)
+    assert "unschedulable" in world.message("g-0")
     monkeypatch.setattr(NodePorts, "pre_filter", real)
-    world.tick(61)
+    world.tick(2)
     assert num_assumed(world) == 20
+
+
+def test_a_slow_group_goes_on_after_a_break_for_others(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = with_gang(members_of("g", 7), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
+    assert num_assumed(world) == 0
+    world.put(POD_GROUP, a_group("next", 2))
+    assert num_assumed(world.add(*members_of("next", 2), a_pod())) == 1
+    for placed in (8, 10):
+        world.tick(2)
+        assert (num_assumed(world), world.patches_sent) == (placed, [])
+
+
+def test_a_remembered_node_is_checked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = with_gang(members_of("g", 7, cpu="100m"), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
+    assert num_assumed(world) == 0
+    world.add(a_pod(on="n1", cpu="1")).tick(2)
+    assert (num_assumed(world), {each.node_name for each in world.bindings}) == (7, {"n2"})
 
 
 def test_a_changed_number_is_not_written_to_every_member_each_time() -> None:

@@ -202,6 +202,16 @@ class Allocator:
             return 0, 0
         return len(selected), sum(each in self._allocated.exclusive for each in selected)
 
+    def count_free(self, device_class: DeviceClass, row: int) -> int | None:
+        """The unallocated devices of a class that a node sees. None if claims can share one of them."""
+        selectors, owner = device_class.spec.selectors, f"class {device_class.metadata.name}"
+        free = [
+            info
+            for _, info in self._slices.pools_of(self._table.node(row)).devices
+            if info.id not in self._allocated.exclusive and selects(selectors, info, owner, detailed=True)
+        ]
+        return None if any(info.is_shareable for info in free) else len(free)
+
     def _chosen(self, node: Node, wanted: ClaimRequests) -> list[list[ChosenDevice]]:
         """The devices by claim. After Filter, this needs no search."""
         results, row = self.results_of(wanted), self._table.row_of(node.metadata.name)

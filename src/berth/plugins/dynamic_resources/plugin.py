@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from berth.api.dra import ResourceClaim, ResourceClaimConsumerReference
 from berth.api.node_selectors import compile_node_selector
 from berth.api.pod import Pod
-from berth.cluster.columns import Mask, Rows, distinct
+from berth.cluster.columns import Amounts, Mask, Rows, distinct
 from berth.cluster.node_view import NodeView
 from berth.cluster.objects import Follow, Kind
 from berth.cluster.pods import PodInfo
@@ -37,10 +37,12 @@ from berth.framework.interface import (
     Scores,
 )
 from berth.framework.status import SKIP, SUCCESS, PluginError, Status, error, unresolvable, unschedulable
+from berth.framework.unfinished import Progress
 from berth.plugins.dynamic_resources.allocator import (
     INVALID_POOLS,
     NO_DEVICES,
     REASON_INVALID_POOLS,
+    UNKNOWN,
     Allocator,
     TimeLimit,
     subrequest_score,
@@ -298,6 +300,21 @@ class DynamicResources:
         if each.node_selector is None:
             return np.zeros(len(rows), dtype=np.bool_)
         return ~selector_mask(self._table, each.node_selector, rows)
+
+    def member_slots(self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None) -> Amounts | None:
+        """int64, shape (len(rows),): at most so many *members* find devices on each row. None if that is unknown."""
+        from berth.plugins.dynamic_resources import device_slots  # noqa: PLC0415 - for a lighter start
+
+        allocator, limit, claims = self._allocator, self._filter_limit, [self._find_claims(it.pod)[0] for it in members]
+        if not device_slots.are_equal_and_unshared(claims, self._claims):
+            return None
+        wanted = allocator.requests_of(claims[0])
+        if progress is None:
+            results = allocator.evaluate(wanted, rows, limit)
+        else:
+            results = CycleSearches(allocator, limit, progress).evaluate(wanted, rows, is_what_if=False)
+        may_fit = (results >= 0) | (allocator.results_of(wanted).scores[rows] == UNKNOWN)
+        return device_slots.count_slots(allocator, wanted, rows, may_fit, len(members))
 
     def post_filter(self, state: CycleState, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult:
         """Release one claim that is in the way. The event of that write wakes the pod."""

@@ -4,6 +4,7 @@ A bound is never too low. So a bound below the group's minimum proves that no se
 """
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import msgspec
@@ -19,6 +20,8 @@ from berth.cluster.pods import PodInfo
 from berth.framework.cycle_state import CycleState
 from berth.framework.profile import Profile
 from berth.framework.run import run_pre_filter
+from berth.framework.status import PluginError
+from berth.framework.unfinished import Progress
 from berth.plugins.node_resources.fit import NodeResourcesFit
 from berth.scheduling.filters import FEASIBLE, CycleError, numbered_filters, position_of, run_filters
 
@@ -129,6 +132,17 @@ class Bounds:
         self.shapes = [shape_of(profile, table, members, rows) for members in specs[:MAX_SHAPES]]
         self.plugins = frozenset[str]().union(*(shape.plugins for shape in self.shapes))
         self.resources = list(dict.fromkeys(name for shape in self.shapes for name in shape.requests))
+
+    def count_devices(self, profile: Profile, shape: Shape, progress: Progress | None) -> None:
+        """Lower the slots of *shape* to the free devices. May raise `Unfinished`."""
+        rows = np.flatnonzero(shape.slots)
+        for plugin in profile.filter if len(rows) else ():
+            with suppress(PluginError):  # the greedy run reports it, if it concerns a member
+                slots = plugin.member_slots(shape.members, rows, progress) if hasattr(plugin, "member_slots") else None
+                if slots is not None and (slots < np.minimum(shape.slots[rows], len(shape.members))).any():
+                    shape.slots[rows] = np.minimum(shape.slots[rows], slots)
+                    shape.plugins.add(plugin.name)
+                    self.plugins |= shape.plugins
 
     def most(self, row_sets: Sequence[Rows]) -> Amounts:
         """int64, shape (len(row_sets),): the bound for each of these subsets of the rows."""

@@ -65,6 +65,7 @@ def unproven(cause: Cause) -> Cause:
 
 def _lack_of_shape(bounds: Bounds, shape: Shape) -> str:
     needs = [_amount(*each) for each in shape.requests.items()]
+    needs += ["devices for its claims"] if "DynamicResources" in shape.plugins else []
     needs += ["its host ports"] if "NodePorts" in shape.plugins else []
     needs += [f"a {shape.apart_by} of its own"] if shape.apart_by else []
     return (

@@ -25,6 +25,7 @@ from berth.scheduling.find_nodes import Found, NodeFinder
 from berth.scheduling.groups.bounds import SPEC_FILTERS
 from berth.scheduling.groups.causes import cause_of_member, lack_of_member
 from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.scheduling.groups.shortlist import Shortlist, needs_shortlist
 from berth.scheduling.trial import Trial
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ Pick = Callable[[PodInfo, Found], int]
 """Chooses one of the feasible rows for a member."""
 
 MAX_STEPS: Final = 12_000
-_MAX_S: Final = 5.0  # steps do not count the work inside plugins, and a longer cycle could cost the lease
+_MAX_S: Final = 1.0  # steps do not count the work inside plugins, and all other pods wait
 _ENOUGH_STEPS: Final = 2000  # members beyond the minimum are then left for the next attempt
 _THINGS_PER_STEP: Final = 50
 _AFFINITY_BYTES_PER_STEP: Final = 2000
@@ -47,6 +48,8 @@ class Greedy:
     Attributes:
         steps: the work so far. The cycle of an ordinary pod is one step.
         nominated: the nodes that members try first.
+        planned: the same for members without a nomination, from an attempt that was postponed.
+        chosen: the last node of each member that has had one.
         extenders: the answers of the extenders; None if none is interested.
         num_alternatives: the most alternatives that a plugin has offered for a member.
     """
@@ -59,8 +62,11 @@ class Greedy:
         self._group_state = CycleState()
         self._specs = set[bytes]()
         self._start_s = finder.steps.now()
+        self.renew_time()
         self.steps, self.num_alternatives = 0, 1
         self.nominated: dict[PodUid, str] = {}
+        self.planned: dict[PodUid, str] = {}
+        self.chosen: dict[PodUid, str] = {}
         self.extenders: GroupConsultation | None = None
 
     @property
@@ -69,7 +75,14 @@ class Greedy:
 
     @property
     def must_end(self) -> bool:
-        return self.steps > MAX_STEPS or self.elapsed_s > _MAX_S
+        return self.steps > MAX_STEPS or self.overtime_s > 0
+
+    @property
+    def overtime_s(self) -> float:
+        return max(0.0, self._finder.steps.now() - self._end_s)
+
+    def renew_time(self) -> None:
+        self._end_s = self._finder.steps.now() + _MAX_S
 
     def run(
         self,
@@ -85,6 +98,7 @@ class Greedy:
         failures, states = dict[PodUid, Failure](), {each.member.uid: each.state for each in before}
         full: dict[bytes, Failure] = {}  # by spec: a failure that holds for the later members too
         status, lack = self.feasible(leaf, len(assigned), len(order)), None
+        shortlist = Shortlist(self._finder) if not pick and needs_shortlist(len(order), len(rows)) else None
         for tried, member in enumerate(order, 1):
             has_enough = status.ok and assigned and (self.steps - first_step > _ENOUGH_STEPS or self.must_end)
             if has_enough or not (status.ok or status.code is Code.WAIT):
@@ -95,7 +109,7 @@ class Greedy:
             if member.spec_template in full:
                 failures[member.uid] = full[member.spec_template]
             else:
-                states[member.uid], outcome = self.place(member, rows, pick, alternative)
+                states[member.uid], outcome = self.place(member, rows, pick, alternative, shortlist)
                 if isinstance(outcome, Assignment):
                     assigned.append(outcome)
                 else:
@@ -126,10 +140,19 @@ class Greedy:
         return status
 
     def place(
-        self, member: PodInfo, rows: Rows, pick: Pick | None = None, alternative: int = 0
+        self,
+        member: PodInfo,
+        rows: Rows,
+        pick: Pick | None = None,
+        alternative: int = 0,
+        shortlist: Shortlist | None = None,
     ) -> tuple[CycleState, Assignment | Failure]:
         """Find a node, assume the member there, and run Reserve."""
-        state, found = (None if pick else self._find_nominated(member, rows)) or self.find(member, rows, alternative)
+        early = None if pick else self._find_nominated(member, rows)
+        if not early and shortlist and shortlist.serves(member):
+            state, found = self._find_by(shortlist, member, rows)
+        else:
+            state, found = early or self.find(member, rows, alternative)
         if isinstance(found, Failure):
             state.end_cycle()
             return state, found
@@ -138,10 +161,13 @@ class Greedy:
         state.end_cycle()
         if not status.ok:
             return state, failure_of_one_node(status)
+        self.chosen[member.uid] = pod.pod.spec.node_name
         extenders = self.extenders.of(member) if self.extenders else None
         return state, Assignment(member, pod, state, found.evaluated, len(found.rows), extenders, alternative)
 
-    def find(self, member: PodInfo, rows: Rows, alternative: int = 0) -> tuple[CycleState, Found | Failure]:
+    def find(
+        self, member: PodInfo, rows: Rows, alternative: int = 0, *, uses_caches: bool = True
+    ) -> tuple[CycleState, Found | Failure]:
         """Filter and score *rows*, which ascend."""
         self._count(member, len(rows))
         state = CycleState(self._finder.steps.observer.plugin_timer(), self._progress)
@@ -150,7 +176,9 @@ class Greedy:
         state.write(ALTERNATIVES, alternatives)
         extenders = self.extenders.of(member) if self.extenders else None
         try:
-            outcome = self._finder.schedule(state, member, self._attempt, extenders, within=rows)
+            outcome = self._finder.schedule(
+                state, member, self._attempt, extenders, within=rows, uses_caches=uses_caches
+            )
         except CycleError as fault:
             return state, Failure(error(str(fault)))
         self.num_alternatives = max(self.num_alternatives, alternatives.count)
@@ -159,11 +187,23 @@ class Greedy:
         return state, outcome if isinstance(outcome, Found) else Failure(unresolvable(NO_NODES))
 
     def _find_nominated(self, member: PodInfo, rows: Rows) -> tuple[CycleState, Found] | None:
-        row = self.table.row_of(self.nominated.get(member.uid, ""))
+        row = self.table.row_of(self.nominated.get(member.uid) or self.planned.get(member.uid, ""))
         if row is None or len(rows) == 1 or row not in rows:
             return None
         state, found = self.find(member, np.array([row], dtype=np.intp))
         return (state, found) if isinstance(found, Found) else None
+
+    def _find_by(self, shortlist: Shortlist, member: PodInfo, rows: Rows) -> tuple[CycleState, Found | Failure]:
+        """A member fails only on all *rows*."""
+        few = shortlist.take(member)
+        state, found = self.find(member, rows if few is None else few, uses_caches=few is None)
+        if few is not None and isinstance(found, Failure):
+            few, (state, found) = None, self.find(member, rows)
+        if isinstance(found, Found) and (row := self.table.row_of(found.node_name)) is not None:
+            shortlist.note_choice(member, state, found, row)
+            if few is None:
+                shortlist.renew(member, found, row)
+        return state, found
 
     def _count(self, member: PodInfo, num_rows: int) -> None:
         """Estimate the work from the pod alone, so that the count does not depend on the contents of caches."""

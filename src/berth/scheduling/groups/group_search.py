@@ -27,6 +27,7 @@ from berth.scheduling.trial import Trial
 
 _BUDGET_STEPS: Final = 512  # plus two per member
 _LOOK_AHEAD_STEPS: Final = 400  # plus one per member
+_CLAIMS_PER_STEP: Final = 50
 FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, because it gives upstream's texts
 ROOM_FILTERS: Final = SPEC_FILTERS | {"DynamicResources"}
 
@@ -49,7 +50,7 @@ class GroupSearch:
         attempt: int,
         progress: Progress | None = None,
     ) -> None:
-        self.finder, self.cluster, self._members = finder, cluster, members
+        self.finder, self.cluster, self._members, self._progress = finder, cluster, members, progress
         self.trial = Trial(cluster, finder.profile, finder.steps)
         self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
         self.look_ahead_steps, self.looked_ahead_steps = _LOOK_AHEAD_STEPS + len(members), 0
@@ -144,6 +145,10 @@ class GroupSearch:
             self._specs[leaf] = by_spec(leaf.members)
         bounds = Bounds(self.finder.profile, self.cluster.table, self._specs[leaf], rows)
         self.spend(len(bounds.shapes))
+        for shape in bounds.shapes:
+            if len(shape.members) > FEW_STEPS and shape.members[0].pod.spec.resource_claims:
+                bounds.count_devices(self.finder.profile, shape, self._progress)
+                self.spend(len(shape.members) // _CLAIMS_PER_STEP)
         return bounds
 
     def _without_room(self, leaf: Leaf, bounds: Bounds, most: int, decision: Decision | None) -> Decision:

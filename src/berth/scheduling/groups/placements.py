@@ -93,7 +93,7 @@ class PlacementSearch:
         return self._best(deque(order), most[roomiest])
 
     def _rows_with_devices(self, rows: Rows) -> Mask | None:
-        """bool, shape (capacity,): where the first member with claims fits. The bounds know nothing of devices.
+        """bool, shape (capacity,): where the first member with claims fits. Bounds often ignore devices.
 
         None if there is no such member, or if other members might lift a rejection.
         """

@@ -32,6 +32,7 @@ from berth.scheduling.groups.group_search import ROOM_FILTERS, GroupSearch
 from berth.scheduling.groups.root_search import place_root
 
 _MOST_SHAPES: Final = 8  # each costs a dry run on all nodes
+_STEPS_PER_S_OF_OVERTIME: Final = 100_000
 _NAMED_NODES: Final = 3
 _WHAT_IF_PODS_PER_STEP: Final = 5000
 
@@ -64,7 +65,9 @@ class GroupWhatIf:
 
     @property
     def steps(self) -> int:
-        return self.search.greedy.steps - self._first_step
+        """Time beyond the limit counts as many steps, so that slow plugins end the search for victims too."""
+        greedy = self.search.greedy
+        return greedy.steps - self._first_step + int(greedy.overtime_s * _STEPS_PER_S_OF_OVERTIME)
 
     def spend(self, steps: int) -> None:
         self.search.spend(steps)

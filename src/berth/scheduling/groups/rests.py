@@ -1,38 +1,72 @@
-"""`Rests`: after a costly search has failed, other pods get about twenty times as long.
+"""`Rests`: limits the share of time that the searches for groups take from other pods.
 
-A search delays all other pods, and each event in a busy cluster may wake its group again.
+A search delays all other pods, and each event in a busy cluster may wake its group again. Work causes a debt, which
+time pays off. A debt is stored as the time at which it is paid.
 """
 
 from typing import Final
 
 _FREE_STEPS: Final = 64
-_COSTLY_STEPS: Final = 256  # the rests after such searches add up in a namespace
+_COSTLY_STEPS: Final = 256  # the debts for such searches add up in a namespace
 _STEP_S: Final = 0.0003
-_REST_PER_STEP_S: Final = 20 * _STEP_S
-_SLOW_S: Final = 1.0  # a longer search counts by its duration, because plugins can make any step slow
+_DEBT_PER_STEP_S: Final = 20 * _STEP_S
+_CREDIT_S: Final = 24.0
+_SLOW_S: Final = 0.9  # a longer search counts by its duration, because plugins can make any step slow
 _LONGEST_S: Final = 120.0
+
+_QUICK_S: Final = 0.02
+_SHORTEST_BREAK_S: Final = 0.06
+_BREAK_PER_S: Final = 0.25
+_BREAK_PER_S_WITHOUT_CREDIT: Final = 2.0
 
 BRIEF_LOOK_AHEAD_STEPS: Final = 40
 
 
+class _Debts(dict[str, float]):
+    def add(self, name: str, now_s: float, debt_s: float) -> float:
+        """Returns the time at which the earlier debts are paid."""
+        for paid in [each for each, end_s in self.items() if end_s <= now_s]:
+            del self[paid]
+        earlier_s = self.get(name, now_s)
+        self[name] = min(earlier_s + debt_s, now_s + _CREDIT_S + _LONGEST_S)
+        return earlier_s
+
+    def left_s(self, name: str, now_s: float) -> float:
+        return max(0.0, self.get(name, now_s) - now_s)
+
+
 class Rests:
-    """A resting group is not tried. The other groups of a resting namespace look ahead only briefly."""
+    """*now_s* is always the time at the start of the attempt."""
 
     def __init__(self) -> None:
-        self._until_s: dict[str, float] = {}
+        self._of_groups, self._of_namespaces, self._breaks = _Debts(), _Debts(), _Debts()
+        self._look_aheads, self._brief = _Debts(), _Debts()
 
-    def is_resting(self, namespace: str, now_s: float) -> bool:
-        return now_s < self._until_s.get(namespace, now_s)
+    def looks_ahead_briefly(self, namespace: str, now_s: float) -> bool:
+        return self._brief.left_s(namespace, now_s) > 0
 
-    def failed(self, namespace: str, now_s: float, steps: int, looked_ahead_steps: int, elapsed_s: float) -> float:
+    def break_s(self, namespace: str, now_s: float) -> float:
+        """The time for which no group of the namespace may start an attempt."""
+        left_s = self._breaks.left_s(namespace, now_s)
+        return left_s if left_s > _SHORTEST_BREAK_S else 0.0
+
+    def ran(self, namespace: str, now_s: float, elapsed_s: float) -> None:
+        """Count a search, whatever its result, so that long ones do not follow each other without a break."""
+        if elapsed_s > _QUICK_S:
+            has_credit = self._of_namespaces.left_s(namespace, now_s) <= _CREDIT_S
+            share = _BREAK_PER_S if has_credit else _BREAK_PER_S_WITHOUT_CREDIT
+            self._breaks.add(namespace, now_s, elapsed_s * (1 + share))
+
+    def failed(
+        self, namespace: str, group: str, now_s: float, steps: int, looked_ahead_steps: int, elapsed_s: float
+    ) -> float:
         """Returns the end of the group's rest. Looking ahead does not delay the group, because it is optional."""
-        if elapsed_s > _SLOW_S:
-            steps = max(steps, round(elapsed_s / _STEP_S))
-        is_costly = steps - looked_ahead_steps > _COSTLY_STEPS
-        if is_costly or (looked_ahead_steps > _FREE_STEPS and not self.is_resting(namespace, now_s)):
-            self._until_s = {name: end_s for name, end_s in self._until_s.items() if end_s > now_s}
-            end_s = self._until_s.get(namespace, now_s) + steps * _REST_PER_STEP_S
-            self._until_s[namespace] = min(end_s, now_s + _LONGEST_S)
-        if is_costly:
-            return self._until_s[namespace]
-        return now_s + max(0, steps - looked_ahead_steps - _FREE_STEPS) * _REST_PER_STEP_S
+        weight = max(1.0, elapsed_s / _STEP_S / max(1, steps)) if elapsed_s > _SLOW_S else 1.0
+        required, optional = weight * (steps - looked_ahead_steps), weight * looked_ahead_steps
+        if optional > _FREE_STEPS and not self.looks_ahead_briefly(namespace, now_s):
+            earlier_s = self._look_aheads.add(namespace, now_s, optional * _DEBT_PER_STEP_S)
+            self._brief.add(namespace, now_s, earlier_s - now_s)
+        if required <= _FREE_STEPS:
+            return now_s
+        debts, name = (self._of_namespaces, namespace) if required > _COSTLY_STEPS else (self._of_groups, group)
+        return max(now_s, debts.add(name, now_s, (required - _FREE_STEPS) * _DEBT_PER_STEP_S) - _CREDIT_S)

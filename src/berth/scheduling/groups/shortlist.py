@@ -1,0 +1,79 @@
+"""`Shortlist`: in a large group, members without cached results are evaluated on a part of the nodes.
+
+A list holds the best nodes of one member, and serves as many later members. So if members are equal, and each changes
+only the score of its own node, they lose nothing. A sample of the other nodes serves the remaining cases.
+
+If equal members move on from node to node, the nodes that tie for the best score get one each, without new scores.
+"""
+
+from collections.abc import Hashable
+from typing import Final
+
+import numpy as np
+
+from berth.cluster.columns import Rows, distinct
+from berth.cluster.pods import PodInfo
+from berth.framework.cycle_state import CycleState
+from berth.framework.interface import Scope
+from berth.scheduling.equal_pods import CACHED_SIGNATURES
+from berth.scheduling.find_nodes import Found, NodeFinder
+
+_MIN_MEMBERS: Final = 100
+_MIN_ROWS: Final = 500
+_BEST: Final = 64
+_SAMPLED: Final = 64
+_GOLDEN: Final = 0.6180339887  # its multiples follow no pattern in the order of nodes, such as zones in turn
+
+
+def needs_shortlist(num_members: int, num_rows: int) -> bool:
+    return num_members > _MIN_MEMBERS and num_rows > _MIN_ROWS
+
+
+class Shortlist:
+    """Serves one greedy run."""
+
+    def __init__(self, finder: NodeFinder) -> None:
+        self._finder, self._signatures = finder, set[Hashable]()
+        self._rows: Rows | None = None
+        self._wishes: object = None
+        self._uses_left = 0
+        self._cluster_scorers = {each.name for each in finder.profile.score if each.scope is Scope.CLUSTER}
+        self._spec, self._ties, self._last_row, self._has_moved = b"", list[int](), -1, False
+
+    def serves(self, member: PodInfo) -> bool:
+        """False if the caches make all nodes cheap for the member."""
+        signature = self._finder.signature(member)
+        if signature is not None and len(self._signatures) < CACHED_SIGNATURES:
+            self._signatures.add(signature)
+        return signature not in self._signatures
+
+    def take(self, member: PodInfo) -> Rows | None:
+        """None if the list must be renewed."""
+        self._uses_left -= 1
+        if self._uses_left <= 0 or _wishes(member) != self._wishes:
+            return None
+        if self._ties and member.spec_template == self._spec:
+            return np.array([self._ties.pop()], dtype=np.intp)
+        return self._rows
+
+    def note_choice(self, member: PodInfo, state: CycleState, found: Found, row: int) -> None:
+        if found.scored is not None:
+            best = found.rows[found.scored.totals == found.scored.totals.max()]
+            moves_on = self._has_moved and member.spec_template == self._spec and self._last_row not in best
+            is_local = not member.volumes and self._cluster_scorers <= state.skip_score
+            self._ties = best[best != row][:_BEST].tolist() if moves_on and is_local else []
+        self._ties = self._ties if member.spec_template == self._spec else []
+        self._spec, self._last_row, self._has_moved = member.spec_template, row, row != self._last_row
+
+    def renew(self, member: PodInfo, found: Found, chosen_row: int) -> None:
+        """*found* is the result on all nodes."""
+        self._rows, self._wishes, self._uses_left = None, _wishes(member), _BEST
+        if found.scored is not None:
+            best = np.argsort(-found.scored.totals, kind="stable")[:_BEST]
+            sampled = ((chosen_row + np.arange(_SAMPLED)) * _GOLDEN % 1 * len(found.rows)).astype(np.intp)
+            self._rows = distinct(np.concatenate((found.rows[best], found.rows[sampled], [chosen_row])))
+
+
+def _wishes(member: PodInfo) -> object:
+    spec = member.pod.spec
+    return spec.affinity, spec.node_selector, spec.tolerations, spec.topology_spread_constraints
