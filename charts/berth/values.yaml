@@ -42,7 +42,7 @@ operator:
   resources:
     requests:
       cpu: 10m
-      memory: 96Mi
+      memory: 128Mi
     limits:
       memory: 1Gi
 

@@ -105,7 +105,9 @@ def test_help_starts_with_the_commands(
     assert ran == [("run", ["--help"])]  # the scheduler's flags follow
     lines = capsys.readouterr().out.splitlines()
     commands = lines[lines.index("Commands:") + 1 :]
-    assert " ".join(line.split()[0] for line in commands[:7]) == "run config doctor plugin demo sandbox version"
+    assert (
+        " ".join(line.split()[0] for line in commands[:8]) == "run config doctor plugin operator demo sandbox version"
+    )
 
 
 ENDED_WHILE_IMPORTING = """

@@ -183,7 +183,7 @@ def test_an_example_waits_as_the_page_says_and_then_starts(
 ) -> None:
     manifests, describe, sentence = example
     kubectl = [
-        installed.plane.assets / "kubectl",
+        str(installed.plane.assets / "kubectl"),
         f"--kubeconfig={installed.kubeconfig}",
         f"--cache-dir={scene.folder}",
     ]
