@@ -46,7 +46,9 @@ def filled(nodes: int, bound: int) -> Cluster:
 
 def scheduler_with(name: str, cluster: Cluster) -> Scheduler:
     plugins = {"enabled": [{"name": name}], "disabled": [{"name": REPLACED[name]}] if name in REPLACED else []}
-    loaded = world_config((), {}, {"profiles": [{"plugins": {"multiPoint": plugins if name in PLUGINS else {}}}]}, None)
+    loaded = world_config(
+        (), {}, {"profiles": [{"plugins": {"multiPoint": plugins if name in PLUGINS else {}}}]}, None, {}
+    )
     scheduler = Scheduler(loaded.config, loaded.row, loaded.features, registry=registry_of(loaded), cluster=cluster)
     if name == "PreemptionToleration":
         scheduler.handle(

@@ -193,6 +193,6 @@ def test_other_pods_go_on_while_preemption_sorts_many_pods(monkeypatch: pytest.M
     world.add(preemptor := a_pod("preemptor", cpu="2", priority=9))
     world.add(small := a_pod("small"))
     world.run(until=lambda: world.cluster.is_assumed(small.uid))
-    assert preemptor.uid in world.queue._in_flight.paused
+    assert preemptor.uid in world.queue.in_flight.paused
     world.run()
     assert world.cluster.nominations.node_of(preemptor.uid) == "full-59"

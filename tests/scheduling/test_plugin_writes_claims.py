@@ -163,7 +163,7 @@ async def test_deferred_writes_run_in_the_background_and_failures_are_logged(
     writer = LiveWorld(api=api).writer
     with caplog.at_level(logging.WARNING):
         for name in ("one", "two"):
-            writer.later(partial(writer.release, a_device_claim(name), POD))
+            writer.later(partial(writer.release, a_device_claim(name), POD.uid))
         assert api.sent == []
         await asyncio.sleep(2)
     assert [sent.path for sent in api.sent] == [f"{CLAIMS}/{name}/status" for name in ("one", "two")]
