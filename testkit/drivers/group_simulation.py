@@ -45,7 +45,8 @@ class GroupSimulation:
         after_event: called each time the core has handled an event.
     """
 
-    def __init__(self, minor: str = "1.37", *gates: str) -> None:
+    def __init__(self, minor: str = "1.37", *gates: str, **profile: Any) -> None:
+        self._profile = {**COSCHEDULING_PROFILE, **profile}
         self.built_in, self._gates = BuiltInGroups(minor), gates
         self.now_s, self.cycles = 1000.0, 0
         self.failing: dict[str, WriteResult] = {}
@@ -60,13 +61,12 @@ class GroupSimulation:
     def restart(self) -> None:
         """Replace the scheduler. Its open writes are lost."""
         minor, gates = self.built_in.minor, dict.fromkeys(self.built_in.gates(*self._gates), True)
-        config = decoded(with_profile(**COSCHEDULING_PROFILE), minor=minor, gates=gates)
+        config = decoded(with_profile(**self._profile), minor=minor, gates=gates)
         self.scheduler = Scheduler(config, row_of(minor), features_of(row_of(minor), gates))
         self.watch_events: deque[CoreEvent] = deque()
         self.writes: list[Write] = []
-        self._informers: dict[Kind[Any], dict[tuple[str, str], Any]] = {
-            kind: {} for kind in (POD, NODE, *self.scheduler.kinds)
-        }
+        kinds: tuple[Kind[Any], ...] = (POD, NODE, *self.scheduler.kinds)
+        self._informers: dict[Kind[Any], dict[tuple[str, str], Any]] = {kind: {} for kind in kinds}
         for key, obj in sorted(self._store.objects.items(), key=lambda item: item[0].name):
             self._changed(key, obj, False)
         while self.watch_events:
@@ -125,9 +125,10 @@ class GroupSimulation:
             self._send(ScheduleOne())
 
     def perform(self, index: int = 0) -> None:
-        """Perform and answer one of the open writes, if there are any."""
+        """Perform and answer one of the open writes, if there are any. The writes for one pod keep their order."""
         if self.writes:
-            answer = self._answer(self.writes.pop(index % len(self.writes)))
+            pods = [getattr(getattr(write.request, "pod", None), "uid", "") for write in self.writes]
+            answer = self._answer(self.writes.pop(pods.index(pods[index % len(pods)])))
             if answer.id:
                 self._send(answer)
 

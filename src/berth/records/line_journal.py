@@ -102,7 +102,7 @@ class LineJournal:
             nominations = decision.nominations or {}
             nodes = {each.key: nominations[each.uid] for each in members if each.uid in nominations}
             line = _with_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
-        self._write(replace(line, nodes=nodes, group=inputs, cut_short=line.cut_short or greedy.is_out_of_time))
+        self._write(replace(line, nodes=nodes, group=inputs, cut_short=line.cut_short or greedy.ran_out_of_time))
         return decision, result
 
     def _line(
@@ -159,6 +159,7 @@ def _group_inputs(cycle: GroupCycle) -> GroupInputs:
         members=tuple(each.key for each in cycle.search.members),
         minimums={leaf.group.key: leaf.min_count for leaf in cycle.leaves},
         look_ahead=cycle.search.look_ahead_steps,
+        remembered=cycle.search.greedy.planned,
     )
     if last is None:
         return inputs

@@ -164,6 +164,7 @@ class GroupInputs(_Fields, frozen=True, kw_only=True):
         look_ahead: the limit of steps.
         awaited: the victims of the last round that are left. None if there is no round.
         planned: the node of each member in that round; empty if the node has changed.
+        remembered: the node of each member in an attempt that was postponed.
     """
 
     root: GroupKey
@@ -172,6 +173,7 @@ class GroupInputs(_Fields, frozen=True, kw_only=True):
     look_ahead: int
     awaited: tuple[PodUid, ...] | None = None
     planned: dict[PodUid, str] = {}
+    remembered: dict[PodUid, str] = {}
 
 
 class DecisionLine(_Fields, frozen=True, kw_only=True):

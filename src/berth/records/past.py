@@ -194,7 +194,7 @@ class Past:
         pairs = zip(groups, by_group, strict=True)
         leaves = [Leaf(group, pods, group.scheduled, inputs.minimums[group.key]) for group, pods in pairs]
         with GroupSearch(finder, cluster, members, line.attempt) as search:
-            search.look_ahead_steps = inputs.look_ahead
+            search.look_ahead_steps, search.greedy.planned = inputs.look_ahead, inputs.remembered
             if extenders := self._answers(GroupConsultation, line, members):
                 search.consult(extenders, self.scheduler.config.extenders, leaves)
             self._journal.decide_group(GroupCycle(search, root, leaves, self._round(inputs), None))

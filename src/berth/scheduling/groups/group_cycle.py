@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and 
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -17,7 +17,7 @@ from berth.framework.group_interface import GroupPostFilterResult
 from berth.framework.profile import Profile
 from berth.framework.run import run_prepare
 from berth.framework.status import Code, Status, error, unschedulable
-from berth.framework.unfinished import Progress
+from berth.framework.unfinished import Progress, Unfinished
 from berth.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.queueing.group_entries import GroupEntry
 from berth.scheduling.assembly import Parts
@@ -27,6 +27,7 @@ from berth.scheduling.extenders.consultation import Consultation
 from berth.scheduling.extenders.extender_lines import ExtenderLines
 from berth.scheduling.failures import Failure
 from berth.scheduling.filters import CycleError
+from berth.scheduling.groups.causes import unproven
 from berth.scheduling.groups.commit import GroupCommits
 from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, Leaf, RootDecision
 from berth.scheduling.groups.group_evictions import GroupEvictions
@@ -41,6 +42,8 @@ from berth.scheduling.groups.root_search import place_root
 
 _LOG = logging.getLogger(__name__)
 
+_GROWTH: Final = 1.1  # of the members with a node, from one postponed attempt to the next
+
 
 class GroupCycle(NamedTuple):
     """The inputs of a group's cycle. *search* is open."""
@@ -54,7 +57,12 @@ class GroupCycle(NamedTuple):
     def decide(self, *, preempt: bool = True) -> tuple[RootDecision, GroupPostFilterResult | None]:
         """Also returns the result of PodGroupPostFilter, if that ran. Placed members stay on the trial."""
         search, groups = self.search, self.search.cluster.groups
-        decision = place_root(search, self.root, self.leaves)
+        decision, greedy = place_root(search, self.root, self.leaves), search.greedy
+        is_cut_off = decision.status.rejected and greedy.overtime_s > 0 and not search.looked_ahead_steps
+        if is_cut_off and len(greedy.chosen) > _GROWTH * len(greedy.planned):
+            greedy.is_postponed = True
+            return decision, None
+        greedy.planned = {}
         if decision.status.ok and self._spoils_plan(decision):
             search.trial.undo_to(0)
             decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
@@ -64,8 +72,12 @@ class GroupCycle(NamedTuple):
             return decision, None
         if search.greedy.extenders:
             search.greedy.extenders.is_what_if = True
+        greedy.renew_time()
         what_if = GroupWhatIf(search, groups, self.root, decision, self.last_round, self.progress)
         result = run_pod_group_post_filter(what_if)
+        if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
+            leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
+            decision = replace(decision, leaves=tuple(leaves))
         return after_post_filter(decision, result), result
 
     def _spoils_plan(self, decision: RootDecision) -> bool:
@@ -97,6 +109,10 @@ class GroupAttempts:
         groups = self._parts.queue.groups
         if groups is None or (has_waited and not groups.refresh(entry)):
             return
+        has_results = has_waited and (progress.kept or lines)  # postponing would lose them
+        if not has_results and self._rests.break_s(entry.root.namespace, self._parts.tasks.now_s):
+            self._postpone(entry)
+            return
         if not has_waited and any(member.is_large for member in entry.members):
             self._parts.tasks.start(self._prepare(entry, self._parts.profiles.by_name[entry.profile]))
             return
@@ -124,39 +140,75 @@ class GroupAttempts:
     def _decide(
         self, entry: GroupEntry, leaves: list[Leaf], start_s: float, progress: Progress, lines: ExtenderLines | None
     ) -> RootDecision | None:
-        """None if the attempt waits for an extender."""
+        """None if the attempt waits for an extender, or is postponed."""
         if refusal := refusal_of(self._parts, entry, leaves):
             return refusal
         cycle = partial(self._cycle, entry, leaves, progress)
-        outcome = lines.run(entry, start_s, progress, cycle, GroupConsultation) if lines else cycle(None)
+        if lines is None:
+            return cycle(None)
+        outcome = lines.run(entry, start_s, progress, cycle, GroupConsultation)
         return _failed(leaves, outcome.status) if isinstance(outcome, Failure) else outcome
 
     def _cycle(
         self, entry: GroupEntry, leaves: list[Leaf], progress: Progress, extenders: Consultation | None
-    ) -> RootDecision:
+    ) -> RootDecision | None:
         """Ties are drawn anew only after an error. So the same cluster gives the same message in each attempt."""
         finder, cluster = self._parts.profiles.finders[entry.profile], self._parts.cluster
         if (journal := self._parts.journal) is not None:
             journal.catch_up()
-        with GroupSearch(finder, cluster, entry.members, entry.consecutive_errors_count, progress) as search:
-            if isinstance(extenders, GroupConsultation):
-                search.consult(extenders, self._parts.profiles.config.extenders, leaves)
-            if self._rests.is_resting(entry.root.namespace, self._parts.tasks.now_s):
-                search.look_ahead_steps = BRIEF_LOOK_AHEAD_STEPS
-            cycle = GroupCycle(search, entry.root, leaves, self._evictions.rounds.get(entry.root.key), progress)
-            decision, result = cycle.decide() if journal is None else journal.decide_group(cycle)
-            if decision.status.ok:
-                search.keep()
-                return decision
-            if result is not None and result.status.ok:
-                self._evictions.start(entry, result)
-            if result is None or result.is_ongoing or not result.victims:  # else it is due when its victims are gone
-                self._start_rest(entry, search)
+        search = GroupSearch(finder, cluster, entry.members, entry.consecutive_errors_count, progress)
+        cycle = GroupCycle(search, entry.root, leaves, self._evictions.rounds.get(entry.root.key), progress)
+        try:
+            with search:
+                if isinstance(extenders, GroupConsultation):
+                    search.consult(extenders, self._parts.profiles.config.extenders, leaves)
+                if outcome := self._search(entry, cycle):
+                    return self._conclude(entry, search, *outcome)
+        finally:
+            self._rests.ran(entry.root.namespace, self._parts.tasks.now_s, search.greedy.elapsed_s)
+        self._postpone(entry)
+        return None
+
+    def _search(self, entry: GroupEntry, cycle: GroupCycle) -> tuple[RootDecision, GroupPostFilterResult | None] | None:
+        """None if the attempt is postponed."""
+        greedy, namespace, now_s = cycle.search.greedy, entry.root.namespace, self._parts.tasks.now_s
+        if self._rests.looks_ahead_briefly(namespace, now_s):
+            cycle.search.look_ahead_steps = BRIEF_LOOK_AHEAD_STEPS
+        greedy.planned, journal = entry.planned, self._parts.journal
+        try:
+            outcome = cycle.decide() if journal is None else journal.decide_group(cycle)
+        except Unfinished:
+            is_before_post_filter = greedy.planned is entry.planned
+            if is_before_post_filter and len(greedy.chosen) > len(entry.planned):
+                entry.planned = greedy.chosen
+                if self._rests.break_s(namespace, now_s):
+                    return None
+            raise
+        if greedy.is_postponed:
+            entry.planned = greedy.chosen
+            return None
+        return outcome
+
+    def _conclude(
+        self, entry: GroupEntry, search: GroupSearch, decision: RootDecision, result: GroupPostFilterResult | None
+    ) -> RootDecision:
+        if decision.status.ok:
+            search.keep()
             return decision
+        if result is not None and result.status.ok:
+            self._evictions.start(entry, result)
+        if result is None or result.is_ongoing or not result.victims:  # else it is due when its victims are gone
+            self._start_rest(entry, search)
+        return decision
+
+    def _postpone(self, entry: GroupEntry) -> None:
+        groups, now_s = self._parts.queue.groups, self._parts.tasks.now_s
+        if groups is not None:
+            groups.postpone(entry, now_s + self._rests.break_s(entry.root.namespace, now_s))
 
     def _start_rest(self, entry: GroupEntry, search: GroupSearch) -> None:
         work = search.greedy.steps, search.looked_ahead_steps, search.greedy.elapsed_s
-        entry.backoff_expiration_s = self._rests.failed(entry.root.namespace, self._parts.tasks.now_s, *work)
+        entry.backoff_expiration_s = self._rests.failed(entry.root.namespace, entry.key, self._parts.tasks.now_s, *work)
 
     async def _prepare(self, entry: GroupEntry, profile: Profile) -> None:
         """Let a thread parse huge members, while other pods are scheduled."""
