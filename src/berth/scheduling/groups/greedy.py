@@ -63,7 +63,7 @@ class Greedy:
         self._group_state = CycleState()
         self._specs = set[bytes]()
         self._start_s = finder.steps.now()
-        self.renew_time()
+        self._end_s = finder.steps.now() + _MAX_S
         self.steps, self.num_alternatives = 0, 1
         self.nominated: dict[PodUid, str] = {}
         self.planned: dict[PodUid, str] = {}
