@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.cluster.pods import PodInfo
-from berth.repairs.edits import HOSTNAME, exact_text, like_node, with_request
+from berth.repairs.edits import exact_text, with_request
 
 _MILLI = st.integers(0, 20)
 
@@ -36,12 +36,3 @@ def test_a_limit_that_equals_the_request_follows_it() -> None:
 
 def test_amounts_are_never_rounded() -> None:
     assert (exact_text("memory", 2**30), exact_text("memory", 2**30 + 1)) == ("1Gi", "1073741825")
-
-
-def test_a_new_node_has_its_own_host_name_and_no_cordon() -> None:
-    taints = [{"key": "gpu", "effect": "NoSchedule"}, {"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}]
-    labels = {HOSTNAME: "a.local", "zone": "z"}
-    new = like_node(
-        {"metadata": {"name": "a", "labels": labels}, "spec": {"unschedulable": True, "taints": taints}}, "b"
-    )
-    assert (new["metadata"]["labels"], new["spec"]) == ({HOSTNAME: "b", "zone": "z"}, {"taints": taints[:1]})

@@ -1,6 +1,7 @@
 """`berth explain` and `kubectl why`: the reason why a pod waits or has its node. Nothing is written to the cluster."""
 
 import os
+import time
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from typing import Final
@@ -10,10 +11,12 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.cli.invocation import called
 from berth.cli.named_pods import KINDS, Named, names_in, one_pod, parse_name, parse_selector, waiting_pods_of
+from berth.cli.repair_options import add_repair_options, search_options
 from berth.cli.source_options import add_world_options, config_for, exit_code_of, namespace_of, read_sources
 from berth.explain import explanation
-from berth.explain.document import Explanation, Overview
+from berth.explain.document import Explanation, Overview, Repair, SharedCause
 from berth.explain.overview import overview
+from berth.repairs.search import find_repairs
 from berth.reports.explanation_text import explanation_text, overview_text
 from berth.reports.terminal import encoded
 from berth.sources.files import joined, read_files
@@ -46,6 +49,7 @@ def explain_parser() -> ArgumentParser:
         help="pods or workloads that are not created yet",
     )
     add("-o", "--output", choices=OUTPUTS, default="text", help="wide has a row for each node")
+    add_repair_options(parser)
     add_world_options(parser)
     return parser
 
@@ -93,27 +97,40 @@ class _Answers:
 
     def __init__(self, args: Namespace, snapshot: Snapshot) -> None:
         self._args, self._now_s = args, snapshot.now_s
+        self._search = search_options(args)
         self.world = ClusterWorld(snapshot, config_for(args, snapshot))
         self._notes = self.world.notes
         config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
         self._source = f"{snapshot.origin}; rules of {self.world.effective.row.minor}, {config} configuration"
 
     def about_one(self, pod: Pod) -> Explanation:
-        return replace(self._completed(self._explained(pod)), source=self._source)
+        return replace(self._completed(self._explained(pod), self._search.time_s), source=self._source)
 
     def about_many(self, pods: Sequence[Pod]) -> Overview:
-        causes = []
-        for cause in (found := overview(self.world.scheduler.questions(), pods, self._explained)).causes:
-            example = self._completed(cause.example)
+        found = overview(self.world.scheduler.questions(), pods, self._explained)
+        causes, end_s = list[SharedCause](), time.monotonic() + self._search.time_s
+        for cause in found.causes:
+            example = self._completed(cause.example, (end_s - time.monotonic()) / (len(found.causes) - len(causes)))
             if example.state == "fits" and len(cause.pods) > 1:
                 example = replace(example, limits=(*example.limits, _ONE_BY_ONE))
             causes.append(replace(cause, example=example))
         return replace(found, causes=tuple(causes), source=self._source)
 
-    def _explained(self, pod: Pod) -> Explanation:
-        return explanation.explain(self.world.scheduler.questions(), pod, with_queue=False, now_s=self._now_s)
+    def _explained(self, pod: Pod, repairs: Sequence[Repair] = (), searched: str = "") -> Explanation:
+        return explanation.explain(
+            self.world.scheduler.questions(),
+            pod,
+            repairs=repairs,
+            searched=searched,
+            with_queue=False,
+            now_s=self._now_s,
+        )
 
-    def _completed(self, found: Explanation) -> Explanation:
+    def _completed(self, found: Explanation, time_s: float) -> Explanation:
+        pod = self.world.pod(found.pod)
+        if pod and time_s > 0 and found.state == "waiting" and found.because.kind != "other-scheduler":
+            options = replace(self._search, time_s=time_s)
+            found = self._explained(pod, *find_repairs(self.world, pod, options, time.monotonic))
         return replace(found, limits=(*found.limits, *self._notes))
 
 

@@ -37,6 +37,7 @@ class Repair(Part, frozen=True):
         node: the pod's node in the proof.
         fits: the number of feasible nodes in the proof.
         fails: the nearest amount that does not help.
+        displaced: the pods that are evicted, and then find other nodes.
         commands: shell lines that make the changes.
     """
 
@@ -48,6 +49,7 @@ class Repair(Part, frozen=True):
     node: str = ""
     fits: int = 0
     fails: int | None = None
+    displaced: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
 
 

@@ -68,6 +68,13 @@ def domain_noun(topology_key: str) -> str:
     return "node" if topology_key == HOSTNAME else topology_key.rpartition("/")[2]
 
 
+def workload_of(pod: Pod) -> str:
+    """The name of the pod's Deployment, of another controller, or of the pod itself."""
+    meta = pod.metadata
+    name = next((each.name for each in meta.owner_references if each.controller and each.kind != "Node"), meta.name)
+    return name.removesuffix(f"-{meta.labels.get('pod-template-hash')}")
+
+
 class Share(msgspec.Struct, frozen=True):
     """Some of *total* nodes, as the subject of a sentence."""
 
@@ -98,11 +105,9 @@ class Viewer(msgspec.Struct, frozen=True):
     def workload(self, pod: Pod, own_namespace: str) -> str:
         """Such as ``pods of web``."""
         meta, name = pod.metadata, self.pod(pod, own_namespace)
-        owner = next((each.name for each in meta.owner_references if each.controller and each.kind != "Node"), "")
-        if not owner or name == OTHER_TEAM:
+        if workload_of(pod) == meta.name or name == OTHER_TEAM:
             return name
-        deployment = owner.removesuffix(f"-{meta.labels.get('pod-template-hash')}")
-        return f"pods of {name.removesuffix(meta.name)}{deployment}"
+        return f"pods of {name.removesuffix(meta.name)}{workload_of(pod)}"
 
     def nodes(self, names: Sequence[str]) -> str:
         return listed(sorted(names)) if self.sees_nodes else counted(len(names), "node")

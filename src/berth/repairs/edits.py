@@ -4,21 +4,20 @@ An edit of a pod also takes a workload, and then changes its template. Amounts a
 """
 
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
 from berth.api.json_objects import JsonObject, items, merge_patch, replaced, section, without
 from berth.api.node import Taint
+from berth.api.pod import Pod, PodSpec
 from berth.api.quantity import nano_value
-from berth.api.requests import amount, quantity_text
+from berth.api.requests import amount, pod_requests, quantity_text
 from berth.plugins.node_unschedulable import CORDON
 
 Edit = Callable[[JsonObject], JsonObject]
 
-HOSTNAME: Final = "kubernetes.io/hostname"
 CONTAINER_LISTS: Final = ("initContainers", "containers")
-STATE_TAINT_PREFIX: Final = "node.kubernetes.io/"  # controllers set these taints from the state of a node
 _KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations", "ownerReferences")
 _TEMPLATE: Final = ("spec", "template", "spec")
 _SPEC_PATHS: Final = {"Pod": ("spec",), "PodGroup": ("spec",), "CronJob": ("spec", "jobTemplate", *_TEMPLATE)}
@@ -70,6 +69,12 @@ def with_request(obj: JsonObject, resource: str, wanted: int) -> JsonObject:
     return with_spec(obj, patch | lists)
 
 
+def with_request_at_most(obj: JsonObject, resource: str, most: int) -> JsonObject:
+    spec = msgspec.convert(without(pod_spec(obj), "overhead"), PodSpec)
+    asked = amount(resource, pod_requests(Pod(spec=spec)).get(resource, 0))
+    return with_request(obj, resource, most) if asked > most else obj
+
+
 def _asked(container: JsonObject, resource: str) -> int:
     resources = section(container, "resources")
     return amount_in(section(resources, "limits") | section(resources, "requests"), resource)
@@ -101,6 +106,19 @@ def as_new(obj: JsonObject) -> JsonObject:
     return {**without(obj, "status"), "metadata": metadata, "spec": without(obj["spec"], "nodeName")}
 
 
+def as_written(part: Any) -> Any:
+    """A pod, or a part of it, without the expressions that the API server has made from ``matchLabelKeys``."""
+    if isinstance(part, list):
+        return list(map(as_written, part))
+    if not isinstance(part, dict):
+        return part
+    keys, selector = [*items(part, "matchLabelKeys"), *items(part, "mismatchLabelKeys")], part.get("labelSelector")
+    if keys and isinstance(selector, dict):
+        own = [each for each in items(selector, "matchExpressions") if each["key"] not in keys]
+        return {**part, "labelSelector": merge_patch(selector, {"matchExpressions": own or None})}
+    return {name: as_written(value) for name, value in part.items()}
+
+
 def with_label(obj: JsonObject, key: str, value: str | None) -> JsonObject:
     return replaced(obj, ("metadata", "labels"), merge_patch(section(obj["metadata"], "labels"), {key: value}))
 
@@ -128,19 +146,3 @@ def without_taint(node: JsonObject, taint: Taint) -> JsonObject:
 def with_cordon(node: JsonObject, is_cordoned: bool) -> JsonObject:
     """The end of a cordon also removes its taint, as the node controller does."""
     return replaced(node if is_cordoned else without_taint(node, CORDON), ("spec", "unschedulable"), is_cordoned)
-
-
-def like_node(node: JsonObject, name: str) -> JsonObject:
-    """A new, healthy node with the size, labels and taints of *node*."""
-    labels = section(node["metadata"], "labels")
-    own = {key: name for key, value in labels.items() if key == HOSTNAME or value == node["metadata"]["name"]}
-    taints = [each for each in items(section(node, "spec"), "taints") if not each["key"].startswith(STATE_TAINT_PREFIX)]
-    status = section(node, "status")
-    kept = {field: status[field] for field in ("allocatable", "capacity", "declaredFeatures") if field in status}
-    return {
-        "apiVersion": "v1",
-        "kind": "Node",
-        "metadata": {"name": name, "labels": labels | own},
-        "spec": {"taints": taints},
-        "status": {**kept, "conditions": [{"type": "Ready", "status": "True"}]},
-    }

@@ -5,20 +5,20 @@ from typing import Final
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.worlds.world_server import WorldServer
 
-_PASSING_TAINTS: Final = ("node.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOf")
+PASSING_TAINTS: Final = ("node.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOf")
 
 
 def like_node(node: JsonObject, name: str) -> JsonObject:
     """A new node with the same labels and resources. It has no images, and no taints for the state of *node*."""
     old = node["metadata"]
     labels = {key: name if value == old["name"] else value for key, value in section(old, "labels").items()}
-    taints = [each for each in items(section(node, "spec"), "taints") if not each["key"].startswith(_PASSING_TAINTS)]
+    taints = [each for each in items(section(node, "spec"), "taints") if not each["key"].startswith(PASSING_TAINTS)]
     return {
         "apiVersion": "v1",
         "kind": "Node",
         "metadata": {"name": name, "labels": {**labels, "kubernetes.io/hostname": name}},
         "spec": {"taints": taints} if taints else {},
-        "status": without(section(node, "status"), "images", "conditions", "addresses"),
+        "status": without(section(node, "status"), "images", "conditions", "addresses", "daemonEndpoints", "nodeInfo"),
     }
 
 

@@ -132,6 +132,10 @@ class ClusterWorld:
         pods = (each for each in self.cluster.unscheduled.values() if each.metadata.deletion_timestamp is None)
         return sorted(pods, key=lambda each: self._server.ranks[each.uid])
 
+    def objects_like(self, node: JsonObject, name: str) -> list[JsonObject]:
+        """The objects that `add_node` would add, the Node first."""
+        return node_objects_like(self._server, node, name)
+
     def snapshot(self) -> Snapshot:
         """All objects as they are now. In a world that starts from them, all workloads are idle."""
         objects = [obj for kind in self._server.resources for obj in self.all(kind)]
@@ -192,7 +196,7 @@ class ClusterWorld:
 
     def add_node(self, like: JsonObject, name: str) -> JsonObject:
         """Add an empty node with the shape, the volume limits and the devices of *like*."""
-        node, *others = node_objects_like(self._server, like, name)
+        node, *others = self.objects_like(like, name)
         for each in others:
             self.put(each)
         return self.put(node)

@@ -1,0 +1,22 @@
+"""The flags of the search for repairs."""
+
+from argparse import ArgumentParser, Namespace
+
+from berth.cli.source_options import seconds
+from berth.repairs.prices import DEFAULT_PRICES, parse_prices
+from berth.repairs.search import SearchOptions
+
+
+def add_repair_options(parser: ArgumentParser) -> None:
+    add = parser.add_argument_group("what would help").add_argument
+    prices = ", ".join(f"{name}={price}" for name, price in DEFAULT_PRICES.items())
+    add("--price", action="append", default=[], metavar="NAME=NUMBER", help=f"change a price; defaults: {prices}")
+    add("--all", action="store_true", help="show the cheapest repair of every kind, not only five")
+    add("--deep", action="store_true", help="also try three changes together")
+    add("--time", type=seconds, default=SearchOptions().time_s, help="end the search after this time; default: 10s")
+
+
+def search_options(args: Namespace) -> SearchOptions:
+    """Raises `InputError`."""
+    depth = 3 if args.deep else 2
+    return SearchOptions(prices=parse_prices(args.price), depth=depth, show_all=args.all, time_s=args.time)

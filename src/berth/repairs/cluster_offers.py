@@ -1,0 +1,232 @@
+"""Changes of nodes, of other pods, of claims and of the priority that may help a waiting pod."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.pod import Pod
+from berth.api.requests import CPU, MEMORY
+from berth.api.selectors import DOES_NOT_EXIST, EXISTS, IN, NOT_IN
+from berth.cluster.groups import Form
+from berth.cluster.pods import PodInfo
+from berth.cluster.volumes import claims_of
+from berth.controllers.state import controller_of
+from berth.explain.words import amount_text, counted, workload_of
+from berth.plugins.default_preemption.plugin import NEVER
+from berth.repairs.changes import OPERATOR, YOU, Change, Offer, lowered, tenths_less, units_in
+from berth.repairs.edits import (
+    Edit,
+    amount_in,
+    exact_text,
+    with_cordon,
+    with_label,
+    with_priority,
+    with_request,
+    without_taint,
+)
+from berth.repairs.pod_offers import taint_text, unmet_labels, unmet_requirements, untolerated_taints
+from berth.repairs.rejections import Rejection, waiting_members
+from berth.worlds.world import ClusterWorld
+
+_MOST_WORKLOADS: Final = 3  # to resize, for each node and resource
+_MOST_VALUES: Final = 3  # of one requirement
+_MOST_NODES: Final = 256  # to change for one group
+_MOST_NAMED: Final = 3
+_HIGHEST_USER_PRIORITY: Final = 1_000_000_000
+_FACTS: Final = ("kubernetes.io/", "beta.kubernetes.io/", "node.kubernetes.io/", "topology.kubernetes.io/")
+_CLAIM_SIZE: Final = "1Gi"
+
+
+def _node_offer(world: ClusterWorld, no: Rejection, kind: str, words: str, edit: Edit, data: JsonObject) -> Offer:
+    """The size is the number of nodes. Their names follow the *words*."""
+    nodes = [node for name in no.nodes[:_MOST_NODES] if (node := world.get("Node", "", name))]
+
+    def at(size: int) -> Change:
+        names = list(no.nodes[:size])
+        named = ", ".join(names) if size <= _MOST_NAMED else f"{size} nodes, such as {names[0]}"
+        edits, fails = tuple((node, edit) for node in nodes[:size]), size - 1 or None
+        return Change(f"{words} {named}", OPERATOR, {kind: size}, {**data, "nodes": names}, edits=edits, fails=fails)
+
+    return Offer(kind, f"{kind} {no.nodes[0]} {data.get('key', data)}", at, len(nodes), no.nodes[0])
+
+
+def _cordons(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    if no.node.spec.unschedulable:
+        yield _node_offer(world, no, "uncordon", "uncordon", partial(with_cordon, is_cordoned=False), {})
+
+
+def _taints(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    for taint in untolerated_taints(no):
+        words, data = f"take the taint {taint_text(taint)} off", {"taint": msgspec.to_builtins(taint)}
+        yield _node_offer(world, no, "untaint", words, partial(without_taint, taint=taint), data)
+
+
+def _labels(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    """Labels such as the zone or the architecture state facts, so they are never changed."""
+    wanted: list[tuple[str, str | None]] = [*unmet_labels(no)]
+    for each in unmet_requirements(no):
+        if each.operator in (IN, EXISTS):
+            wanted += [(each.key, value) for value in sorted(each.values)[:_MOST_VALUES] or ["true"]]
+        elif each.operator in (NOT_IN, DOES_NOT_EXIST):
+            wanted.append((each.key, None))
+    for key, value in wanted:
+        if not key.startswith(_FACTS):
+            words = f"take the label {key} off" if value is None else f"put the label {key}={value} on"
+            edit = partial(with_label, key=key, value=value)
+            yield _node_offer(world, no, "label", words, edit, {"key": key, "to": value})
+
+
+def _resizes(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    node = no.node.metadata.name
+    for resource in (each for each in (CPU, MEMORY) if each in no.short):
+        workloads = defaultdict[tuple[str, int], list[Pod]](list)
+        for other in world.cluster.table.pods(no.row).values():
+            if _is_resizable(other):
+                asked = other.asked.get(resource, 0) - amount_in(other.pod.spec.overhead, resource)
+                workloads[other.pod.metadata.controller_uid or other.uid, asked].append(other.pod)
+        largest = sorted(workloads.items(), key=lambda each: (-each[0][1] * len(each[1]), each[0]))
+        for (_, asked), pods in largest[:_MOST_WORKLOADS]:
+            least = sum(amount_in(it.resources.requests, resource) for it in pods[0].spec.init_containers)
+            if (most := units_in(resource, asked) - units_in(resource, least + len(pods[0].spec.containers))) > 0:
+                found = [it for key in sorted(each.key for each in pods) if (it := world.get("Pod", *key.split("/")))]
+                yield Offer(
+                    "resize", resource, partial(_resize, workload_of(pods[0]), found, resource, asked), most, node
+                )
+
+
+def _is_resizable(pod: PodInfo) -> bool:
+    meta = pod.pod.metadata
+    is_static = any(each.kind == "Node" for each in meta.owner_references)
+    return not (is_static or meta.deletion_timestamp or pod.pod.spec.resources) and pod.asked == pod.taken
+
+
+def _resize(workload: str, pods: Sequence[JsonObject], resource: str, asked: int, size: int) -> Change:
+    def resized(pod: JsonObject) -> JsonObject:
+        """The kubelet has granted the new size."""
+        granted = ("containerStatuses", "initContainerStatuses", "resources", "allocatedResources")
+        return {**with_request(pod, resource, wanted), "status": without(section(pod, "status"), *granted)}
+
+    wanted, names = lowered(resource, asked, size), ["{namespace}/{name}".format_map(it["metadata"]) for it in pods]
+    where = f"the {len(pods)} pods of one node" if len(pods) > 1 else f"its pod on {pods[0]['spec']['nodeName']}"
+    return Change(
+        f"{workload} asks for {exact_text(resource, wanted)} instead of {amount_text(resource, asked)}, in {where}",
+        f"owner of {workload}",
+        {"resize": len(pods), "request": tenths_less(asked, wanted)},
+        {"pods": names, "resource": resource, "from": asked, "to": wanted},
+        edits=tuple((pod, resized) for pod in pods),
+        fails=lowered(resource, asked, size - 1),
+    )
+
+
+def _claims(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    namespace, pods = no.pod.pod.metadata.namespace, waiting_members(no.questions, no.pod.pod)
+    named = {use.name for pod in pods for use in claims_of(pod, pod.spec.volumes) if not use.is_ephemeral}
+    if missing := sorted(name for name in named if not world.get("PersistentVolumeClaim", namespace, name)):
+        for name in ("", *(each["metadata"]["name"] for each in world.all("StorageClass"))):
+            yield Offer("claim", "claim", partial(_new_claims, namespace, missing, name), rank=bool(name))
+
+
+def _new_claims(namespace: str, names: Sequence[str], storage_class: str, _size: int) -> Change:
+    """Without a *storage_class*, admission chooses the default."""
+    spec: JsonObject = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": _CLAIM_SIZE}}}
+    spec |= {"storageClassName": storage_class} if storage_class else {}
+    head = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
+    claims = tuple({**head, "metadata": {"name": name, "namespace": namespace}, "spec": spec} for name in names)
+    text = f"create the claim{'s' * (len(names) > 1)} {', '.join(names)}, for example with {_CLAIM_SIZE}"
+    text += f" of the class {storage_class}" if storage_class else ""
+    return Change(text, YOU, {"claim": len(names)}, {"claims": list(names)}, created=claims)
+
+
+def _devices(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
+    """A generated claim follows its template only if its pod is created again."""
+    namespace, pods = no.pod.pod.metadata.namespace, waiting_members(no.questions, no.pod.pod)
+    for entry in no.pod.pod.spec.resource_claims:
+        made = (it for pod in pods if entry in pod.spec.resource_claims for it in pod.status.resource_claim_statuses)
+        names = [entry.resource_claim_name, *(it.resource_claim_name for it in made if it.name == entry.name)]
+        claims = [it for name in names if name and (it := world.get("ResourceClaim", namespace, name))]
+        template = world.get("ResourceClaimTemplate", namespace, entry.resource_claim_template_name or "")
+        owners = {(controller_of(each) or {}).get("kind") for each in claims}
+        if owners != {"Pod" if template else None} or any(section(it, "status").get("allocation") for it in claims):
+            continue
+        if template and any(each["spec"] != template["spec"]["spec"] for each in claims):
+            continue
+        for request in items(section(claims[0]["spec"], "devices"), "requests"):
+            if (count := section(request, "exactly").get("count", 1)) > 1:
+                at = partial(_fewer_devices, [template, *claims] if template else claims, request["name"], count)
+                yield Offer("devices", f"{entry.name} {request['name']}", at, count - 1)
+
+
+def _fewer_devices(objects: Sequence[JsonObject], request: str, count: int, size: int) -> Change:
+    def edit(obj: JsonObject) -> JsonObject:
+        if "spec" in obj:
+            return {**obj, "spec": edit(obj["spec"])}
+        old = obj["devices"]["requests"]
+        new = [replaced(each, ("exactly", "count"), wanted) if each["name"] == request else each for each in old]
+        return replaced(obj, ("devices", "requests"), new)
+
+    kind, name, wanted = objects[0]["kind"], objects[0]["metadata"]["name"], count - size
+    return Change(
+        f"ask for {counted(wanted, 'device')} instead of {count} in the {kind} {name}",
+        YOU,
+        {"request": tenths_less(count, wanted)},
+        {"object": f"{kind}/{name}", "request": request, "from": count, "to": wanted},
+        edits=tuple((each, edit) for each in objects),
+        fails=wanted + 1,
+    )
+
+
+_BY_FILTER: Final[Mapping[str, Callable[[ClusterWorld, Rejection], Iterator[Offer]]]] = {
+    "DynamicResources": _devices,
+    "NodeAffinity": _labels,
+    "NodeResourcesFit": _resizes,
+    "NodeUnschedulable": _cordons,
+    "TaintToleration": _taints,
+    "VolumeBinding": _claims,
+}
+
+
+def offers_of_cluster(world: ClusterWorld, no: Rejection) -> list[Offer]:
+    return [offer for plugin in no.plugins if plugin in _BY_FILTER for offer in _BY_FILTER[plugin](world, no)]
+
+
+def priority_offers(world: ClusterWorld, members: Sequence[Pod]) -> Iterator[Offer]:
+    """For each priority of the placed pods, the lowest class above it.
+
+    A built-in PodGroup must be created anew with its members. That is impossible if a controller replaces them, or
+    while some have a node.
+    """
+    pod, group, pod_group = members[0], world.cluster.group_of(members[0]), None
+    if pod.spec.preemption_policy == NEVER:
+        return
+    if group and group.form is not Form.CUSTOM:
+        pod_group = world.get("PodGroup", group.namespace, group.name)
+        if group.placed or group.spec.parent or any(each.metadata.controller_uid for each in members):
+            return
+    classes = sorted(
+        (each.get("value", 0), each["metadata"]["name"])
+        for each in world.all("PriorityClass")
+        if each.get("preemptionPolicy") != NEVER and each.get("value", 0) <= _HIGHEST_USER_PRIORITY
+    )
+    placed = {each.info.priority for each in world.cluster.placed_pods()}
+    levels = (each for each in placed if pod.priority <= each < _HIGHEST_USER_PRIORITY)
+    for value, name in sorted({next((it for it in classes if it[0] > level), (level + 1, "")) for level in levels}):
+        yield Offer("priority", "priority", partial(_priority, pod.priority, value, name, pod_group), rank=value)
+
+
+def _priority(old: int, value: int, existing: str, pod_group: JsonObject | None, _size: int) -> Change:
+    name = existing or f"priority-{value}"
+    new = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": name}, "value": value}
+    edit = partial(with_priority, value=value, class_name=name)
+    return Change(
+        f"the priority class {name}" if existing else f"a priority above {value - 1}",
+        YOU,
+        {"priority": 1},
+        {"priorityClassName": name, "from": old, "to": value},
+        edit,
+        ((pod_group, edit),) if pod_group else (),
+        () if existing else (new,),
+    )

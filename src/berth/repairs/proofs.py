@@ -1,0 +1,161 @@
+"""`Prover`: makes changes in a world, lets the scheduler decide, and undoes them."""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import JsonObject
+from berth.api.pod import Pod
+from berth.cluster.pods import PodInfo
+from berth.repairs.changes import Change, changed_pod
+from berth.repairs.edits import with_spec
+from berth.scheduling.questions import Questions
+from berth.worlds.snapshot import InputError
+from berth.worlds.world import ClusterWorld
+from berth.worlds.world_server import key_in_store
+
+_NO_SCHEDULER: Final = {"schedulerName": "-"}
+
+
+class OutOfTimeError(Exception):
+    """The time of the search is up."""
+
+
+class Outcome(msgspec.Struct, frozen=True):
+    """The result of the pod's cycle after some changes.
+
+    Attributes:
+        node: empty if the pod still waits.
+        displaced: the pods that must leave their nodes first.
+        breaks_budget: True if evicting them exceeds a disruption budget.
+        neighbours: the pods that are on the node already.
+    """
+
+    node: str = ""
+    fits: int = 0
+    displaced: tuple[Pod, ...] = ()
+    breaks_budget: bool = False
+    neighbours: tuple[PodInfo, ...] = ()
+
+    @property
+    def costs(self) -> dict[str, float]:
+        return {"victim": len(self.displaced)}
+
+    @property
+    def key(self) -> tuple[bool, frozenset[str]]:
+        """Outcomes with equal keys have the same price and the same side effects."""
+        return bool(self.node), frozenset(each.key for each in self.displaced)
+
+
+class Prover:
+    """Use it within a trial: it hides the waiting pods from the scheduler, and shows them only during a proof.
+
+    Attributes:
+        members: the pod, then the other waiting members of its group.
+        rivals: other waiting pods that the queue may try first. They get the first choice of any new room.
+        replicas: the number of other waiting pods of the pod's controller. They are no rivals: any of them will do.
+        was_overtaken: True if rivals have spoilt some change.
+    """
+
+    def __init__(self, world: ClusterWorld, members: Sequence[Pod], is_late: Callable[[], bool]) -> None:
+        self.world, self._is_late, self._keys = world, is_late, [each.key for each in members]
+        self._scheduler, self._questions = world.scheduler, world.scheduler.questions()
+        self.members, self.was_overtaken = list(map(self._hide, members)), False
+        pod, owner = members[0], members[0].metadata.controller_uid
+        replicas = [it for it in self._others() if owner and _template(world, it) == _template(world, pod)]
+        for each in (*replicas, *(it for it in self._others() if it.priority < pod.priority)):
+            self._hide(each)
+        self.replicas = len(replicas)
+        world.schedule()
+        self.rivals = list(map(self._hide, self._others()))
+        self._waited = {each.uid for each in world.cluster.unscheduled.values()}
+
+    def _others(self) -> list[Pod]:
+        own = (each for each in self.world.waiting() if each.spec.scheduler_name in self.questions.profiles)
+        return [each for each in own if not each.status.nominated_node_name]
+
+    def _hide(self, pod: Pod) -> JsonObject:
+        obj = self.world.get("Pod", pod.metadata.namespace, pod.metadata.name) or {}
+        self.world.put(with_spec(obj, _NO_SCHEDULER))
+        return obj
+
+    @property
+    def questions(self) -> Questions:
+        if self._scheduler is not self.world.scheduler:
+            self._scheduler, self._questions = self.world.scheduler, self.world.scheduler.questions()
+        return self._questions
+
+    @contextmanager
+    def changed(self, changes: Sequence[Change], *, with_rivals: bool = False) -> Iterator[list[Pod]]:
+        """Yields the changed members, which are in the queue. Raises `OutOfTimeError` and `InputError`."""
+        if self._is_late():
+            raise OutOfTimeError
+        world = self.world
+        with world.trial():
+            for change in changes:
+                for obj in change.created:
+                    (world.apply if obj["kind"] == "PersistentVolumeClaim" else world.put)(obj)
+                for obj, edit in change.edits:
+                    if stored := world.get(obj["kind"], *key_in_store(obj)):  # a smaller size may lack a new node
+                        world.put(edit(stored))
+            if _changes_cluster(changes):
+                world.reconcile()
+                world.schedule()
+                if with_rivals and self.rivals:
+                    for each in self.rivals:
+                        world.put(each)
+                    world.schedule()
+            for each in self.members:
+                world.put(changed_pod(each, changes))
+            yield [world.cluster.unscheduled[key] for key in self._keys]
+
+    def attempt(self, changes: Sequence[Change]) -> Outcome:
+        """Run the whole cycle of the pod or its group."""
+        try:
+            outcome = self._attempt(changes, with_rivals=False)
+        except InputError:  # the API server would refuse the change too, for example the name of a claim
+            return Outcome()
+        if outcome.node and self.rivals and _changes_cluster(changes):
+            outcome = self._attempt(changes, with_rivals=True)
+            self.was_overtaken |= not outcome.node
+        return outcome
+
+    def _attempt(self, changes: Sequence[Change], *, with_rivals: bool) -> Outcome:
+        with self.changed(changes, with_rivals=with_rivals) as members:
+            attempt, table = self.questions.attempt(members[0]), self.world.cluster.table
+            node = attempt.node_name or attempt.nominated
+            if (row := table.row_of(node)) is None or self._has_new_waiting():
+                return Outcome()
+            victims = tuple(each.pod for each in attempt.victims)
+            return Outcome(node, attempt.fits, victims, attempt.violations > 0, tuple(table.pods(row).values()))
+
+    def _has_new_waiting(self) -> bool:
+        return any(each.uid not in self._waited for each in self.world.cluster.unscheduled.values())
+
+    def does_no_harm(self, changes: Sequence[Change], outcome: Outcome) -> bool:
+        """True if no budget is broken, each victim comes again and is placed, and no nominated pod loses its node."""
+        world, nominations = self.world, self.world.cluster.nominations
+        nominated = [each.key for each in nominations.pods() if nominations.node_of(each.uid) == outcome.node]
+        if outcome.breaks_budget or not all(each.metadata.controller_uid for each in outcome.displaced):
+            return False
+        if not outcome.displaced and not (nominated and any("priority" in each.costs for each in changes)):
+            return True
+        with self.changed(changes, with_rivals=True):
+            start = len(world.history)
+            world.run()
+            victims = {each.pod for each in world.history[start:] if each.what == "preempted"}
+            replaced = {each.replaces for each in world.history[start:]}
+            waits = self._has_new_waiting() or not world.cluster.unscheduled.keys().isdisjoint(
+                [self._keys[0], *nominated]
+            )
+            return victims <= replaced and len(victims) <= len(outcome.displaced) and not waits
+
+
+def _changes_cluster(changes: Sequence[Change]) -> bool:
+    return any((each.edits or each.created) and not each.of_pod for each in changes)
+
+
+def _template(world: ClusterWorld, pod: Pod) -> tuple[str | None, bytes]:
+    return pod.metadata.controller_uid, world.cluster.info(pod).spec_template

@@ -1,0 +1,105 @@
+"""Chooses the nodes for which changes are offered: the nearest ones of each kind."""
+
+from collections import defaultdict
+from collections.abc import Hashable, Sequence
+from itertools import chain, zip_longest
+from typing import Final
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from berth.api.node import Node
+from berth.api.pod import Pod
+from berth.cluster.pods import PodInfo
+from berth.plugins.node_resources.shortages import checked_requests
+from berth.scheduling.questions import Questions
+from berth.scheduling.verdicts import NOT_ASKED, Verdicts
+
+_NODES_PER_KIND: Final = 8
+_MOST_NODES: Final = 48
+
+
+class Rejection(msgspec.Struct, frozen=True):
+    """The input of offers: one waiting pod and one node.
+
+    Attributes:
+        plugins: the filters that reject the node. For a group all filters, because members also hinder each other.
+        short: the resources that the node lacks. For a group, all requested ones.
+        nodes: the nodes to change, one after the other. For a group, all of this kind.
+    """
+
+    questions: Questions
+    pod: PodInfo
+    row: int
+    plugins: tuple[str, ...]
+    short: tuple[str, ...]
+    nodes: tuple[str, ...]
+    is_group: bool
+
+    @property
+    def node(self) -> Node:
+        return self.questions.cluster.table.node(self.row)
+
+
+def waiting_members(questions: Questions, pod: Pod) -> list[Pod]:
+    """The pod, then the other waiting members of its whole tree of groups."""
+    groups, group = questions.cluster.groups, questions.cluster.group_of(pod)
+    leaves = groups.leaves(groups.root(group)) if groups and group else ()
+    others = (each for leaf in leaves for each in leaf.pending.values() if each.uid != pod.uid)
+    return [pod, *(each for each in others if each.metadata.deletion_timestamp is None)]
+
+
+def nearest_rejections(questions: Questions, members: Sequence[Pod], only: str = "") -> tuple[list[Rejection], bool]:
+    """For each shape of the members. The flag is True if nodes were left out. *only* names the only node."""
+    shapes = {questions.info(each).spec_template: each for each in reversed(members)}.values()
+    known = (each for each in shapes if each.spec.scheduler_name in questions.profiles)
+    kinds = [kind for pod in known for kind in _kinds(questions, questions.verdicts(pod), len(members) > 1, only)]
+    in_turns = chain.from_iterable(zip_longest(*(kind[:_NODES_PER_KIND] for kind in kinds)))
+    chosen = list(filter(None, in_turns))[:_MOST_NODES]
+    return chosen, len(chosen) < sum(map(len, kinds))
+
+
+def _kinds(questions: Questions, verdicts: Verdicts, is_group: bool, only: str) -> list[list[Rejection]]:
+    """Nodes of one kind have equal verdicts and taints, and equal values of the labels that the pod selects."""
+    table, pod, kinds = verdicts.table, verdicts.pod, list[list[Rejection]]()
+    selected, distance = _selected_labels(pod), _distances(verdicts)
+    for rows, codes in sorted(verdicts.kinds(), key=lambda each: (len(each[1]), distance[each[0]].min())):
+        statuses = [verdicts.status(plugin, code) for plugin, code in codes if code != NOT_ASKED]
+        plugins = [each.name for each in verdicts.profile.filter] if is_group else [each.plugin for each in statuses]
+        plugins += [each.plugin for each in verdicts.of_pod]
+        reasons = {reason for each in statuses for reason in each.reasons}
+        asked = (name for name, _ in checked_requests(pod.asked))
+        short = tuple(name for name in asked if is_group or f"Insufficient {name}" in reasons)
+        alike = defaultdict[Hashable, list[int]](list)
+        wanted = rows[rows == table.row_of(only)] if only else rows
+        for row in wanted[np.argsort(distance[wanted], kind="stable")].tolist():
+            node = table.node(row)
+            alike[node.spec.taints, *map(node.metadata.labels.get, selected)].append(row)
+        for kind in alike.values():
+            names = tuple(map(table.name, kind)) if is_group else ()
+            kinds.append(
+                [
+                    Rejection(questions, pod, row, tuple(plugins), short, names or (table.name(row),), is_group)
+                    for row in kind[: _NODES_PER_KIND + 1]
+                ]
+            )
+    return kinds
+
+
+def _selected_labels(pod: PodInfo) -> list[str]:
+    required = pod.required_node_affinity
+    terms = required.selector.terms if required.selector else ()
+    return [*(key for key, _ in required.labels), *(each.key for term in terms for each in term.labels)]
+
+
+def _distances(verdicts: Verdicts) -> NDArray[np.float64]:
+    """By row: the sum of the missing parts of all requests. If none is missing, less for a node with more room."""
+    table = verdicts.table
+    parts = [
+        1 - (table.allocatable[index] - table.requested[index]) / asked
+        for name, asked in checked_requests(verdicts.pod.asked)
+        if (index := table.resource_index(name)) is not None
+    ]
+    missing = np.array(parts or [np.zeros(len(table.live))])
+    return np.where(missing.max(axis=0) > 0, missing.clip(0).sum(axis=0), missing.max(axis=0))

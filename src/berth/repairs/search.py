@@ -1,0 +1,196 @@
+"""The search for repairs: all single offers, then pairs, each kind from its cheapest offer on.
+
+The second offer of a pair is collected after the first change. So a gate or a missing claim hides no other cause.
+"""
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache, partial
+from itertools import combinations
+from math import inf
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.explain.document import Repair
+from berth.explain.words import counted, workload_of
+from berth.repairs.changes import Change, Offer
+from berth.repairs.cluster_offers import offers_of_cluster, priority_offers
+from berth.repairs.commands import commands_for
+from berth.repairs.edges import Sizes, edges, with_size
+from berth.repairs.limit_ranges import breaks_limit_range
+from berth.repairs.new_nodes import node_offers, smallest_node
+from berth.repairs.pod_offers import offers_before_filters, offers_of_pod
+from berth.repairs.prices import DEFAULT_PRICES, Prices, price_of
+from berth.repairs.proofs import Outcome, OutOfTimeError, Prover
+from berth.repairs.rejections import nearest_rejections, waiting_members
+from berth.repairs.wording import repair_of
+from berth.worlds.snapshot import InputError
+from berth.worlds.world import ClusterWorld
+
+Offers = tuple[Offer, ...]
+
+_SHOWN: Final = 5
+_SETS: Final = ("single changes", "pairs", "triples")
+
+
+class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
+    """*depth* is the most changes in one repair: 1, 2 or 3."""
+
+    prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
+    depth: int = 2
+    show_all: bool = False
+    time_s: float = 10.0
+
+
+def find_repairs(
+    world: ClusterWorld, pod: Pod, options: SearchOptions, stopwatch: Callable[[], float]
+) -> tuple[tuple[Repair, ...], str]:
+    """The cheapest repair of each kind, and sentences on what was tried. Both are empty if the pod needs no repair.
+
+    All objects of the world stay as they are, but `ClusterWorld.scheduler` may be a new one afterwards.
+    """
+    end_s, questions = stopwatch() + options.time_s, world.scheduler.questions()
+    if world.cluster.pending(pod) is None or world.cluster.is_assumed(pod.uid) or pod.metadata.deletion_timestamp:
+        return (), ""
+    if (attempt := questions.attempt(pod)).node_name or attempt.nominated:
+        return (), ""
+    members = waiting_members(questions, pod)
+    priorities = list(priority_offers(world, members))
+    with world.trial():
+        prover = Prover(world, members, lambda: stopwatch() > end_s)
+        search = _Search(prover, options, priorities)
+        sentences = [search.run()]
+    repairs = sorted(search.best.values(), key=lambda each: (each.price, each.text))
+    if prover.replicas and repairs:
+        sentences.append(
+            f"{counted(prover.replicas + 1, 'pod')} of {workload_of(pod)} wait; a repair places at least one."
+        )
+    if prover.was_overtaken:
+        sentences.append("Other waiting pods may take new room first; this is allowed for.")
+    return tuple(repairs if options.show_all else repairs[:_SHOWN]), " ".join(sentences)
+
+
+class _Search:
+    """A set is kept only if it is cheaper than the best repair with the same kinds of changes, or with fewer."""
+
+    def __init__(self, prover: Prover, options: SearchOptions, constant: Sequence[Offer]) -> None:
+        self._prover, self._options, self._constant = prover, options, constant
+        self.best: dict[tuple[str, ...], Repair] = {}
+        self._known: dict[str, Offer] = {}  # equal offers are one object, so that a set is tried in one order only
+        self._smallest: dict[Offer, Change] = {}
+        self._left_out_nodes = False
+
+    def run(self) -> str:
+        """Returns the sentence on what was tried."""
+        sets, covered = list[Offers]([()]), list[str]()
+        for name in _SETS[: self._options.depth]:
+            tried = 0
+            try:
+                sets = self._extended(sets)
+                for offers in sets:
+                    self._try(offers)
+                    tried += 1
+            except OutOfTimeError:
+                covered.append(f"{100 * tried // len(sets)} % of the {name}")
+                return f"Tried within {self._options.time_s:.3g} s: {', '.join(covered)}."
+            covered.append(f"all {name}")
+        where = ", on the nearest nodes of each kind" if self._left_out_nodes else ""
+        if self.best:
+            return f"{' and '.join(covered).capitalize()} were tried{where}."
+        sizes = ("", " and no pair of changes", ", no pair and no triple of changes")[len(covered) - 1]
+        return f"No change{sizes} helps{where}."
+
+    def _extended(self, sets: Iterable[Offers]) -> list[Offers]:
+        """Each set with one more offer. Changes of the pod alone come first, because their proofs are fast."""
+        longer: dict[frozenset[Offer], Offers] = {}
+        for offers in filter(self._may_win, sets):
+            for offer in self._offers_after(offers):
+                if all(offer.subject != each.subject for each in offers):
+                    longer.setdefault(frozenset((*offers, offer)), (*offers, offer))
+
+        def order(offers: Offers) -> tuple[bool, float, float]:
+            changes = [self._smallest[each] for each in offers]
+            return not all(each.of_pod for each in changes), self._price(changes), sum(each.rank for each in offers)
+
+        return sorted(longer.values(), key=order)
+
+    def _offers_after(self, offers: Offers) -> list[Offer]:
+        prover, world = self._prover, self._prover.world
+        changes = _at(offers, self._most(offers))
+        added = [obj["metadata"]["name"] for each in changes for obj in each.created if obj["kind"] == "Node"]
+        nodes = [*added, *(each.node for each in offers if each.node)]
+        only = nodes[0] if nodes and len(prover.members) == 1 else ""
+        try:
+            with prover.changed(changes, with_rivals=True) as members:
+                rejections, left_out = nearest_rejections(prover.questions, members, only)
+                found = [offer for each in members for offer in offers_before_filters(prover.questions, each)]
+                for no in rejections:
+                    found += offers_of_pod(no)
+                    found += (it for it in offers_of_cluster(world, no) if it.kind != "resize" or it.node not in added)
+                if not nodes:
+                    found += node_offers(world, rejections, len(members) + len(prover.rivals))
+        except InputError:  # as in `Prover.attempt`
+            return []
+        self._left_out_nodes |= left_out
+        return list(dict.fromkeys(map(self._shared, (*found, *self._constant))))
+
+    def _shared(self, offer: Offer) -> Offer:
+        change = offer.at(1)
+        shared = self._known.setdefault(f"{offer.kind} {offer.most} {change.data}", offer)
+        self._smallest.setdefault(shared, change)
+        return shared
+
+    def _price(self, changes: Iterable[Change], *more: dict[str, float]) -> float:
+        return price_of((*(each.costs for each in changes), *more), self._options.prices)
+
+    def _limit(self, offers: Offers) -> float:
+        """The price that a repair from these offers must stay below."""
+        kinds = sorted(each.kind for each in offers)
+        parts = (part for size in range(len(kinds)) for part in combinations(kinds, size + 1))
+        limits = [self.best[part].price for part in parts if part in self.best]
+        if not self._options.show_all:
+            limits += sorted(each.price for each in self.best.values())[_SHOWN - 1 :]
+        return min(limits, default=inf)
+
+    def _may_win(self, offers: Offers) -> bool:
+        return self._price(map(self._smallest.__getitem__, offers)) < self._limit(offers)
+
+    def _most(self, offers: Offers) -> Sizes:
+        """For each offer, the largest size that is cheap enough."""
+
+        def is_too_dear(offer: Offer, size: int) -> bool:
+            return self._price(it.at(size) if it is offer else self._smallest[it] for it in offers) >= limit
+
+        limit = self._limit(offers)
+        return tuple(bisect_left(range(it.most + 1), True, 2, key=partial(is_too_dear, it)) - 1 for it in offers)
+
+    def _try(self, offers: Offers) -> None:
+        if not self._may_win(offers):
+            return
+        attempt = cache(lambda sizes: self._prover.attempt(_at(offers, sizes)))
+        for sizes in edges(self._most(offers), attempt):
+            changes, outcome = _at(offers, sizes), attempt(sizes)
+            price = self._price(changes, outcome.costs)
+            if price >= self._limit(offers) or breaks_limit_range(self._prover.world, self._prover.members, changes):
+                continue
+            if not self._prover.does_no_harm(changes, outcome):
+                continue
+            for index, size in enumerate(sizes):
+                if changes[index].fails is not None and attempt(with_size(sizes, index, size - 1)).node:
+                    changes[index] = replace(changes[index], fails=None, fails_text="")
+            self._keep(offers, changes, outcome, price)
+            if [each.kind for each in offers] == ["node"]:
+                smallest = smallest_node(changes[0], lambda it: self._prover.attempt([it]))
+                self._keep(offers, [smallest], outcome, price)
+
+    def _keep(self, offers: Offers, changes: Sequence[Change], outcome: Outcome, price: float) -> None:
+        kinds = sorted(each.kind for each in offers)
+        commands = commands_for(self._prover.members, changes, self._prover.world.get)
+        self.best[tuple(kinds)] = repair_of(offers, changes, outcome, price, commands)
+
+
+def _at(offers: Offers, sizes: Sizes) -> list[Change]:
+    return [offer.at(size) for offer, size in zip(offers, sizes, strict=True)]

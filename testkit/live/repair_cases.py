@@ -1,0 +1,192 @@
+"""Small clusters in which the pod `p` waits, with the texts of all their repairs. Moves are left out."""
+
+from typing import Any, NamedTuple
+
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
+from testkit.live.manifests import (
+    a_node,
+    a_pod,
+    a_taint,
+    affinity_term,
+    keep_apart_from,
+    required_node_affinity,
+)
+from testkit.live.pod_groups import GroupForm, members
+
+from berth.api.json_objects import JsonObject
+from berth.testing import an_object
+
+HOST = "kubernetes.io/hostname"
+WEB = {"app": "web"}
+
+
+class RepairCase(NamedTuple):
+    """The first text is that of the cheapest repair."""
+
+    objects: list[JsonObject]
+    texts: list[str]
+
+
+def owned(pod: JsonObject, owner: str = "web") -> JsonObject:
+    reference = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": owner, "uid": owner, "controller": True}
+    return {**pod, "metadata": {**pod["metadata"], "ownerReferences": [reference]}}
+
+
+def cordoned(name: str, **fields: Any) -> JsonObject:
+    return {**a_node(name, **fields), "spec": {"unschedulable": True}}
+
+
+def a_workload(kind: str, pod: JsonObject) -> JsonObject:
+    """It is named `p`, and makes one pod."""
+    template = {"metadata": {"labels": {"app": "p"}}, "spec": pod["spec"]}
+    if kind == "Job":
+        template["spec"] = {**pod["spec"], "restartPolicy": "Never"}
+        return an_object("batch/v1", kind, "p", namespace="default", spec={"template": template})
+    spec = {"selector": {"matchLabels": {"app": "p"}}, "template": template}
+    return an_object("apps/v1", kind, "p", namespace="default", spec=spec)
+
+
+def _pieces() -> list[JsonObject]:
+    return [*map(a_node, "ab"), *(owned(a_pod(f"web-{each}", cpu="1500m", nodeName=each)) for each in "ab")]
+
+
+_SPREAD = {**affinity_term("web", "zone"), "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "matchLabelKeys": ["v"]}
+_NEW = "one more node like a"
+_GPUS = [a_node("a"), a_device_class(), a_slice("a", "gpu-0", "gpu-1")]
+_VOLUME = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/data"}}
+
+CASES = {
+    "pieces": RepairCase(
+        [*_pieces(), a_pod("p", cpu="3")],
+        [
+            "ask for 2500m CPU, 500m less; with 2501m it fits nowhere",
+            "a priority above 0: one web pod is evicted, and finds another place",
+            "web asks for 1 instead of 1500m CPU, in its pod on a",
+            "one more node, with 3 CPU or more",
+        ],
+    ),
+    "too large": RepairCase(
+        [a_node("a", memory="1000Mi"), a_pod("p", cpu="5", memory="2G")],
+        [
+            "ask for 1000Mi memory, 907Mi less, and ask for 4 CPU, 1 less",
+            "one more node, with 5 CPU and 1908Mi memory or more",
+        ],
+    ),
+    "taint": RepairCase(
+        [a_node("a", taints=[a_taint("team", "ml")]), a_pod("p")],
+        ["tolerate the taint team=ml", "take the taint team=ml off a"],
+    ),
+    "selector": RepairCase(
+        [
+            a_node("a", labels={"a.io/disk": "hdd"}),
+            a_node("b", labels={"a.io/disk": "ssd"}),
+            a_pod("p", nodeSelector={"a.io/disk": "SSD"}),
+        ],
+        [
+            "select a.io/disk=ssd instead of SSD",
+            "put the label a.io/disk=SSD on a",
+            "drop the node selector a.io/disk=SSD",
+        ],
+    ),
+    "node affinity": RepairCase(
+        [a_node("a"), a_pod("p", affinity=required_node_affinity(HOST, "gone"))],
+        [f"allow {HOST}=a in the node affinity", "drop the required node affinity"],
+    ),
+    "spread": RepairCase(
+        [
+            a_node("a", labels={"zone": "a"}),
+            cordoned("b", labels={"zone": "b"}),
+            a_pod("web", labels={**WEB, "v": "1"}, nodeName="a"),
+            a_pod("p", labels={**WEB, "v": "1"}, topologySpreadConstraints=[_SPREAD]),
+        ],
+        [
+            "let the spread over zone differ by 2 instead of 1",
+            "uncordon b",
+            "drop the spread over zone",
+            "one more node like b",
+        ],
+    ),
+    "anti-affinity": RepairCase(
+        [a_node("a"), a_pod("web", labels=WEB, nodeName="a"), a_pod("p", affinity=keep_apart_from("web", HOST))],
+        [f"drop the anti-affinity to app=web per {HOST}", _NEW],
+    ),
+    "port": RepairCase(
+        [a_node("a"), a_pod("web", host_port=80, nodeName="a"), a_pod("p", host_port=80)],
+        ["use the host port 81 instead of 80", "drop the host port 80", _NEW],
+    ),
+    "gate": RepairCase(
+        [cordoned("a"), a_pod("p", schedulingGates=[{"name": "quota"}])],
+        ["remove the gate quota, and uncordon a", f"remove the gate quota, and {_NEW}"],
+    ),
+    "scheduler": RepairCase(
+        [a_node("a"), a_pod("p", schedulerName="mine")], ["set schedulerName to default-scheduler"]
+    ),
+    "devices": RepairCase(
+        [*_GPUS, a_device_claim("gpus", count=4), a_pod_with("p", "gpus")],
+        ["ask for 2 devices instead of 4 in the ResourceClaim gpus"],
+    ),
+    "rival": RepairCase(
+        [cordoned("a"), a_pod("older", host_port=80, hostNetwork=True), a_pod("p", host_port=80, hostNetwork=True)],
+        [
+            "uncordon a, and use the host port 81 instead of 80",
+            f"{_NEW}, and use the host port 81 instead of 80",
+            "2 more nodes like a",
+        ],
+    ),
+}
+
+WITH_CONTROLLERS = {
+    "claim": RepairCase(
+        [
+            a_node("a"),
+            an_object("v1", "PersistentVolume", "pv", spec=_VOLUME),
+            a_pod("p", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]),
+        ],
+        ["create the claim data, for example with 1Gi"],
+    ),
+    "claim template": RepairCase(
+        [
+            *_GPUS,
+            {
+                **a_device_claim("gpus"),
+                "kind": "ResourceClaimTemplate",
+                "spec": {"spec": a_device_claim("", count=4)["spec"]},
+            },
+            a_pod("p", resourceClaims=[{"name": "gpus", "resourceClaimTemplateName": "gpus"}]),
+        ],
+        ["ask for 2 devices instead of 4 in the ResourceClaimTemplate gpus"],
+    ),
+    **{
+        kind: RepairCase([*_pieces(), a_workload(kind, a_pod("p", cpu="3"))], CASES["pieces"].texts)
+        for kind in ("Deployment", "ReplicaSet", "StatefulSet", "Job")
+    },
+    "DaemonSet": RepairCase(
+        [a_node("a"), a_workload("DaemonSet", a_pod("p", cpu="5"))],
+        ["ask for 4 CPU, 1 less; with 4001m it fits nowhere"],
+    ),
+}
+
+
+def gang_cases(form: GroupForm) -> dict[str, RepairCase]:
+    """In each case, one member alone would fit."""
+    gang = [form.group("p", 3), *members(form, "p", 3, cpu="3")]
+    web = [a_node("small", cpu="2"), owned(a_pod("web", cpu="1500m", nodeName="c"))]
+    return {
+        "gang and cordons": RepairCase(
+            [a_node("a"), cordoned("b"), cordoned("c"), *gang],
+            [
+                "ask for 1333m CPU in each member, 1667m less; with 1334m the group does not fit",
+                "uncordon b, c",
+                "2 more nodes like a",
+            ],
+        ),
+        "gang and a victim": RepairCase(
+            [*map(a_node, "abc"), *web, *gang],
+            [
+                "ask for 2500m CPU in each member, 500m less; with 2501m the group does not fit",
+                "a priority above 0: one web pod is evicted, and finds another place",
+                "web asks for 1 instead of 1500m CPU, in its pod on c",
+                _NEW,
+            ],
+        ),
+    }

@@ -1,0 +1,41 @@
+import json
+import shlex
+from functools import partial
+
+from testkit.live.manifests import a_pod
+from testkit.live.repair_cases import a_workload, cordoned, owned
+
+from berth.api.json_objects import JsonObject
+from berth.repairs.changes import Change
+from berth.repairs.commands import commands_for
+from berth.repairs.edits import with_cordon, with_request
+
+_LESS = [Change("", "", {}, {}, partial(with_request, resource="cpu", wanted=2500))]
+
+
+def _with_sidecar(cpu: str) -> JsonObject:
+    pod = owned(a_pod("p-1", cpu="3"), "p")
+    pod["spec"]["containers"].insert(0, {"name": "proxy", "resources": {"requests": {"cpu": cpu}}})
+    return pod
+
+
+def test_a_template_leaves_room_for_an_injected_container() -> None:
+    patch, delete = commands_for(
+        [_with_sidecar("100m")], _LESS, lambda *_: a_workload("ReplicaSet", a_pod("p", cpu="3"))
+    )
+    path = "/spec/template/spec/containers/0/resources/requests/cpu"
+    assert json.loads(shlex.split(patch)[-1]) == [{"op": "replace", "path": path, "value": "2400m"}]
+    assert delete == "kubectl delete pod/p-1 -n default --ignore-not-found"
+
+
+def test_a_change_that_no_known_template_can_carry_is_only_described() -> None:
+    injected = commands_for([_with_sidecar("2")], _LESS, lambda *_: a_workload("ReplicaSet", a_pod("p", cpu="3")))
+    (unknown,) = commands_for([_with_sidecar("2")], _LESS, lambda *_: None)
+    assert injected == [unknown]
+    assert unknown.startswith('# change "ReplicaSet p" so that')
+
+
+def test_a_name_from_a_file_is_neither_code_nor_a_flag() -> None:
+    name = "--server=$(reboot)'"
+    change = Change("", "", {}, {}, edits=((cordoned(name), partial(with_cordon, is_cordoned=False)),))
+    assert commands_for([], [change], lambda *_: None) == [f"kubectl uncordon -- {shlex.quote(name)}"]

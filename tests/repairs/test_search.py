@@ -1,0 +1,140 @@
+from itertools import count
+from typing import Any
+
+import pytest
+from suites.cheapest_repairs import compare
+from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups
+from testkit.live.repair_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned
+from testkit.worlds import six_nodes, world_of
+
+from berth.explain.document import Repair
+from berth.repairs.prices import parse_prices
+from berth.repairs.search import SearchOptions, find_repairs
+from berth.testing import an_object
+from berth.v1 import Plugin
+from berth.worlds.world import ClusterWorld
+
+
+def _search(world: ClusterWorld, **options: Any) -> tuple[tuple[Repair, ...], str]:
+    return find_repairs(world, world.waiting()[-1], SearchOptions(**options), lambda: 0)
+
+
+def _texts(world: ClusterWorld, **options: Any) -> list[str]:
+    return [each.text for each in _search(world, show_all=True, **options)[0] if "move" not in each.kind]
+
+
+def test_the_example_has_its_repairs_with_prices_and_edges() -> None:
+    repairs, searched = _search(six_nodes())
+    assert [(each.text, each.price, each.who, each.fails) for each in repairs] == [
+        ("ask for 1750m CPU, 250m less; with 1751m it fits nowhere", 1.25, "you", 1751),
+        ("a priority above 0: one web pod is evicted, and finds another place", 3, "you", None),
+        ("web asks for 516m instead of 600m CPU, in the 3 pods of one node", 4.4, "owner of web", 517),
+        ("one more node, with 2200m CPU or more (the shipper takes 200m)", 10, "operator", 2199),
+    ]
+    assert (repairs[-4].changes, repairs[-4].fits) == (({"resource": "cpu", "from": 2000, "to": 1750},), 6)
+    assert searched == "All single changes and all pairs were tried."
+
+
+@pytest.mark.parametrize("name", CASES | WITH_CONTROLLERS)
+def test_each_cause_has_its_repairs(name: str) -> None:
+    case = (CASES | WITH_CONTROLLERS)[name]
+    assert _texts(world_of(*case.objects)) == case.texts
+
+
+@pytest.mark.parametrize("name", gang_cases(CustomGroups()))
+@pytest.mark.parametrize("form", [BuiltInGroups(), CustomGroups()], ids=["built-in", "custom"])
+def test_a_repair_places_the_whole_gang(form: BuiltInGroups | CustomGroups, name: str) -> None:
+    case, is_custom = gang_cases(form)[name], isinstance(form, CustomGroups)
+    config = {"profiles": [COSCHEDULING_PROFILE]} if is_custom else None
+    assert _texts(world_of(*case.objects, config=config, gates={"GenericWorkload": not is_custom})) == case.texts
+
+
+@pytest.mark.parametrize("depth", [1, 2])
+def test_brute_force_finds_nothing_cheaper(depth: int) -> None:
+    kinds, faults = zip(*(compare(seed, depth) for seed in range(6)), strict=True)
+    assert not any(faults)
+    assert len(set(kinds)) > 2
+
+
+def test_a_search_leaves_the_objects_as_they_were() -> None:
+    def state() -> dict[str, Any]:
+        return {it["metadata"]["uid"]: (it.get("spec"), it.get("status")) for it in world.snapshot().objects}
+
+    world = six_nodes()
+    before, first = state(), _search(world)
+    assert (state(), _search(world)) == (before, first)
+
+
+def test_prices_change_the_order() -> None:
+    assert _search(six_nodes(), prices=parse_prices(["node=0.5"]))[0][0].kind == "node"
+
+
+def test_three_causes_need_a_deep_search() -> None:
+    world = world_of(a_node("a", taints=[a_taint(each) for each in "xyz"]), a_pod("p"))
+    assert _search(world) == ((), "No change and no pair of changes helps.")
+    assert _search(world, depth=3)[0][0].kind == "toleration+toleration+toleration"
+
+
+def test_a_search_that_runs_out_of_time_says_so_and_keeps_its_results() -> None:
+    world = six_nodes()
+    repairs, searched = find_repairs(world, world.waiting()[0], SearchOptions(time_s=20), count().__next__)
+    assert "request" in [each.kind for each in repairs]
+    assert searched.startswith("Tried within 20 s: ")
+    assert searched.endswith(" % of the single changes.")
+
+
+def test_a_plugin_without_offers_still_has_the_last_word() -> None:
+    class OnlyB(Plugin):
+        def filter(self, pod: Any, node: Any) -> str | None:
+            return None if node.metadata.name == "b" else f"not for {pod.metadata.name}"
+
+    world = world_of(a_node("a", cpu="9"), a_node("b"), cordoned("c", cpu="9"), a_pod("p", cpu="5"), plugins=[OnlyB])
+    assert _texts(world) == ["ask for 4 CPU, 1 less; with 4001m it fits nowhere"]
+
+
+@pytest.mark.parametrize("obstacle", ["", "budget", "no controller", "no other node"])
+def test_a_priority_is_a_repair_only_if_it_harms_no_pod(obstacle: str) -> None:
+    web = a_pod("web", cpu="2", labels=WEB, nodeName="a")
+    spec = {"minAvailable": int(obstacle == "budget"), "selector": {"matchLabels": WEB}}
+    classes = [an_object("scheduling.k8s.io/v1", "PriorityClass", f"c{each}", value=each) for each in (20, 10, 0)]
+    world = world_of(
+        a_node("a"),
+        a_node("b", cpu="1" if obstacle == "no other node" else "2"),
+        web if obstacle == "no controller" else owned(web),
+        an_object("policy/v1", "PodDisruptionBudget", "web", namespace="default", spec=spec),
+        *classes,
+        a_pod("p", cpu="4"),
+    )
+    found = [each.partition(":")[0] for each in _texts(world, depth=1) if "priority" in each]
+    assert found == ([] if obstacle else ["the priority class c10"])
+
+
+@pytest.mark.parametrize(
+    ("rule", "kinds"),
+    [
+        ({"type": "Container", "min": {"cpu": "4"}}, ["request", "node"]),
+        ({"type": "Container", "min": {"cpu": "4001m"}}, ["node"]),
+        ({"type": "Pod", "min": {"cpu": "4001m"}}, ["node"]),
+        ({"type": "Container", "maxLimitRequestRatio": {"cpu": "2"}}, ["node"]),
+    ],
+)
+def test_no_request_is_lowered_below_a_limit_range(rule: dict[str, Any], kinds: list[str]) -> None:
+    pod, limits = a_pod("p", cpu="5"), an_object("v1", "LimitRange", "l", namespace="default", spec={"limits": [rule]})
+    pod["spec"]["containers"][0]["resources"]["limits"] = {"cpu": "10"}
+    assert [each.kind for each in _search(world_of(a_node("a"), limits, pod), depth=1)[0]] == kinds
+
+
+def test_the_state_of_a_node_is_not_tolerated() -> None:
+    world = world_of(a_node("a", taints=[a_taint("node.kubernetes.io/not-ready")]), a_pod("p"))
+    assert _texts(world) == ["one more node like a"]
+
+
+def test_replicas_do_not_spoil_each_others_repairs() -> None:
+    repairs, searched = _search(world_of(cordoned("a"), *(owned(a_pod(name, cpu="3")) for name in "pq")))
+    assert repairs[0].text == "uncordon a"
+    assert searched.endswith("2 pods of web wait; a repair places at least one.")
+
+
+def test_a_pod_that_fits_needs_no_search() -> None:
+    assert _search(world_of(a_node("a"), a_pod("p"))) == ((), "")
