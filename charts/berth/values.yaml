@@ -26,6 +26,12 @@ plugins:
   files: {}  # Python code by file name, such as fast_disk.py; it reaches Berth together with config
   configMap: ""  # the name of an existing ConfigMap with more such files
 
+# The leader records its decisions in /records, for berth replay.
+record:
+  enabled: false
+  size: 256Mi  # the oldest files are deleted
+  volume: {}  # the source of the volume, such as a persistentVolumeClaim; empty: an emptyDir, which ends with the pod
+
 # Pods that are scheduled all together or not at all. Both forms can be on.
 podGroups:
   builtIn: false  # PodGroups of scheduling.k8s.io: sets the feature gates. The API server must serve them.

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
-from testkit.builders.config import decoded, features_of, row_of
+from testkit.builders.config import a_document, decoded, features_of, row_of
+from testkit.drivers.scheduler_core import World
 
 from berth.config.effective import EffectiveConfig
 from berth.records.capture import capture
@@ -12,7 +14,7 @@ from berth.records.encoding import LineEncoder
 from berth.records.line_journal import LineJournal
 from berth.records.lines import DecisionLine, Header, Line
 from berth.records.replay import Replay
-from berth.records.segments import Segment
+from berth.records.segments import Segment, SegmentWriter
 from berth.scheduling.scheduler import Scheduler
 
 
@@ -41,6 +43,13 @@ class Tape:
         self._segments, encode = [(list(state), lines) for state, lines in self._segments], LineEncoder().encode
         return [b"".join(map(encode, state + lines)) for state, lines in self._segments]
 
+    def save(self, folder: Path) -> Path:
+        for number, data in enumerate(self.data()):
+            writer = SegmentWriter(folder, number, 1 << 30)
+            writer.write(data)
+            writer.close()
+        return folder
+
     def replay(self, config: dict[str, Any] | None = None) -> Replay:
         return replayed([Segment(f"segment-{i}", data) for i, data in enumerate(self.data())], config)
 
@@ -50,6 +59,14 @@ class Tape:
         assert [each.sentence for each in replay.differences] == []
         assert [note for note in replay.notes if "failed" in note] == []
         assert (replay.repeated.total(), replay.skipped) == (len(self.decisions()), {})
+
+
+def taped_world(**config: Any) -> tuple[World, Tape]:
+    """A scheduler with the default plugins, and these fields in its configuration."""
+    row = row_of("1.37")
+    world = World(Scheduler(decoded(a_document(**config)), row, features_of(row)))
+    world.tick()
+    return world, Tape(world.scheduler)
 
 
 def replayed(segments: list[Segment], config: dict[str, Any] | None = None) -> Replay:

@@ -24,6 +24,7 @@ ALL_ON: dict[str, Any] = {
         "dashboard": {"enabled": True},
         "scraper": {"namespace": "monitoring", "serviceAccount": "prometheus"},
     },
+    "record": {"enabled": True},
     "priorityQuota": {"create": True},
     "podGroups": {"builtIn": True, "coscheduling": True},
 }
@@ -33,6 +34,7 @@ OTHER: dict[str, Any] = {
     "image.digest": f"sha256:{'0' * 64}",
     "image.pullPolicy": "Always",
     "replicaCount": 1,
+    "record.size": "1Gi",
     "config.leaderElection.leaderElect": None,
     "config.profiles": [{"schedulerName": "other"}],
     "plugins.files": {"mine.py": "pass"},

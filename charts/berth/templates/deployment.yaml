@@ -51,6 +51,10 @@ spec:
             {{- if .Values.podGroups.builtIn }}
             - --feature-gates=GenericWorkload=true{{ if semverCompare "<1.37.0-0" .Capabilities.KubeVersion.Version }},GangScheduling=true{{ end }}
             {{- end }}
+            {{- if .Values.record.enabled }}
+            - --record=/records
+            - --record-size={{ .Values.record.size }}
+            {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -79,6 +83,10 @@ spec:
             - name: config
               mountPath: /etc/berth
               readOnly: true
+            {{- if .Values.record.enabled }}
+            - name: records
+              mountPath: /records
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -96,6 +104,10 @@ spec:
           configMap:
             name: {{ include "berth.fullname" . }}
           {{- end }}
+        {{- if .Values.record.enabled }}
+        - name: records
+          {{- toYaml (.Values.record.volume | default (dict "emptyDir" dict)) | nindent 10 }}
+        {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

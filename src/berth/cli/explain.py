@@ -64,9 +64,10 @@ def _run(args: Namespace) -> int:
     names, sources = _names_and_sources(args, namespace)
     manifests = [read_files(args.filename, namespace)] if args.filename else []
     names += [name for each in manifests for name in names_in(each, namespace)]
-    answers = _Answers(args, joined([read_sources(args, sources), *manifests]))
+    key = f"{names[0].namespace}/{names[0].name}" if [each.kind for each in names] == ["Pod"] else ""
+    answers = _Answers(args, joined([read_sources(args, sources, "" if manifests else key), *manifests]))
     found: Explanation | Overview
-    if [each.kind for each in names] == ["Pod"]:
+    if key:
         found = answers.about_one(one_pod(answers.world, names[0]))
     elif names:
         found = answers.about_many(list(filter(is_selected, waiting_pods_of(answers.world, names))))

@@ -21,6 +21,8 @@ COMMANDS = {
     "explain": "say why a pod waits and what would help, or why it has its node",
     "simulate": "play other pods, nodes or configurations on a copy of a cluster",
     "config": "check, show or compare configuration files",
+    "dump": "write all that scheduling depends on to one file, without secrets",
+    "replay": "repeat recorded decisions, or judge another configuration on them",
     "doctor": "check that Berth can work in a cluster: rights, API groups, clock, extenders, lease",
     "plugin": "write a new plugin, or list plugins",
     "operator": "write phase and counts of the PodGroups of scheduling.x-k8s.io",

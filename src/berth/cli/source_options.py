@@ -22,6 +22,7 @@ from berth.config.versions import resolve_version
 from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig
 from berth.kube.errors import CredentialsError, KubeError, TransportError
 from berth.kube.session import ApiSession
+from berth.records.segments import is_recording
 from berth.runtime.config_loading import load_config, registry_of
 from berth.scheduling.scheduler import Scheduler
 from berth.sources.files import joined, read_source
@@ -46,14 +47,20 @@ def add_cluster_options(parser: ArgumentParser) -> None:
 
 def add_world_options(parser: ArgumentParser) -> None:
     add_cluster_options(parser)
+    add = add_scheduler_options(parser)
+    add("--seed", type=int, metavar="NUMBER", help="breaks ties between equally good nodes")
+    add("--at", default="", metavar="TIME", help="the moment in a recording, such as 10:31:07; default: its end")
+
+
+def add_scheduler_options(parser: ArgumentParser) -> Callable[..., object]:
+    """The flags of `config_for`. Returns the function that adds another flag to their group."""
     add = parser.add_argument_group("the scheduler").add_argument
     add("--config", action="append", default=[], metavar="FILE", help=f"its configuration, or '{DEFAULT_CONFIG}'")
     add("--emulated-version", metavar="VERSION", help="decide as this Kubernetes does; default: that of the source")
     add("--feature-gates", action="append", default=[], metavar="NAME=BOOL", help="as for berth run")
     add("--plugin", action="append", default=[], metavar="MODULE:CLASS", help="as for berth run")
     add("--plugin-dir", default="", metavar="FOLDER", help="as for berth run")
-    add("--seed", type=int, metavar="NUMBER", help="breaks ties between equally good nodes")
-    add("--at", default="", metavar="TIME", help="the moment in a recording, such as 10:31:07; default: its end")
+    return add
 
 
 def seconds(text: str) -> float:
@@ -112,13 +119,15 @@ async def open_session(args: Namespace) -> AsyncIterator[ApiSession]:
         yield session
 
 
-def read_sources(args: Namespace, names: Sequence[str]) -> Snapshot:
-    """Read files, folders, ``-`` and ``live``. Without any name, read the cluster."""
+def read_sources(args: Namespace, names: Sequence[str], pod: str = "") -> Snapshot:
+    """Read files, folders, ``-`` and ``live``. Without any name, read the cluster. See `read_moment` for *pod*."""
     namespace = namespace_of(args)
     sources = [
-        asyncio.run(_read_cluster(args)) if name == LIVE else read_source(name, namespace, args.at)
+        asyncio.run(_read_cluster(args)) if name == LIVE else read_source(name, namespace, args.at, pod)
         for name in names or [LIVE]
     ]
+    if args.at and not any(is_recording(Path(name)) for name in names):
+        raise InputError(f"--at {args.at}: want a recording among the sources")
     snapshot = joined(sources)
     return snapshot if args.seed is None else replace(snapshot, seed=args.seed)
 

@@ -10,8 +10,11 @@ from berth.cluster.cache import Cluster, PlacedPod
 from berth.cluster.kinds import CSI_STORAGE_CAPACITY, RESOURCE_SLICE
 from berth.cluster.objects import Kind
 from berth.config.encode import encode_config
+from berth.config.features import FeatureGates
+from berth.config.load import default_config
 from berth.config.redaction import redacted
-from berth.config.types import KubeSchedulerConfiguration
+from berth.config.types import MULTI_POINT, KubeSchedulerConfiguration
+from berth.config.versions import resolve_version
 from berth.records import lines
 from berth.records.assumptions import assume_caches, nominated_line
 from berth.records.lines import AssumedLine, Header, Line, ObjectLine
@@ -30,7 +33,7 @@ def capture(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Ite
         minor=minor,
         seed=parts.settings.seed,
         t=now_s,
-        config=recorded_config(scheduler.config),
+        config=recorded_config(scheduler.config, minor, gates),
         gates={name: not spec.default for name, spec in gates.specs.items() if gates.enabled(name) != spec.default},
         kinds=tuple(kinds),
         gap=gap,
@@ -48,11 +51,17 @@ def capture(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Ite
     )
 
 
-def recorded_config(config: KubeSchedulerConfiguration) -> JsonObject:
-    """Without credentials. Unused extension points are left out, because another version may not know them."""
+def recorded_config(config: KubeSchedulerConfiguration, minor: str, gates: FeatureGates) -> JsonObject:
+    """Without credentials. Default plugins and arguments are left out, so that another version uses its own."""
     document = without(redacted(encode_config(config)), "clientConnection", "leaderElection")
+    (default,) = encode_config(default_config(resolve_version(minor, None)[0], gates))["profiles"]
+    usual = default["plugins"][MULTI_POINT]["enabled"]
     for profile in document["profiles"]:
-        profile["plugins"] = {point: plugins for point, plugins in profile["plugins"].items() if plugins}
+        everywhere = profile["plugins"].get(MULTI_POINT, {})
+        if everywhere.keys() == {"enabled"} and everywhere["enabled"][: len(usual)] == usual:
+            del everywhere["enabled"][: len(usual)]
+        profile["plugins"] = {point: plugins for point, plugins in profile["plugins"].items() if any(plugins.values())}
+        profile["pluginConfig"] = [each for each in profile["pluginConfig"] if each not in default["pluginConfig"]]
     for extender in document.get("extenders", ()):
         extender.pop("tlsConfig", None)
     return document

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from berth.api import storage
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
-from berth.api.meta import ApiStruct, Condition, Labels
+from berth.api.meta import ApiStruct, Condition, ObjectMeta
 from berth.cluster.groups import ELASTIC_ANNOTATION
 from berth.records import lines
 from berth.records.lines import KINDS, AssumedLine, Line, ObjectLine
@@ -79,8 +79,8 @@ class LineEncoder:
     def _without_secrets(self, obj: Any) -> Any:
         if getattr(obj, "raw", None):
             obj = replace(obj, raw=b"")
-        if annotations := getattr(obj.metadata, "annotations", None):
-            obj = replace(obj, metadata=replace(obj.metadata, annotations=self._reduced(annotations)))
+        if getattr(obj.metadata, "annotations", None):
+            obj = replace(obj, metadata=self.metadata(obj.metadata))
         if isinstance(obj, ResourceClaim | DeviceClass):
             return _without_texts(obj)
         conditions = getattr(getattr(obj, "status", None), "conditions", ())
@@ -89,11 +89,13 @@ class LineEncoder:
                 return replace(obj, status=replace(obj.status, conditions=_without_texts(conditions)))
         return obj
 
-    def _reduced(self, annotations: Labels) -> Labels:
+    def metadata(self, meta: ObjectMeta) -> ObjectMeta:
+        """With the annotations that Berth reads, and a digest of the others."""
+        annotations = meta.annotations
         kept = {key: value for key, value in annotations.items() if key in _KEPT_ANNOTATIONS}
         if others := [pair for pair in annotations.items() if pair[0] not in kept]:
             kept[DIGEST_ANNOTATION] = blake2b(_encode(sorted(others)), digest_size=8, key=self._key).hexdigest()
-        return kept
+        return replace(meta, annotations=kept)
 
 
 def _without_texts(value: Any) -> Any:

@@ -16,10 +16,11 @@ from berth.cluster.kinds import NODE, POD
 from berth.cluster.pods import PodInfo
 from berth.cluster.preemption_rounds import PreemptionRound
 from berth.config.effective import EffectiveConfig
+from berth.config.encode import encode_config
+from berth.config.redaction import redacted
 from berth.plugins.registry import IN_TREE
 from berth.records import lines
 from berth.records.assumptions import assume_caches
-from berth.records.capture import recorded_config
 from berth.records.extender_answers import restore_answers
 from berth.records.line_journal import LineJournal
 from berth.records.lines import DecisionLine, GroupInputs, Header, Line
@@ -66,7 +67,7 @@ class Past:
             observer=observer,
         )
         self._parts, self._cluster, self._now_s = self.scheduler.parts, self.scheduler.parts.cluster, header.t
-        self._has_same_extenders = _urls(header.config) == _urls(recorded_config(effective.config))
+        self._has_same_extenders = _urls(header.config) == _urls(redacted(encode_config(effective.config)))
         self._written: list[Any] = []
         self._journal = LineJournal(self._parts, self._written.append)
         self._nominated: dict[NodeName, list[PodInfo]] = {}
@@ -130,7 +131,7 @@ class Past:
         elif assumed := cache.assumption(line.object):
             cache.restore(assumed)
 
-    def _restore_nominations(self) -> None:
+    def restore_nominations(self) -> None:
         """The standby draws its own conclusions from events. The recorded nominations replace them."""
         nominations = self._cluster.nominations
         touched = nominations.touched_since(self._nominations_version)
@@ -149,7 +150,7 @@ class Past:
         if line.cut_short:
             raise NotRepeatableError(_TIME_LIMIT)
         self._parts.tasks.now_s = self._now_s = max(self._now_s, line.t)
-        self._restore_nominations()
+        self.restore_nominations()
         self._journal.catch_up()
         self._written.clear()
         try:

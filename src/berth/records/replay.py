@@ -125,11 +125,11 @@ def _sentence(old: DecisionLine, new: DecisionLine, scores: Mapping[str, int]) -
 def _facts(line: DecisionLine, other: DecisionLine) -> tuple[str, str, str]:
     """The place, the victims and the message. In lists, the items that differ from *other* come first."""
     members = sorted(line.nodes, key=lambda key: line.nodes[key] == other.nodes.get(key))
-    place = line.node or _few([f"{line.nodes[key]} ({_short(key)})" for key in members])
+    place = line.node or some_names([f"{line.nodes[key]} ({_short(key)})" for key in members])
     if line.gets:
-        place += f" with {_few(sorted(line.gets, key=other.gets.__contains__))}"
+        place += f" with {some_names(sorted(line.gets, key=other.gets.__contains__))}"
     victims = sorted(line.victims, key=other.victims.__contains__)
-    return place, _few(list(map(_short, victims))), line.message.rstrip(".")
+    return place, some_names(victims), line.message.rstrip(".")
 
 
 def _details(line: DecisionLine) -> str:
@@ -138,8 +138,8 @@ def _details(line: DecisionLine) -> str:
     return "one node to go to" if line.score is None else f"the score {line.score} on {line.best} of {line.fits} nodes"
 
 
-def _few(names: Sequence[str]) -> str:
-    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
+def some_names(names: Sequence[str]) -> str:
+    return ", ".join(map(_short, names[:_NAMED])) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
 
 
 def _short(key: str) -> str:

@@ -5,7 +5,6 @@ import os
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
-from itertools import count
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
@@ -19,7 +18,8 @@ from berth.worlds.snapshot import InputError
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
 _PLAIN_START: Final = b'{"v":'
-_MAX_LINE_BYTES: Final = 128 << 20  # a few bytes of zstd can unpack to any size
+_MAX_LINE_BYTES: Final = 128 << 20
+_READ_BYTES: Final = 1024  # they can unpack to 32 MiB
 
 
 class RecordingError(InputError):
@@ -44,32 +44,35 @@ class Segment(NamedTuple):
         number, has_state = 1, False
         try:
             with Path(self.place).open("rb") if self.data is None else io.BytesIO(self.data) as file:
-                stream = _unpacked(file)
-                for number in count(1):
-                    text = stream.readline(_MAX_LINE_BYTES)
-                    if not text.endswith(b"\n"):
-                        break
+                for text in _whole_lines(file):
                     line = decode_line(text)
                     if isinstance(line, Header) != (number == 1):
                         raise RecordingError(f'{self.place}:{number}: only the first line must have the key "v"')
                     has_state = has_state or isinstance(line, StateEnd)
                     yield number, line
+                    number += 1
         except OSError as error:
             raise RecordingError(f"{self.place}: {error.strerror or error}") from error
         except (msgspec.DecodeError, zstandard.ZstdError, UnicodeDecodeError, RecursionError) as error:
             raise RecordingError(f"{self.place}:{number}: this is no line of a recording: {error}") from error
-        if len(text) == _MAX_LINE_BYTES:
-            raise RecordingError(f"{self.place}:{number}: a line must be shorter than {_MAX_LINE_BYTES >> 20} MiB")
         if not has_state:
             raise IncompleteStateError(f"{self.place}:{number}: the file ends before the state of the cluster is whole")
 
 
-def _unpacked(file: IO[bytes]) -> IO[bytes]:
-    is_packed = file.read(len(_ZSTD_START)) == _ZSTD_START
-    file.seek(0)
-    if not is_packed:
-        return file
-    return io.BufferedReader(zstandard.ZstdDecompressor().stream_reader(file, read_across_frames=True))
+def _whole_lines(file: IO[bytes]) -> Iterator[bytes]:
+    """The library's own reader loses the end of an unfinished file."""
+    data, line = file.read(_READ_BYTES), bytearray()
+    unpacker = zstandard.ZstdDecompressor().decompressobj(read_across_frames=True)
+    is_packed = data.startswith(_ZSTD_START)
+    while data:
+        for part in io.BytesIO(unpacker.decompress(data) if is_packed else data):
+            line += part
+            if len(line) > _MAX_LINE_BYTES:
+                raise msgspec.DecodeError(f"a line must be shorter than {_MAX_LINE_BYTES >> 20} MiB")
+            if part.endswith(b"\n"):
+                yield bytes(line)
+                line.clear()
+        data = file.read(_READ_BYTES)
 
 
 def is_recording(path: Path) -> bool:

@@ -1,0 +1,75 @@
+"""`berth dump`: writes the scheduler's view of a cluster to one file, without secrets."""
+
+import argparse
+import sys
+from collections.abc import Sequence
+from functools import partial
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.cli.invocation import called
+from berth.cli.source_options import add_world_options, config_for, exit_code_of, read_sources
+from berth.explain.words import counted
+from berth.records.capture import capture, recorded_config
+from berth.records.dumps import dump_lines
+from berth.records.hidden_names import HiddenDump
+from berth.records.segments import compress, open_private
+from berth.reports.terminal import safe
+from berth.sources.recorded import scheduler_facts
+from berth.worlds.snapshot import InputError
+from berth.worlds.world import ClusterWorld
+
+_NAMED: Final = 10
+
+
+def dump(arguments: Sequence[str]) -> int:
+    """Returns the exit code."""
+    parser = argparse.ArgumentParser(
+        prog=called("dump"),
+        description="Write all that scheduling depends on to one file, without secrets. The other commands read it.",
+    )
+    add = parser.add_argument
+    add("sources", nargs="*", metavar="SOURCE", help="files, folders, recordings, - or live; default: live")
+    add("-o", "--output", default="-", metavar="FILE", help="such as now.jsonl.zst; default: the standard output")
+    add("--hide-names", action="store_true", help="replace names and label values, and check the decisions afterwards")
+    add_world_options(parser)
+    args = parser.parse_intermixed_args(arguments)
+    if args.output == "-" and sys.stdout.isatty():
+        parser.error("a dump is compressed: want -o FILE, or a pipe")
+    return exit_code_of(partial(_run, args))
+
+
+def _run(args: argparse.Namespace) -> int:
+    lines, notes = _from_sources(args)
+    if args.hide_names:
+        hidden = HiddenDump(lines)
+        keys = hidden.check(lambda header: config_for(args, scheduler_facts(header, "the dump")))
+        notes.append(f"Names are hidden. The decision is the same for {counted(len(keys), 'waiting pod')}.")
+        notes += [f"  {key} is now {hidden.rename(key)}" for key in keys[:_NAMED]]
+        lines = [hidden.data]
+    _write(args.output, compress(b"".join(lines)))
+    print(*map(safe, notes), sep="\n", file=sys.stderr)
+    return 0
+
+
+def _from_sources(args: argparse.Namespace) -> tuple[list[bytes], list[str]]:
+    snapshot = read_sources(args, args.sources)
+    effective = config_for(args, snapshot)
+    world = ClusterWorld(snapshot, effective)
+    header, *state = capture(world.scheduler, effective.row.minor, world.now_s)
+    config = recorded_config(effective.config, effective.row.minor, effective.features.gates)
+    header = replace(header, config=config)  # that of the world lacks the extenders' verbs
+    lines = list(dump_lines((header, *state), world.snapshot().objects))
+    return lines, [f"The dump is from {snapshot.origin}.", *snapshot.notes]
+
+
+def _write(name: str, data: bytes) -> None:
+    if name == "-":
+        sys.stdout.buffer.write(data)
+        return
+    try:
+        with open_private(name, "wb") as file:
+            file.write(data)
+    except OSError as error:
+        raise InputError(f"-o {name}: {error.strerror}") from error

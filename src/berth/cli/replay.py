@@ -1,0 +1,100 @@
+"""`berth replay`: repeats recorded decisions, with the recorded configuration or another one."""
+
+import argparse
+import logging
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from berth.cli.invocation import called
+from berth.cli.source_options import add_scheduler_options, config_for, exit_code_of
+from berth.config.effective import EffectiveConfig
+from berth.explain.words import counted
+from berth.records.lines import Header
+from berth.records.moments import time_text
+from berth.records.onward import Ending, Onward, play_onward
+from berth.records.replay import Replay, some_names
+from berth.records.segments import segments_of
+from berth.reports.terminal import encoded, safe, table
+from berth.sources.recorded import scheduler_facts
+
+_NOT_EQUAL: Final = 3
+
+
+def replay(arguments: Sequence[str]) -> int:
+    """Returns the exit code."""
+    parser = argparse.ArgumentParser(
+        prog=called("replay"),
+        description="Repeat the decisions that 'berth run --record' has recorded. Needs no cluster.",
+        epilog=f"The exit code is {_NOT_EQUAL} if a decision differs, or could not be repeated.",
+    )
+    parser.add_argument("recording", type=Path, metavar="RECORDING", help="the folder, or one of its files")
+    parser.add_argument("--all", action="store_true", help="list all differences")
+    parser.add_argument("--onward", action="store_true", help="simulate the time after the first difference")
+    parser.add_argument("-o", "--output", choices=("text", "json", "yaml"), default="text")
+    add_scheduler_options(parser)
+    args = parser.parse_args(arguments)
+    if len(args.config) > 1:
+        parser.error(f"--config: want one configuration, got {len(args.config)}")
+    logging.getLogger().addHandler(logging.NullHandler())  # the recorded scheduler has logged all this
+    return exit_code_of(partial(_run, args))
+
+
+def _run(args: argparse.Namespace) -> int:
+    def config_of(header: Header) -> EffectiveConfig:
+        return config_for(args, scheduler_facts(header, str(args.recording)))
+
+    segments, onward = segments_of(args.recording), None
+    is_judging = bool(args.config or args.emulated_version or args.feature_gates)
+    result = Replay(config_of, is_judging=is_judging, keep=None if args.all else 1)
+    result.run(segments)
+    if args.onward and result.differences:
+        segment, number, *_ = result.differences[0]
+        onward = play_onward(segments[segments.index(segment) :], number, config_of(segment.header()))
+    if args.output == "text":
+        print(*map(safe, _text(result, onward)), sep="\n")
+    else:
+        print(encoded(_document(result, onward), args.output))
+    return _NOT_EQUAL if result.num_different or result.skipped else 0
+
+
+def _text(result: Replay, onward: Onward | None) -> Iterator[str]:
+    decisions = counted(result.repeated.total(), "decision")
+    if result.differences:
+        first, *others = result.differences
+        verb = "would differ" if result.is_judging else "differs" if result.num_different == 1 else "differ"
+        when = time_text(first.recorded.t)
+        yield f"{result.num_different} of {decisions} {verb}. The first, at {when}: {first.sentence}"
+        yield from (f"  {time_text(each.recorded.t)}  {each.sentence}" for each in others)
+    elif result.repeated:
+        yield f"{decisions}, all equal."
+    elif not result.skipped:
+        yield "The recording has no decisions."
+    for reason, count in result.skipped.items():
+        yield f"{counted(count, 'decision')} could not be repeated: {reason}."
+    if onward:
+        rows = ("From there on", "waits at the end", "preempted pods")
+        columns = rows, ("recorded", *_cells(onward.recorded)), ("simulated", *_cells(onward.played))
+        yield from ("", *table(zip(*columns, strict=True)), *onward.notes)
+    yield from result.notes
+
+
+def _cells(ending: Ending) -> tuple[str, str]:
+    return some_names(ending.waiting) or "no pod", str(ending.preempted)
+
+
+def _document(result: Replay, onward: Onward | None) -> object:
+    differences = [
+        {"place": f"{it.segment.place}:{it.number}", "text": it.sentence, "was": it.recorded, "would": it.repeated}
+        for it in result.differences
+    ]
+    return {
+        "version": 1,
+        "repeated": dict(result.repeated),
+        "different": result.num_different,
+        "differences": differences,
+        "skipped": dict(result.skipped),
+        "onward": onward,
+        "notes": list(result.notes),
+    }

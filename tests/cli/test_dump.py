@@ -1,0 +1,89 @@
+"""`berth dump` from files. tests/integration/test_recordings.py dumps a cluster."""
+
+import json
+from pathlib import Path
+
+import pytest
+import zstandard
+from testkit.live import device_claims, volume_claims
+from testkit.live.manifests import a_node, a_pod, a_taint, keep_apart_from
+from testkit.live.pod_groups import BuiltInGroups
+from testkit.worlds import SIX_NODES, world_of
+
+from berth.api.json_objects import JsonObject
+from berth.cli.main import main
+from berth.records import hidden_names
+from berth.sources.files import read_files
+
+EXAMPLE = [str(SIX_NODES / "now.yaml"), str(SIX_NODES / "indexer.yaml")]
+Output = pytest.CaptureFixture[str]
+
+
+def dumped(folder: Path, objects: list[JsonObject], *flags: str) -> str:
+    (folder / "in.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+    assert main(["dump", str(folder / "in.json"), "-n", "default", "-o", str(folder / "dump"), *flags]) == 0
+    return zstandard.decompress((folder / "dump").read_bytes()).decode()
+
+
+@pytest.mark.parametrize("flags", [[], ["--hide-names"]])
+def test_a_dump_gives_the_same_answers(tmp_path: Path, flags: list[str], capsys: Output) -> None:
+    file = tmp_path / "dump"
+    assert main(["dump", *EXAMPLE, "-o", str(file), *flags]) == 0
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert main(["explain", "-A", str(file)]) == 0
+    assert "has 2 CPU free in one piece. The most is 1750m" in capsys.readouterr().out
+    world = world_of(*read_files([file]).objects)
+    world.add_node(world.all("Node")[0], "new")
+    world.run()
+    assert [each.node for each in world.history if each.what == "bound"] == ["new", "new"]  # shipper and indexer
+
+
+def test_templates_lose_their_secrets(tmp_path: Path) -> None:
+    meta = {"name": "db", "labels": {"app": "db"}, "annotations": {"note": "hunter2"}}
+    container = {"name": "db", "image": "db", "args": ["hunter2"], "env": [{"name": "KEY", "value": "hunter2"}]}
+    volumes = [{"name": "v", "csi": {"driver": "d.example", "volumeAttributes": {"key": "hunter2"}}}]
+    template = {"metadata": meta, "spec": {"containers": [container], "volumes": volumes}}
+    spec = {"selector": {"matchLabels": {"app": "db"}}, "template": template}
+    devices = device_claims.a_device_claim("db")["spec"]["devices"]
+    devices["config"] = [{"opaque": {"driver": "d.example", "parameters": {"key": "hunter2"}}}]
+    objects = [
+        {"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec},
+        {"apiVersion": "v1", "kind": "ConfigMap", "data": {"key": "hunter2"}},
+        {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaimTemplate", "spec": {"spec": {"devices": devices}}},
+    ]
+    text = dumped(tmp_path, [{**each, "metadata": meta} for each in objects])
+    assert ("hunter2" in text, text.count('"manifest"') >= 3) == (False, True)
+
+
+def acme() -> list[JsonObject]:
+    groups, rules = BuiltInGroups(), {"nodeSelector": {"team": "acme"}, "tolerations": [a_taint("for", "acme")]}
+    node = a_node("acme-1", labels={"team": "acme"})
+    return [
+        node | {"spec": {"taints": [a_taint("for", "acme")]}},
+        volume_claims.a_class("acme"),
+        volume_claims.a_volume("acme", "acme", "acme-1"),
+        volume_claims.a_claim("acme", "acme"),
+        device_claims.a_device_class(),
+        device_claims.a_slice("acme-1", "acme-gpu"),
+        device_claims.a_device_claim("acme"),
+        groups.group("acme", 1),
+        *(a_pod(f"acme-{name}", cpu="2", labels={"app": "acme"}, nodeName="acme-1") for name in "ba"),
+        volume_claims.a_pod_with("acme-db", "acme", cpu="1", priority=1, **rules),
+        device_claims.a_pod_with("acme-ml", "acme", **rules),
+        groups.join(a_pod("acme-job", affinity=keep_apart_from("acme", "team"), **rules), "acme"),
+    ]
+
+
+def test_no_name_is_left(tmp_path: Path, capsys: Output) -> None:
+    assert "acme" not in dumped(tmp_path, acme(), "--hide-names")
+    assert "the same for 3 waiting pods.\n  default/acme-db is now n" in capsys.readouterr().err
+
+
+def test_names_that_change_a_decision_are_an_error(
+    tmp_path: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    dumped(tmp_path, acme())
+    monkeypatch.setattr(hidden_names, "_LABELS", {"labels"})
+    assert main(["dump", str(tmp_path / "dump"), "--hide-names", "-o", str(tmp_path / "hidden")]) == 1
+    assert "would change the decision for the pod default/acme-db" in capsys.readouterr().err
+    assert not (tmp_path / "hidden").exists()
