@@ -43,6 +43,7 @@ nav:
       - how-to/replace.md
       - how-to/upgrade.md
       - how-to/check.md
+      - how-to/judge-a-configuration.md
       - how-to/reload.md
       - groups.md
       - how-to/waiting-pods.md
@@ -112,6 +113,7 @@ nav:
           - plugins/bundled/load.md
       - reference/metrics.md
       - reference/log.md
+      - reference/recordings.md
       - reference/versions.md
       - reference/security.md
       - glossary.md
