@@ -122,6 +122,7 @@ nav:
       - explanation/group-topology.md
       - explanation/group-binding.md
       - explanation/group-preemption.md
+      - explanation/group-results.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

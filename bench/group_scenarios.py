@@ -157,11 +157,13 @@ async def singles(bench: GroupBench, count: int = 500, rounds: int = 7) -> Figur
     rates: dict[bool, list[float]] = {False: [], True: []}
     for number in range(2 * rounds):
         is_behind = number % 4 in (1, 2)  # neither always goes first
-        gang = await bench.create_gang(f"large-{number}", 64) if is_behind else []
         await bench.catch_up(f"round-{number}")
+        gang = await bench.create_gang(f"large-{number}", 64) if is_behind else []
         await asyncio.sleep(1.0)
         pods = [a_pod(f"single-{number}-{i}", cpu="10m") for i in range(count)]
         rates[is_behind].append(count / await bench.place(pods))
+        if is_behind and not rates[is_behind][-1]:  # the gang starves them, so each round would take `PATIENCE_S`
+            break
         await bench.delete(gang)
         await bench.delete(pods)
     alone, behind = statistics.median(rates[False]), statistics.median(rates[True])
