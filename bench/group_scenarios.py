@@ -162,7 +162,7 @@ async def singles(bench: GroupBench, count: int = 500, rounds: int = 7) -> Figur
         await asyncio.sleep(1.0)
         pods = [a_pod(f"single-{number}-{i}", cpu="10m") for i in range(count)]
         rates[is_behind].append(count / await bench.place(pods))
-        if is_behind and not rates[is_behind][-1]:  # the gang starves them, so each round would take `PATIENCE_S`
+        if is_behind and not rates[is_behind][-1]:  # a pod starves, and each round would take `PATIENCE_S`
             break
         await bench.delete(gang)
         await bench.delete(pods)

@@ -8,6 +8,7 @@ The last one is built on first use. All have default arguments and no limit on r
 control plane. A whole run takes about half an hour, and needs an idle machine.
 
 In the table, `inf` means that a scheduler did not finish, and `nan` that it has no such metric.
+A rate of 0 means that at least one pod stayed pending.
 """
 
 from __future__ import annotations
