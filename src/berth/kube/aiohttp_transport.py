@@ -11,7 +11,7 @@ import aiohttp
 from yarl import URL
 
 from berth.kube.credentials import Credentials
-from berth.kube.errors import TransportError
+from berth.kube.errors import TransportError, error_from_response
 from berth.kube.sockets import Sockets
 from berth.kube.transport import CONNECT_TIMEOUT_S, JSON, HttpResponse, base_headers, no_answer
 
@@ -78,6 +78,21 @@ class AiohttpTransport:
         stream = _Stream(answer, path, self._streams)
         self._streams.add(stream)
         return stream
+
+    async def websocket(self, path: str, protocol: str) -> aiohttp.ClientWebSocketResponse:
+        """Open a WebSocket. `close` ends it.
+
+        Raises:
+            ApiError: the server refused it. aiohttp does not keep the server's message.
+            TransportError: no response came.
+        """
+        url = URL(self._server + path, encoded=True)
+        try:
+            return await self._http.ws_connect(url, protocols=[protocol], server_hostname=self._server_hostname)
+        except aiohttp.WSServerHandshakeError as error:
+            raise error_from_response(error.status, f"GET {url.path}".encode()) from error
+        except (aiohttp.ClientError, TimeoutError, OSError) as error:
+            raise _failure("GET", path, error) from error
 
     def end_streams(self) -> None:
         """Closing the connections would not wake the readers."""

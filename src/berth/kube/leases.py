@@ -24,6 +24,8 @@ from berth.kube.session import Api
 
 _LOG = logging.getLogger(__name__)
 
+CONTACT_ANNOTATION = "berth/leader"
+
 _JITTER_FACTOR = 1.2
 _RELEASED_DURATION_S = 1
 _LOOK_S = 1.0  # longest time between a candidate's looks at the leader's lease
@@ -59,7 +61,20 @@ class LeaseSpec(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_
     lease_transitions: int | None = None
 
 
-class _Lease(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+class Contact(msgspec.Struct, frozen=True, rename="camel"):
+    """The leader's HTTPS port. The Lease has it as JSON in `CONTACT_ANNOTATION`.
+
+    Attributes:
+        holder: kube-scheduler keeps annotations when it takes the Lease over, so compare this with the Lease's holder.
+    """
+
+    holder: str
+    port: int
+    certificate_sha256: str
+    scheduler_names: tuple[str, ...]
+
+
+class Lease(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """A Lease; its metadata is kept as it came, so that labels and annotations survive our updates."""
 
     api_version: str = "coordination.k8s.io/v1"
@@ -69,7 +84,7 @@ class _Lease(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 _encode = msgspec.json.Encoder().encode
-_decode = msgspec.json.Decoder(_Lease).decode
+_decode = msgspec.json.Decoder(Lease).decode
 
 
 def new_identity() -> str:
@@ -94,6 +109,7 @@ class LeaderElector:
         on_started_leading: Callable[[], Awaitable[None]],
         on_stopped_leading: Callable[[], None],
         on_new_leader: Callable[[str], None] | None = None,
+        contact: Callable[[], Contact | None] = lambda: None,
         clock: Clock = SYSTEM_CLOCK,
     ) -> None:
         """Make an elector; nothing happens until `run`.
@@ -105,6 +121,7 @@ class LeaderElector:
             on_started_leading: the work. It is cancelled when leading ends.
             on_stopped_leading: called when the work has ended, before the lease is released, in every case.
             on_new_leader: called with the identity of each new leader, ours included.
+            contact: its result is written with each renewal.
             clock: for waits, jitter, expiry and time stamps.
 
         Raises:
@@ -119,9 +136,10 @@ class LeaderElector:
         self._on_started_leading = on_started_leading
         self._on_stopped_leading = on_stopped_leading
         self._on_new_leader = on_new_leader
+        self._contact = contact
         self._clock = clock
         self._path = f"/apis/coordination.k8s.io/v1/namespaces/{config.namespace}/leases"
-        self._observed: _Lease | None = None
+        self._observed: Lease | None = None
         self._observed_at_s = 0.0  # when the observed record was first seen, by our clock
         self._valid_until_s = 0.0
         self._reported_leader = ""
@@ -281,19 +299,22 @@ class LeaderElector:
 
     # -- requests -----------------------------------------------------------------------------------------------
 
-    async def _read(self) -> _Lease:
+    async def _read(self) -> Lease:
         return _decoded(await self._request("GET", f"{self._path}/{self._config.name}"))
 
     async def _create(self) -> None:
         metadata = {"namespace": self._config.namespace, "name": self._config.name}
-        await self._send("POST", self._path, _Lease(metadata=metadata, spec=self._claim(0)))
+        await self._send("POST", self._path, Lease(metadata=metadata, spec=self._claim(0)))
 
-    async def _write(self, lease: _Lease, spec: LeaseSpec) -> None:
-        new = _Lease(metadata=lease.metadata, spec=spec)
+    async def _write(self, lease: Lease, spec: LeaseSpec) -> None:
+        new = Lease(metadata=lease.metadata, spec=spec)
         await self._send("PUT", f"{self._path}/{self._config.name}", new)
 
-    async def _send(self, method: str, path: str, lease: _Lease) -> None:
+    async def _send(self, method: str, path: str, lease: Lease) -> None:
         """Write *lease*, and observe the response. Our lease counts from before the request."""
+        if contact := self._contact():
+            annotations = {**lease.metadata.get("annotations", {}), CONTACT_ANNOTATION: _encode(contact).decode()}
+            lease = Lease(metadata=lease.metadata | {"annotations": annotations}, spec=lease.spec)
         sent_at_s = self._clock.monotonic()
         answer = _decoded(await self._request(method, path, _encode(lease)))
         self._observe(answer)
@@ -302,7 +323,7 @@ class LeaderElector:
     async def _request(self, method: str, path: str, body: bytes | None = None) -> bytes:
         return await self._session.request(method, path, body, timeout_s=self._config.request_timeout_s)
 
-    def _observe(self, lease: _Lease) -> None:
+    def _observe(self, lease: Lease) -> None:
         self._observed = lease
         self._observed_at_s = self._clock.monotonic()
 
@@ -329,7 +350,7 @@ class LeaderElector:
             _LOG.warning("lease %s/%s was not released: %s", self._config.namespace, self._config.name, error)
 
 
-def _decoded(body: bytes) -> _Lease:
+def _decoded(body: bytes) -> Lease:
     try:
         return _decode(body)
     except msgspec.MsgspecError as error:

@@ -59,7 +59,8 @@ def default_user_agent() -> str:
     return f"berth/{__version__} ({platform.system().lower()}/{platform.machine()})"
 
 
-def _usable_proxy(proxy: str) -> str | None:
+def usable_proxy(server: str, credentials: Credentials) -> str | None:
+    proxy = credentials.proxy or proxy_for(server, os.environ)
     if proxy and not proxy.startswith(("http://", "https://")):
         raise CredentialsError(f"proxy {proxy}: want an HTTP proxy, others are not supported")
     return proxy or None
@@ -103,7 +104,7 @@ def _connect(server: str, credentials: Credentials, user_agent: str) -> Transpor
     Raises:
         CredentialsError: the TLS material, or the proxy, cannot be used.
     """
-    proxy = _usable_proxy(credentials.proxy or proxy_for(server, os.environ))
+    proxy = usable_proxy(server, credentials)
     make = None if proxy else cheapest_transport()
     if make is not None:
         if server.startswith("https:"):
@@ -163,6 +164,10 @@ class ApiSession:
     def server(self) -> str:
         """Base URL of the API server, without a trailing slash."""
         return self._base
+
+    @property
+    def credentials(self) -> Credentials:
+        return self._used
 
     async def close(self) -> None:
         """Close all connections; streams end with a `TransportError`."""

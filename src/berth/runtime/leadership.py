@@ -8,7 +8,7 @@ from berth.api.meta import ObjectReference
 from berth.config.types import KubeSchedulerConfiguration
 from berth.kube.clock import Clock
 from berth.kube.event_recorder import EventRecorder
-from berth.kube.leases import ElectionConfig, LeaderElector, new_identity
+from berth.kube.leases import Contact, ElectionConfig, LeaderElector, new_identity
 from berth.kube.session import Api
 from berth.metrics.client_metrics import ClientMetrics
 
@@ -16,7 +16,11 @@ _LOG = logging.getLogger(__name__)
 
 
 class Leadership:
-    """Runs *work* while this replica leads. If the election is off, it always leads."""
+    """Runs *work* while this replica leads. If the election is off, it always leads.
+
+    Attributes:
+        contact: gets this replica's identity, and describes its port for the Lease.
+    """
 
     def __init__(
         self,
@@ -29,6 +33,7 @@ class Leadership:
     ) -> None:
         self._config, self._recorder, self._metrics, self._work = config, recorder, metrics, work
         self._identity, self._has_led = new_identity(), False
+        self.contact: Callable[[str], Contact | None] = lambda _: None
         self._elector = self._new_elector(session, clock) if config.leader_election.leader_elect else None
 
     async def run(self) -> None:
@@ -60,6 +65,7 @@ class Leadership:
             on_started_leading=self._started_leading,
             on_stopped_leading=self._stopped_leading,
             on_new_leader=lambda identity: _LOG.info("leader: %s", identity),
+            contact=lambda: self.contact(self._identity),
             clock=clock,
         )
         self._metrics.watch_election(lambda: elector.slow_renewals)

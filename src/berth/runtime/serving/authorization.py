@@ -103,15 +103,21 @@ class Authorizer:
         return decision
 
     async def _decide(self, user: User, path: str, verb: str) -> Decision:
-        if ADMINISTRATORS in user.groups or path in self._exact or path.startswith(self._prefixes):
+        if path in self._exact or path.startswith(self._prefixes):
+            return Decision(allowed=True)
+        return await self.review(user, nonResourceAttributes={"path": path, "verb": verb})
+
+    async def review(self, user: User, **attributes: dict[str, str]) -> Decision:
+        """Decide about the *attributes* of a SubjectAccessReview. No path is open to all here.
+
+        Raises:
+            ReviewError: the API server could not be asked.
+        """
+        if ADMINISTRATORS in user.groups:
             return Decision(allowed=True)
         if (reviewer := self._reviewer) is None:
             return Decision(allowed=False)
-        spec: dict[str, Any] = {
-            "user": user.name,
-            "groups": list(user.groups),
-            "nonResourceAttributes": {"path": path, "verb": verb},
-        }
+        spec: dict[str, Any] = {"user": user.name, "groups": list(user.groups), **attributes}
         if user.uid:
             spec["uid"] = user.uid
         if user.extra:

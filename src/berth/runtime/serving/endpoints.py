@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Self
 
 from berth.config.options import RunOptions
@@ -18,6 +18,7 @@ from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.credentials import CredentialKeeper, CredentialSource, InCluster, choose_source
 from berth.kube.errors import CredentialsError
 from berth.kube.file_stamps import stamp
+from berth.kube.leases import Contact
 from berth.kube.rate_limit import TokenBucket
 from berth.kube.session import ApiSession
 from berth.metrics.auth_metrics import AuthMetrics
@@ -83,7 +84,7 @@ class Endpoints:
     ) -> None:
         self._listener, self._delegates = listener, delegates
         self._trust, self._tls = trust, tls
-        self._authenticator, self._authorizer = authenticator, authorizer
+        self._authenticator, self.authorizer = authenticator, authorizer
         self._pages: dict[str, PageHandler] = {}
         self._server: SecureServer | None = None
 
@@ -142,10 +143,13 @@ class Endpoints:
         host, port = self._listener.getsockname()[:2]
         return host, port
 
+    def contact(self, holder: str, scheduler_names: Iterable[str]) -> Contact:
+        return Contact(holder, self.address[1], self._tls.certificate_sha256, tuple(scheduler_names))
+
     async def start(self, pages: Mapping[str, PageHandler]) -> None:
         """Start serving these pages."""
         self.show(pages)
-        self._server = SecureServer(self._listener, self._tls, self._authenticator, self._authorizer, self._pages)
+        self._server = SecureServer(self._listener, self._tls, self._authenticator, self.authorizer, self._pages)
         await self._server.start()
 
     def show(self, pages: Mapping[str, PageHandler]) -> None:

@@ -12,6 +12,8 @@ import h11
 import msgspec
 from multidict import CIMultiDict
 
+from berth.runtime.serving.authentication import ANONYMOUS, User
+
 _HALF_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 TEXT = "text/plain; charset=utf-8"
 JSON = "application/json"
@@ -27,6 +29,7 @@ class Request(msgspec.Struct, frozen=True, kw_only=True):
         headers: by case-insensitive name; a repeated header keeps all values.
         tls: the TLS connection, with the client's certificate.
         body: of a PUT; empty for other methods.
+        user: set by the server, before it calls a page.
     """
 
     method: str
@@ -35,6 +38,7 @@ class Request(msgspec.Struct, frozen=True, kw_only=True):
     headers: CIMultiDict[str]
     tls: ssl.SSLObject | None
     body: bytes = b""
+    user: User = ANONYMOUS
 
     @classmethod
     def of(cls, head: h11.Request, tls: ssl.SSLObject | None, body: bytes) -> Request:

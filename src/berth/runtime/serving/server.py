@@ -75,7 +75,7 @@ class SecureServer:
         tls: the certificates.
         authenticator: determines the user of a request.
         authorizer: decides if the user may read the path.
-        pages: by exact path. As in kube-scheduler, each answers every method.
+        pages: by exact path, or as ``/folder/*``. As in kube-scheduler, each answers every method.
     """
 
     def __init__(
@@ -161,10 +161,10 @@ class SecureServer:
             return status_response(500, f"authorization failed: {error}")
         if not decision.allowed:
             return status_response(403, _refusal(user, path, verb, decision.reason))
-        page = self._pages.get(path)
+        page = self._pages.get(path) or self._pages.get(f"{path[: path.find('/', 1) + 1]}*")
         if page is None:
             return Response("404 page not found\n", 404, headers=NO_SNIFFING)
-        return await page(request)
+        return await page(structs.replace(request, user=user))
 
 
 def status_response(code: int, message: str) -> Response:

@@ -8,7 +8,9 @@ Source: k8s apiserver pkg/server/options/serving.go; pkg/server/dynamiccertifica
 
 from __future__ import annotations
 
+import base64
 import datetime as dt
+import hashlib
 import ipaddress
 import logging
 import ssl
@@ -213,6 +215,12 @@ class TlsKeeper:
             self._sources.append(_Source.read((certificate_file, key_file), names))
         self.context = self._new_context(self._sources)
         self._trust.subscribe(lambda _: self._follow_trust())
+
+    @property
+    def certificate_sha256(self) -> str:
+        """The digest of the certificate that clients get if they send no server name."""
+        encoded = self._sources[0].pair.certificate.partition(ssl.PEM_HEADER.encode())[2].partition(b"-")[0]
+        return hashlib.sha256(base64.b64decode(encoded)).hexdigest()
 
     async def run(self) -> None:
         """Follow the files until cancelled."""

@@ -1,0 +1,104 @@
+"""HTTPS requests to a pod, through the API server's port forwarding. No local port is opened.
+
+Each WebSocket message starts with a byte for its channel: 0 for data, 1 for errors. The first message of a channel only
+names the port.
+
+Source: k8s cri-streaming pkg/streaming/portforward/websocket.go.
+"""
+
+import hashlib
+import ssl
+from collections.abc import Callable
+from typing import Final, TypeVar
+
+import aiohttp
+import h11
+from msgspec.structs import replace
+
+from berth.kube.aiohttp_transport import AiohttpTransport
+from berth.kube.errors import KubeError
+from berth.kube.session import ApiSession, default_user_agent, usable_proxy
+from berth.kube.transport import HttpResponse, base_headers
+
+T = TypeVar("T")
+
+PROTOCOL: Final = "v4.channel.k8s.io"
+_DATA: Final = b"\0"
+_READ_BYTES: Final = 1 << 16
+
+
+class TunnelError(KubeError):
+    """The tunnel broke, or led to the wrong server."""
+
+
+async def get_from_pod(
+    session: ApiSession, pod_path: str, port: int, certificate_sha256: str, path: str
+) -> HttpResponse:
+    """GET *path* with the session's own credentials. The caller must trust the pod, and limit the time.
+
+    The token is sent only to the owner of the certificate, and only if there is no client certificate.
+
+    Raises:
+        ApiError: the API server refused the port forwarding.
+        KubeError: no complete response came.
+    """
+    server, credentials, agent = session.server, session.credentials, default_user_agent()
+    transport = AiohttpTransport(server, credentials, agent, usable_proxy(server, credentials))
+    try:
+        websocket = await transport.websocket(f"{pod_path}/portforward?ports={port}", PROTOCOL)
+        tunnel = _TlsTunnel(websocket, replace(credentials, verify=False).ssl_context())
+        if hashlib.sha256(await tunnel.handshake()).hexdigest() != certificate_sha256:
+            raise TunnelError(f"port {port} shows another certificate than expected, so no token was sent")
+        return await tunnel.get(path, base_headers(agent, "" if credentials.cert_pem else credentials.authorization))
+    except h11.ProtocolError:  # its text may quote the token
+        raise TunnelError(f"the exchange with port {port} is not valid HTTP") from None
+    except (aiohttp.ClientError, OSError) as error:
+        raise TunnelError(f"port {port}: {error}") from error
+    finally:
+        await transport.close()
+
+
+class _TlsTunnel:
+    def __init__(self, websocket: aiohttp.ClientWebSocketResponse, context: ssl.SSLContext) -> None:
+        self._websocket, self._incoming, self._outgoing = websocket, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing)
+        self._open_channels: set[bytes] = set()
+
+    async def handshake(self) -> bytes:
+        """Returns the server's certificate in DER. The server has proven that it has the key."""
+        await self._complete(self._tls.do_handshake)
+        return self._tls.getpeercert(binary_form=True) or b""
+
+    async def get(self, path: str, headers: dict[str, str]) -> HttpResponse:
+        http, status, body = h11.Connection(h11.CLIENT), 0, bytearray()
+        request = h11.Request(method="GET", target=path, headers=[("Host", "localhost"), *headers.items()])
+        self._tls.write(http.send(request))
+        while not isinstance(event := http.next_event(), h11.EndOfMessage):
+            if isinstance(event, h11.Response):
+                status = event.status_code
+            elif isinstance(event, h11.Data):
+                body += event.data
+            else:
+                http.receive_data(await self._complete(lambda: self._tls.read(_READ_BYTES)))
+        return HttpResponse(status, bytes(body), None)
+
+    async def _complete(self, operation: Callable[[], T]) -> T:
+        while True:
+            try:
+                return operation()
+            except ssl.SSLWantReadError:
+                if self._outgoing.pending:
+                    await self._websocket.send_bytes(_DATA + self._outgoing.read())
+                await self._receive()
+
+    async def _receive(self) -> None:
+        message = await self._websocket.receive()
+        if message.type is not aiohttp.WSMsgType.BINARY:
+            raise TunnelError("the connection was closed")
+        channel, data = message.data[:1], message.data[1:]
+        if channel not in self._open_channels:
+            self._open_channels.add(channel)
+        elif channel == _DATA:
+            self._incoming.write(data)
+        else:
+            raise TunnelError(data.decode("utf-8", "replace"))

@@ -1,0 +1,72 @@
+"""`TimeBudget`: the share of the scheduler's thread that all questions get together."""
+
+import asyncio
+from collections.abc import Callable, Generator
+from typing import Final, TypeVar, cast
+
+from berth.kube.clock import SYSTEM_CLOCK, Clock
+
+T = TypeVar("T")
+
+AT_ONCE_S: Final = 0.05
+SHARE: Final = 0.02
+IDLE_SHARE: Final = 0.25
+SLICE_S: Final = 0.002
+MOST_QUESTIONS: Final = 16
+_PATIENCE_S: Final = 10.0
+
+
+class OverBudgetError(Exception):
+    """Too many questions wait, or one has waited too long."""
+
+
+class TimeBudget:
+    """Questions take turns. A step that overruns its slice is paid for by a longer wait afterwards.
+
+    Args:
+        is_busy: True while pods are being scheduled or bound. At other times, questions get `IDLE_SHARE`.
+        clock: measures the slices.
+    """
+
+    def __init__(self, is_busy: Callable[[], bool], clock: Clock = SYSTEM_CLOCK) -> None:
+        self._is_busy, self._clock = is_busy, clock
+        self._left_s, self._filled_at_s = AT_ONCE_S, clock.monotonic()
+        self._turn, self._questions = asyncio.Lock(), 0
+
+    async def run(self, steps: Generator[object, None, T], patience_s: float = _PATIENCE_S) -> T:
+        """Run *steps* in slices, and return their value. The core handles events between the slices.
+
+        Raises:
+            OverBudgetError: see there.
+        """
+        if self._questions >= MOST_QUESTIONS:
+            raise OverBudgetError(f"{MOST_QUESTIONS} questions are waiting already")
+        self._questions += 1
+        try:
+            async with asyncio.timeout(patience_s):
+                while True:
+                    async with self._turn:
+                        await self._wait_for_time()
+                        self._slice(steps)
+        except StopIteration as end:
+            return cast("T", end.value)
+        except TimeoutError:
+            raise OverBudgetError(f"the time for questions did not suffice within {patience_s:g} s") from None
+        finally:
+            self._questions -= 1
+            steps.close()
+
+    async def _wait_for_time(self) -> None:
+        now_s = self._clock.monotonic()
+        self._left_s = min(AT_ONCE_S, self._left_s + (now_s - self._filled_at_s) * SHARE)
+        self._filled_at_s = now_s
+        await self._clock.sleep(max(0.0, -self._left_s / SHARE))
+
+    def _slice(self, steps: Generator[object, None, object]) -> None:
+        began_s = self._clock.monotonic()
+        try:
+            next(steps)
+            while self._clock.monotonic() < began_s + SLICE_S:
+                next(steps)
+        finally:
+            self._left_s -= (self._clock.monotonic() - began_s) * (1 if self._is_busy() else SHARE / IDLE_SHARE)
