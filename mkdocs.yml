@@ -48,6 +48,7 @@ nav:
       - groups.md
       - how-to/waiting-pods.md
       - how-to/monitor.md
+      - how-to/ask-the-leader.md
   - Extending:
       - extending/README.md
       - extending/tutorial.md

@@ -111,8 +111,8 @@ def medians(rounds: Sequence[Measurement]) -> dict[str, float]:
 def report(rounds: Mapping[str, Sequence[Measurement]]) -> str:
     """A row of medians per scheduler, the measured one first, and the row of their ratios."""
     of = {name: medians(figures) for name, figures in rounds.items()}
-    measured = next(iter(of))
-    ratios = {column: of[measured][column] / of[UPSTREAM][column] for column in COLUMNS}
+    measured, base = of
+    ratios = {column: of[measured][column] / of[base][column] for column in COLUMNS}
     header = "".join(f"{title:>14}" for title in COLUMNS.values())
     rows = [*(row(name, figures) for name, figures in of.items()), row("ratio", ratios, digits=2)]
     return "\n".join([f"{'':15}{header}", *rows])

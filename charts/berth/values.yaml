@@ -117,6 +117,9 @@ rbac:
   volumes: true  # write to PersistentVolumes and PersistentVolumeClaims
   devices: true  # write to ResourceClaims
   extraRules: []
+  # RBAC subjects that may ask the leader about the pods that they can get. They may forward ports to all pods of the
+  # release's namespace, so give Berth one of its own. In kube-system, that right is left out.
+  explainers: []
 
 metrics:
   # The account that Prometheus runs under; it gets the right to read /metrics.

@@ -39,6 +39,7 @@ OTHER: dict[str, Any] = {
     "config.profiles": [{"schedulerName": "other"}],
     "plugins.files": {"mine.py": "pass"},
     "extraArgs": ["--v=2"],
+    "rbac.explainers": [{"kind": "Group", "name": "developers"}],
 }
 """Alternative values for fields that accept only some values."""
 
@@ -184,3 +185,10 @@ def test_the_chart_passes_helm_lint() -> None:
 @pytest.mark.parametrize("file", RELEASES)
 def test_the_plain_manifests_match_the_chart(file: str) -> None:
     assert (HERE / file).read_text("utf-8") == rendered(file), "run: make manifests"
+
+
+@pytest.mark.parametrize(("namespace", "forwarding"), [("berth", ["berth"]), ("kube-system", [])])
+def test_explainers_never_forward_ports_in_kube_system(render: Any, namespace: str, forwarding: list[str]) -> None:
+    text = render({"mode": "replacement", "rbac": {"explainers": OTHER["rbac.explainers"]}}, namespace=namespace)
+    roles = [each for each in yaml.safe_load_all(text) if "pods/portforward" in str(each)]
+    assert [role["metadata"]["namespace"] for role in roles] == forwarding

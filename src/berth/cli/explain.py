@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.cli.invocation import called
+from berth.cli.leader_answers import explain_live, is_for_leader
 from berth.cli.named_pods import KINDS, Named, names_in, one_pod, parse_name, parse_selector, waiting_pods_of
 from berth.cli.repair_options import add_repair_options, search_options
 from berth.cli.source_options import add_world_options, config_for, exit_code_of, namespace_of, read_sources
@@ -62,13 +63,17 @@ def explain(arguments: Sequence[str]) -> int:
 def _run(args: Namespace) -> int:
     namespace, is_selected = namespace_of(args), parse_selector(args.selector)
     names, sources = _names_and_sources(args, namespace)
+    if is_for_leader(args, names, sources):
+        search_options(args)  # a bad flag must fail even if no copy is searched
+        print(_rendered(args, explain_live(args, names[0], lambda copy: _Answers(args, copy).about_one(names[0]))))
+        return 0
     manifests = [read_files(args.filename, namespace)] if args.filename else []
     names += [name for each in manifests for name in names_in(each, namespace)]
     key = f"{names[0].namespace}/{names[0].name}" if [each.kind for each in names] == ["Pod"] else ""
     answers = _Answers(args, joined([read_sources(args, sources, "" if manifests else key), *manifests]))
     found: Explanation | Overview
     if key:
-        found = answers.about_one(one_pod(answers.world, names[0]))
+        found = answers.about_one(names[0])
     elif names:
         found = answers.about_many(list(filter(is_selected, waiting_pods_of(answers.world, names))))
     else:
@@ -104,7 +109,8 @@ class _Answers:
         config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
         self._source = f"{snapshot.origin}; rules of {self.world.effective.row.minor}, {config} configuration"
 
-    def about_one(self, pod: Pod) -> Explanation:
+    def about_one(self, named: Named) -> Explanation:
+        pod = one_pod(self.world, named)
         return replace(self._completed(self._explained(pod), self._search.time_s), source=self._source)
 
     def about_many(self, pods: Sequence[Pod]) -> Overview:

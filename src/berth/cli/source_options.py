@@ -12,21 +12,27 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from berth.api.durations import Duration
+from berth.api.json_objects import items
 from berth.cli.flags import EarlyExit, parse_flags
+from berth.cli.leader_options import add_leader_options, leader_of, without_leader
 from berth.cluster.objects import Kind
 from berth.config.effective import EffectiveConfig
 from berth.config.faults import ConfigError
 from berth.config.load import ConfigFile
 from berth.config.options import RunOptions
+from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.config.versions import resolve_version
-from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig
+from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig, load_credentials
 from berth.kube.errors import CredentialsError, KubeError, TransportError
 from berth.kube.session import ApiSession
+from berth.records.lines import Header
 from berth.records.segments import is_recording
 from berth.runtime.config_loading import load_config, registry_of
 from berth.scheduling.scheduler import Scheduler
 from berth.sources.files import joined, read_source
+from berth.sources.leader import NoLeaderError
 from berth.sources.live import read_live
+from berth.sources.recorded import scheduler_facts
 from berth.worlds.loading import gates_in_use
 from berth.worlds.snapshot import InputError, Snapshot
 
@@ -47,6 +53,7 @@ def add_cluster_options(parser: ArgumentParser) -> None:
 
 def add_world_options(parser: ArgumentParser) -> None:
     add_cluster_options(parser)
+    add_leader_options(parser)
     add = add_scheduler_options(parser)
     add("--seed", type=int, metavar="NUMBER", help="breaks ties between equally good nodes")
     add("--at", default="", metavar="TIME", help="the moment in a recording, such as 10:31:07; default: its end")
@@ -114,7 +121,11 @@ def namespace_of(args: Namespace) -> str:
 
 @asynccontextmanager
 async def open_session(args: Namespace) -> AsyncIterator[ApiSession]:
-    keeper = await CredentialKeeper.open(_credential_source(args))
+    """The sessions of one command share their credentials, so that an exec plugin asks the user only once."""
+    source = _credential_source(args)
+    if "credentials" not in args:
+        args.credentials = await load_credentials(source)
+    keeper = CredentialKeeper(source, args.credentials)
     async with ApiSession(keeper, timeout_s=args.request_timeout or None) as session:
         yield session
 
@@ -135,9 +146,36 @@ def read_sources(args: Namespace, names: Sequence[str], pod: str = "") -> Snapsh
 async def _read_cluster(args: Namespace) -> Snapshot:
     async with open_session(args) as session:
         try:
-            return await read_live(session, _watched_by_plugins(args))
+            facts, kinds = await _leaders_facts(args, session)
+            listed = await read_live(session, (*kinds, *_watched_by_plugins(args)))
         except TransportError as error:
             raise InputError(f"API server {session.server}: {error}") from error
+    if facts.config is None:
+        return replace(listed, origin=listed.origin + facts.origin)
+    origin = f"{listed.origin}, for {facts.origin}"
+    return replace(facts, objects=listed.objects, now_s=listed.now_s, notes=listed.notes, origin=origin)
+
+
+async def _leaders_facts(args: Namespace, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:
+    """The rules of the running Berth, and the kinds that it watches. If they are unknown, the origin says why."""
+    if args.config:
+        return Snapshot(), ()
+    try:
+        leader = await leader_of(args, session)
+        header = await leader.read("/dump?only=header", Header)
+    except NoLeaderError as error:
+        return Snapshot(origin=without_leader(args, error)), ()
+    facts, profiles = scheduler_facts(header, leader.name), items(header.config, "profiles")
+    candidates = [facts]
+    if all(each.get("schedulerName") != DEFAULT_SCHEDULER_NAME for each in profiles):  # kube-scheduler runs beside it
+        both = {**header.config, "profiles": [*profiles, {"schedulerName": DEFAULT_SCHEDULER_NAME}]}
+        candidates.insert(0, replace(facts, config=both))  # this fails if the profiles sort the queue differently
+    for each in candidates:
+        try:
+            return each, _idle_scheduler(config_for(args, each)).kinds
+        except ConfigError as error:
+            reason = " ".join(str(error).split())
+    return Snapshot(origin=f" (without the leader's configuration, which may need --plugin-dir: {reason})"), ()
 
 
 def _watched_by_plugins(args: Namespace) -> list[Kind[Any]]:

@@ -24,7 +24,7 @@ from berth.kube.session import Api
 
 _LOG = logging.getLogger(__name__)
 
-CONTACT_ANNOTATION = "berth/leader"
+CONTACT_ANNOTATION = "berth.dev/leader"
 
 _JITTER_FACTOR = 1.2
 _RELEASED_DURATION_S = 1

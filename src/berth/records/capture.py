@@ -25,22 +25,10 @@ from berth.scheduling.scheduler import Scheduler
 def capture(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Iterator[Line]:
     """Call it between two events. It keeps references to immutable objects, so the result may be read much later."""
     parts, cluster = scheduler.parts, scheduler.parts.cluster
-    table, gates = cluster.table, parts.features.gates
-    kinds = {name: kind for kind in scheduler.kinds if (name := kind.name.lower()) in lines.KINDS}
-    header = Header(
-        v=lines.FORMAT_VERSION,
-        berth=__version__,
-        minor=minor,
-        seed=parts.settings.seed,
-        t=now_s,
-        config=recorded_config(scheduler.config, minor, gates),
-        gates={name: not spec.default for name, spec in gates.specs.items() if gates.enabled(name) != spec.default},
-        kinds=tuple(kinds),
-        gap=gap,
-    )
+    table, kinds = cluster.table, recorded_kinds(scheduler)
     reached = {group.key: group.reached_count for group in cluster.groups or ()}
     return chain(
-        (header, lines.RowsLine(*table.row_use())),
+        (header_of(scheduler, minor, now_s, gap), lines.RowsLine(*table.row_use())),
         [lines.NodeLine(row, table.node(row)) for row in table.zones.rows()],
         *[_objects(cluster, name, kind) for name, kind in kinds.items()],
         [AssumedLine(assumed=lines.ALLOCATION, object=each) for each in cluster.device_claims.pending_allocations()],
@@ -48,6 +36,26 @@ def capture(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Ite
         map(_placed_pod, cluster.placed_pods()),
         [nominated_line(cluster, name) for name in cluster.nominations.nodes()],
         (lines.StuckLine(stuck=tuple(cluster.preemptions.stuck)), lines.StateEnd(table.images.sizes_bytes(), reached)),
+    )
+
+
+def recorded_kinds(scheduler: Scheduler) -> dict[str, Kind[Any]]:
+    """Besides pods and nodes."""
+    return {name: kind for kind in scheduler.kinds if (name := kind.name.lower()) in lines.KINDS}
+
+
+def header_of(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Header:
+    gates = scheduler.parts.features.gates
+    return Header(
+        v=lines.FORMAT_VERSION,
+        berth=__version__,
+        minor=minor,
+        seed=scheduler.parts.settings.seed,
+        t=now_s,
+        config=recorded_config(scheduler.config, minor, gates),
+        gates={name: not spec.default for name, spec in gates.specs.items() if gates.enabled(name) != spec.default},
+        kinds=tuple(recorded_kinds(scheduler)),
+        gap=gap,
     )
 
 

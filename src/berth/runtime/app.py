@@ -12,6 +12,7 @@ import logging
 import os
 import resource
 import signal
+from importlib import import_module
 from pathlib import Path
 from typing import Final
 
@@ -42,7 +43,7 @@ from berth.runtime.logs import LogControl, RepeatedWarnings
 from berth.runtime.process import Process
 from berth.runtime.serving.endpoints import Endpoints
 from berth.runtime.serving.health import HealthEndpoint, scheduler_endpoints
-from berth.runtime.serving.messages import PageHandler
+from berth.runtime.serving.messages import PageHandler, Request, Response
 from berth.runtime.serving.pages import PageSources, ProcessStatus, health_pages, scheduler_pages
 from berth.runtime.start_errors import ServingError, StartError
 from berth.scheduling.scheduler import Scheduler
@@ -174,6 +175,21 @@ def _registry(options: RunOptions) -> MetricRegistry:
     )
 
 
+def _offer_questions(endpoints: Endpoints, process: Process, minor: str) -> None:
+    """The first authorized request imports the pages. That happens in a thread, so that scheduling goes on."""
+    answer: PageHandler | None = None
+
+    async def page(request: Request) -> Response:
+        nonlocal answer
+        if answer is None:
+            module = await asyncio.to_thread(import_module, "berth.runtime.serving.question_pages")
+            answer = answer or module.QuestionPages(process, endpoints.authorizer, minor).answer
+        return await answer(request)
+
+    endpoints.show({"/explain/*": page, "/dump": page})
+    process.leadership.contact = lambda holder: endpoints.contact(holder, process.scheduler.profiles)
+
+
 class _App:
     """Starts and stops the sessions, the HTTPS port, the scheduler and their background tasks."""
 
@@ -224,6 +240,7 @@ class _App:
             if endpoints is not None:
                 await endpoints.check()
                 endpoints.show(self._pages(effective, process, health))
+                _offer_questions(endpoints, process, effective.row.minor)
             await process.run(self._stop, [background])
         finally:
             await end(background)

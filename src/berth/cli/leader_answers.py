@@ -1,0 +1,87 @@
+"""Explains one live pod with the leader's help. The leader gives the facts, and a copy of the cluster the repairs."""
+
+import asyncio
+from argparse import Namespace
+from collections.abc import Callable
+from typing import Final
+from urllib.parse import quote
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.cli.leader_options import leader_of, without_leader
+from berth.cli.named_pods import Named
+from berth.cli.source_options import LIVE, open_session, read_sources
+from berth.explain.document import VERSION, Explanation
+from berth.kube.errors import ApiError, KubeError, TransportError
+from berth.sources.leader import NoLeaderError
+from berth.worlds.snapshot import InputError, Snapshot
+
+_WHAT_IFS: Final = ("filename", "config", "emulated_version", "feature_gates", "seed", "at")
+
+
+def is_for_leader(args: Namespace, names: list[Named], sources: list[str]) -> bool:
+    """The leader knows only existing pods, and only its own rules."""
+    is_what_if = any(getattr(args, flag) not in (None, [], "") for flag in _WHAT_IFS)
+    return [each.kind for each in names] == ["Pod"] and sources in ([], [LIVE]) and not (is_what_if or args.no_leader)
+
+
+def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Explanation]) -> Explanation:
+    """If the leader gives no answer, the source line says why.
+
+    Raises:
+        InputError: neither the leader nor the lists give an answer.
+    """
+    try:
+        told = asyncio.run(_ask(args, named))
+    except NoLeaderError as error:
+        return _from_lists(args, on_copy, without_leader(args, error))
+    if told.state != "waiting":
+        return told
+    try:
+        snapshot = read_sources(args, [LIVE])
+        copied = None if snapshot.config is None else on_copy(snapshot)
+    except (InputError, KubeError) as error:
+        return _with_own_repairs(args, named, told, str(error).partition(": ")[0])
+    if copied is None:
+        return _with_own_repairs(args, named, told, f"it would be from {snapshot.origin}")
+    if (copied.state, copied.message) != (told.state, told.message):
+        return _with_own_repairs(args, named, told, "it gives another result than the leader")
+    source = f"{told.source}; repairs were tried on a copy from the API server"
+    return replace(copied, queue=told.queue, nomination=told.nomination, group=told.group, source=source)
+
+
+def _from_lists(args: Namespace, on_copy: Callable[[Snapshot], Explanation], reason: str) -> Explanation:
+    try:
+        snapshot = read_sources(args, [LIVE])
+    except InputError as error:
+        raise InputError(f"{error}{reason}") from error
+    return on_copy(snapshot if snapshot.config is None else replace(snapshot, origin=snapshot.origin + reason))
+
+
+def _with_own_repairs(args: Namespace, named: Named, told: Explanation, no_copy: str) -> Explanation:
+    limits = [f"No copy of the cluster was searched: {no_copy}."]
+    try:
+        told = asyncio.run(_ask(args, named, "?repairs"))
+    except NoLeaderError as error:
+        limits.append(f"The leader searched for no repairs: {error}.")
+    return replace(told, limits=(*told.limits, *limits))
+
+
+async def _ask(args: Namespace, named: Named, query: str = "") -> Explanation:
+    """Sets ``--scheduler-name`` to that of the pod, so that the copy gets the same leader's configuration."""
+    namespace, name = quote(named.namespace, safe=""), quote(named.name, safe="")
+    async with open_session(args) as session:
+        try:
+            body = await session.request("GET", f"/api/v1/namespaces/{namespace}/pods/{name}")
+            args.scheduler_name = msgspec.json.decode(body, type=Pod).spec.scheduler_name
+        except TransportError as error:
+            raise InputError(f"API server {session.server}: {error}") from error
+        except (ApiError, msgspec.DecodeError) as error:  # the lists may have the pod, or a similar name
+            raise NoLeaderError(f"the pod cannot be read: {error}") from error
+        leader = await leader_of(args, session)
+        told = await leader.read(f"/explain/{namespace}/{name}{query}", Explanation)
+    if told.version != VERSION:
+        raise NoLeaderError(f"{leader.name} answers in version {told.version}, and this release reads {VERSION}")
+    return replace(told, source=f"the leader {leader.name}; {told.source}")

@@ -1,0 +1,34 @@
+"""The flags that choose the running scheduler."""
+
+import os
+from argparse import ArgumentParser, Namespace
+
+from berth.config.types import DEFAULT_SCHEDULER_NAME
+from berth.kube.session import ApiSession
+from berth.sources.leader import SYSTEM, Leader, NoLeaderError, NotInstalledError, find_leader
+
+
+def add_leader_options(parser: ArgumentParser) -> None:
+    add = parser.add_argument_group("the running Berth").add_argument
+    add(
+        "--leader-namespace",
+        default=os.environ.get("BERTH_LEADER_NAMESPACE") or SYSTEM,
+        metavar="NAME",
+        help=f"its namespace; a pod there gets your token. Default: $BERTH_LEADER_NAMESPACE, then {SYSTEM}",
+    )
+    add("--scheduler-name", default="", metavar="NAME", help="one of its profiles, if several Berths run there")
+    add("--no-leader", action="store_true", help="do not ask it; talk to the API server only")
+
+
+async def leader_of(args: Namespace, session: ApiSession) -> Leader:
+    """Raises `NoLeaderError`."""
+    if args.no_leader:
+        raise NoLeaderError("--no-leader was given")
+    return await find_leader(session, args.leader_namespace, args.scheduler_name)
+
+
+def without_leader(args: Namespace, error: NoLeaderError) -> str:
+    """The reason, as an addition to the name of a source. Empty if nothing suggests that there should be a leader."""
+    is_expected = args.leader_namespace != SYSTEM or args.scheduler_name not in ("", DEFAULT_SCHEDULER_NAME)
+    is_usual = args.no_leader or (isinstance(error, NotInstalledError) and not is_expected)
+    return "" if is_usual else f" (without the leader: {error})"

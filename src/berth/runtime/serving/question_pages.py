@@ -1,0 +1,127 @@
+"""The pages that ask the core: ``/explain/NAMESPACE/NAME`` and ``/dump``. The first request imports this module."""
+
+from collections.abc import Callable, Generator
+from functools import partial
+from itertools import islice
+from typing import Final
+
+import msgspec
+
+from berth.api.pod import Pod
+from berth.cluster.kinds import NODE, POD
+from berth.explain.document import Explanation
+from berth.explain.explanation import explain
+from berth.explain.words import Viewer
+from berth.framework.unfinished import Progress, Unfinished
+from berth.records.capture import capture, header_of, recorded_kinds
+from berth.records.encoding import LineEncoder
+from berth.records.segments import compress
+from berth.repairs.own_changes import own_repairs
+from berth.runtime.process import Process
+from berth.runtime.serving.authorization import Authorizer
+from berth.runtime.serving.callers import Caller, MissingRightError
+from berth.runtime.serving.delegation import ReviewError
+from berth.runtime.serving.messages import JSON, Request, Response
+from berth.runtime.serving.server import NO_SNIFFING, status_response
+from berth.runtime.serving.time_budget import OverBudgetError, TimeBudget
+from berth.scheduling.scheduler import Scheduler
+
+_DUMP_PATIENCE_S: Final = 50.0  # the connection ends after a minute
+_FRAME_BYTES: Final = 256 << 10
+_MOST_NAMESPACES: Final = 20  # each costs a review; further ones stay hidden
+
+
+class QuestionPages:
+    """The server has checked the right to the path. Each page checks the rights to its content."""
+
+    def __init__(self, process: Process, authorizer: Authorizer, minor: str) -> None:
+        self._process, self._scheduler, self._authorizer, self._minor = process, process.scheduler, authorizer, minor
+        self._budget = TimeBudget(lambda: self._scheduler.has_work or bool(self._scheduler.parts.tasks.binding_writes))
+
+    async def answer(self, request: Request) -> Response:
+        if request.method != "GET":
+            return status_response(405, f"want GET, got {request.method}")
+        if not (self._process.leadership.is_leader() and self._process.informers.synced):
+            return status_response(503, "this replica does not lead, or has not read the cluster yet")
+        page = {"explain": self._explain, "dump": self._dump}[request.path.split("/")[1]]
+        try:
+            return await page(request, Caller(self._authorizer, request.user))
+        except MissingRightError as error:
+            return status_response(403, f"forbidden: {error}")
+        except ReviewError as error:
+            return status_response(500, f"authorization failed: {error}")
+        except OverBudgetError as error:
+            return Response(status_response(429, str(error)).body, 429, JSON, {**NO_SNIFFING, "Retry-After": "5"})
+
+    async def _explain(self, request: Request, caller: Caller) -> Response:
+        namespace, _, name = request.path.removeprefix("/explain/").partition("/")
+        if not (namespace and name):
+            return status_response(404, "want /explain/NAMESPACE/NAME")
+        await caller.require("get", [POD], namespace)
+        sees_all, visible = await caller.may("list", POD), {namespace: True}
+        viewer = Viewer(lambda each: sees_all or visible.setdefault(each, False), await caller.may("list", NODE))
+        find_pod = partial(self._process.informers.pods.store.get, (namespace, name))
+        steps = partial(explanation_steps, self._scheduler, find_pod, viewer, with_repairs="repairs" in request.query)
+        found = await self._budget.run(steps())
+        mentioned = list(islice(visible, 1, 1 + _MOST_NAMESPACES))
+        if allowed := {each: True for each in mentioned if await caller.may("list", POD, each)}:
+            visible.update(allowed)
+            found = await self._budget.run(steps())
+        if found is None:
+            return status_response(404, f'no pending or running pod "{name}" in the namespace "{namespace}"')
+        found = msgspec.structs.replace(found, source=f"rules of {self._minor}, its own configuration")
+        return Response(msgspec.json.encode(found), content_type=JSON, headers=NO_SNIFFING)
+
+    async def _dump(self, request: Request, caller: Caller) -> Response:
+        await caller.require_path("/configz")
+        scheduler, only_header = self._scheduler, request.query.get("only") == ["header"]
+        kinds = recorded_kinds(scheduler)
+        await caller.require("list", () if only_header else (POD, NODE, *kinds.values()))
+
+        def steps() -> Generator[None, None, Response]:
+            if only_header:
+                header = header_of(scheduler, self._minor, scheduler.parts.tasks.now_s)
+                return Response(LineEncoder().encode(header), content_type=JSON, headers=NO_SNIFFING)
+            if recorded_kinds(scheduler) != kinds:
+                return status_response(503, "the configuration has changed since the rights were checked; ask again")
+            body = yield from dump_steps(scheduler, self._minor)
+            return Response(body, content_type="application/zstd", headers=NO_SNIFFING)
+
+        return await self._budget.run(steps(), _DUMP_PATIENCE_S)
+
+
+def explanation_steps(
+    scheduler: Scheduler, find_pod: Callable[[], Pod | None], viewer: Viewer, *, with_repairs: bool
+) -> Generator[None, None, Explanation | None]:
+    """The document is built in one step, so it shows one moment. Returns None if the pod is gone.
+
+    If the pod or its message changes during the search for repairs, all is repeated. The caller limits the time.
+    """
+    questions = scheduler.questions()
+    questions.progress = Progress((), {})
+    while pod := find_pod():
+        try:
+            before = explain(questions, pod, viewer=viewer)
+            if not with_repairs or before.state != "waiting" or not before.nodes or before.because.kind == "preemption":
+                return before
+            repairs, searched = yield from own_repairs(questions, pod, sees_nodes=viewer.sees_nodes)
+            if find_pod() is pod:
+                after = explain(questions, pod, repairs=repairs, searched=searched, viewer=viewer)
+                if (after.state, after.message) == (before.state, before.message):
+                    return after
+            yield
+        except Unfinished as unfinished:
+            yield from unfinished.steps
+    return None
+
+
+def dump_steps(scheduler: Scheduler, minor: str) -> Generator[None, None, bytes]:
+    """The dump shows the moment of the first step."""
+    encoder, frames, text = LineEncoder(), list[bytes](), bytearray()
+    for line in capture(scheduler, minor, scheduler.parts.tasks.now_s):
+        if len(text) >= _FRAME_BYTES:
+            frames.append(compress(bytes(text)))
+            text.clear()
+        text += encoder.encode(line)
+        yield
+    return b"".join([*frames, compress(bytes(text))])
