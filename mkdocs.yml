@@ -76,6 +76,7 @@ nav:
       - reference/configuration.md
       - reference/flags.md
       - reference/chart.md
+      - reference/sources.md
       - Plugins:
           - plugins/README.md
           - plugins/SchedulingGates.md

@@ -10,7 +10,7 @@ from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene
 from testkit.servers.client import collection_path, object_path
 from testkit.servers.clusters import RealCluster
-from testkit.worlds import ended, waiting, world_of
+from testkit.worlds import a_workload, ended, waiting, world_of
 
 from berth.api.pod import Pod
 from berth.cli.source_options import add_world_options, read_sources
@@ -91,3 +91,24 @@ def test_a_manifest_is_admitted_as_by_the_api_server(real_cluster: RealCluster) 
         assert facts(world_of(pod, *rules).waiting()[0]) == facts(decoded(real, Pod))
     for each in rules[1:]:
         real_cluster.api.delete(object_path(each))
+
+
+def test_the_same_manifest_again_starts_no_rollout(real_cluster: RealCluster) -> None:
+    container = {
+        "name": "c",
+        "image": "i",
+        "args": [],
+        "env": [
+            {"name": "A", "value": ""},
+            {"name": "B", "valueFrom": {"resourceFieldRef": {"resource": "limits.cpu"}}},
+        ],
+        "livenessProbe": {"grpc": {"port": 80}, "initialDelaySeconds": 0},
+        "lifecycle": {"preStop": {"httpGet": {"port": 80}}},
+    }
+    volume = {"name": "v", "downwardAPI": {"items": [{"path": "p", "fieldRef": {"fieldPath": "metadata.labels"}}]}}
+    empty = {"schedulerName": "", "nodeSelector": {}, "affinity": {}, "terminationGracePeriodSeconds": 0}
+    manifest = a_workload(
+        "Deployment", "app", replicas=0, pod={"containers": [container], "volumes": [volume], **empty}
+    )
+    real = real_cluster.api.post(collection_path(manifest), manifest, {"dryRun": "All"})
+    assert world_of(real, manifest).all("Deployment")[0]["spec"] == real["spec"]

@@ -1,5 +1,5 @@
 import pytest
-from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.worlds import a_workload, ended, waiting
 
 from berth.testing import a_node, an_object
@@ -48,3 +48,13 @@ def test_volumes_are_provisioned_and_an_ephemeral_one_goes_with_its_pod() -> Non
                 "data-db-0",
                 "data-db-1",
             ]
+
+
+def test_a_hopeless_search_for_devices_ends_at_its_time_limit() -> None:
+    devices, claim = a_slice("n1", *(f"gpu-{number}" for number in range(30))), a_device_claim("c", count=16)
+    for number, device in enumerate(devices["spec"]["devices"]):
+        device["attributes"] = {"a.b/card": {"int": number % 15}}
+    claim["spec"]["devices"]["constraints"] = [{"distinctAttribute": "a.b/card"}]
+    config = {"profiles": [{"pluginConfig": [{"name": "DynamicResources", "args": {"filterTimeout": "20ms"}}]}]}
+    world = ended(a_node(), a_device_class(), devices, claim, a_pod_with("p", "c"), config=config)
+    assert "timed out" in world.waiting()[0].status.conditions[0].message

@@ -64,3 +64,10 @@ def test_the_pods_of_a_job_take_turns() -> None:
 def test_pods_that_admission_refuses_get_one_note() -> None:
     world = ended(a_workload("ReplicaSet", "app", replicas=3, pod={"priorityClassName": "high"}))
     assert world.notes == ["ReplicaSet default/app cannot create a Pod: no PriorityClass with name high was found."]
+
+
+@pytest.mark.parametrize(
+    "workload", [a_workload("Job", "j", manualSelector=True), a_workload("Deployment", "d", replicas=10**9)]
+)
+def test_a_workload_that_would_create_pods_without_end_is_not_played(workload: JsonObject) -> None:
+    assert "is not played" in ended(workload).notes[0]

@@ -1,6 +1,8 @@
 """The flags that all commands with sources share, and the sources and configurations that they name."""
 
 import asyncio
+import gc
+import logging
 import os
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
@@ -28,6 +30,7 @@ from berth.kube.session import ApiSession
 from berth.records.lines import Header
 from berth.records.segments import is_recording
 from berth.runtime.config_loading import load_config, registry_of
+from berth.runtime.garbage_collection import COLLECT_AFTER
 from berth.scheduling.scheduler import Scheduler
 from berth.sources.files import joined, read_source
 from berth.sources.leader import NoLeaderError
@@ -83,6 +86,8 @@ def seconds(text: str) -> float:
 
 def exit_code_of(command: Callable[[], int]) -> int:
     """Run *command*. For bad input, print the error and return 1."""
+    gc.set_threshold(*COLLECT_AFTER)
+    logging.getLogger("berth.log_lines").addHandler(logging.NullHandler())  # the answer has each pod's message
     try:
         code = command()
         sys.stdout.flush()

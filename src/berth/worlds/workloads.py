@@ -5,6 +5,7 @@ and other hashes of templates would start rollouts. A lost pod of an idle worklo
 which also keeps the changes of webhooks.
 """
 
+import math
 from datetime import datetime
 from typing import Final
 
@@ -14,6 +15,7 @@ from berth.apiserver.storage.controller_writes import write_step
 from berth.apiserver.storage.topology import topology_labels
 from berth.controllers import daemon_set
 from berth.controllers.controllers import Controllers, ReconcileError
+from berth.controllers.disruption_budget import covers
 from berth.controllers.plan import Plan
 from berth.controllers.pods import is_terminating
 from berth.controllers.state import ControllerCache, controller_of
@@ -22,6 +24,7 @@ from berth.worlds.world_server import ROLLED_OUT, WorldServer
 
 PLAYED: Final = ROLLED_OUT | {"Job"}
 _ONE_AT_A_TIME: Final = ("StatefulSet", "DaemonSet")  # their replacement waits until the old pod is gone
+_MOST_PODS: Final = 150_000  # the limit for which Kubernetes is designed
 _KEPT_METADATA: Final = ("name", "generateName", "namespace", "labels", "annotations", "ownerReferences")
 
 
@@ -66,6 +69,9 @@ class WorldControllers(Controllers):
 
     def reconcile(self, kind: str, obj: JsonObject, now: datetime) -> Plan:
         if kind in ("CronJob", "Namespace") or (kind in PLAYED and self._is_idle(kind, obj)):
+            return Plan(kind, obj, self.state, now)
+        if kind in PLAYED and (fault := _endless(obj)):
+            self._server.note(f"{title_of(obj)} is not played: {fault}.")
             return Plan(kind, obj, self.state, now)
         loaded = self._loaded.get(obj["metadata"]["uid"])
         if loaded and kind in _ONE_AT_A_TIME and loaded["spec"]["template"] == obj["spec"]["template"]:
@@ -153,6 +159,15 @@ class WorldControllers(Controllers):
                     rule = error.message.partition(": ")[2] or error.message
                     server.note(f"{title_of(plan.obj)} cannot {step.verb} a {step.kind}: {rule}.")
                     return
+
+
+def _endless(workload: JsonObject) -> str:
+    """The reason why its controller would not stop creating pods, or an empty text."""
+    spec = workload["spec"]
+    if not covers(workload)({"metadata": section(spec["template"], "metadata")}):
+        return "spec.selector does not match the labels of its template"
+    count = spec.get("replicas") or min(spec.get("parallelism", 0), spec.get("completions", math.inf))
+    return f"it wants {count} pods, and a cluster holds {_MOST_PODS} at most" if count > _MOST_PODS else ""
 
 
 def _annotations(obj: JsonObject) -> JsonObject:

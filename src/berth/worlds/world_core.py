@@ -2,6 +2,8 @@
 
 from collections import deque
 from collections.abc import Iterator, Mapping
+from functools import partial
+from itertools import count
 from typing import Final
 
 from msgspec.structs import replace
@@ -25,8 +27,9 @@ from berth.worlds.world_server import WorldServer, naming
 
 _NO_VERBS: Final = dict.fromkeys(("filter_verb", "preempt_verb", "prioritize_verb", "bind_verb"), "")
 _NOT_RUN: Final = ("run", "pre_bind", "bind")
+_LOOK_S: Final = 2**-17  # about one step of a search for devices; its multiples are exact
 _LONGEST_BINDING_S: Final = 901.0  # the limit of a wait in Permit
-_LONGEST_RETRY_S: Final = 121.0  # the longest rest of a group
+_LONGEST_REST_S: Final = 120.0  # of a group
 
 
 def limits_of(effective: EffectiveConfig) -> Iterator[str]:
@@ -37,6 +40,13 @@ def limits_of(effective: EffectiveConfig) -> Iterator[str]:
     for name, plugin in effective.user_plugins.items():
         if name in enabled and (methods := [each for each in _NOT_RUN if hasattr(plugin.cls, each)]):
             yield f"The plugin {name} ran without its {' and '.join(methods)}, so it may decide otherwise in a cluster."
+
+
+class _StepCounter(Observer):
+    """Its stopwatch counts the looks at it. So the time limits of searches hold, and are the same on each machine."""
+
+    def __init__(self) -> None:
+        self.stopwatch = partial(next, count(0.0, _LOOK_S))
 
 
 class WorldCore:
@@ -55,7 +65,7 @@ class WorldCore:
             effective.features,
             SchedulerSettings(seed=seed),
             registry={**IN_TREE, **effective.user_plugins},
-            observer=observer,
+            observer=observer or _StepCounter(),
             cluster=self.cluster,
         )
         self.answers: deque[Answered] = deque()
@@ -97,13 +107,12 @@ class WorldCore:
         """The time within which the core may place a pod without any further event."""
         if self.has_tasks:
             return _LONGEST_BINDING_S
-        counts = self.scheduler.counts()
-        retries = any(each.get(place) for each in (counts.queue, counts.groups) for place in ("active", "backoff"))
         if self.cluster.unscheduled and self.cluster.nominations:
-            return KEPT_S + _LONGEST_RETRY_S
-        if retries:
-            return _LONGEST_RETRY_S + self.scheduler.config.pod_max_backoff_seconds
-        return 0.0
+            return KEPT_S + _LONGEST_REST_S
+        counts, backoff_s = self.scheduler.counts(), self.scheduler.config.pod_max_backoff_seconds + 1.0
+        if counts.groups.get("active") or counts.groups.get("backoff"):
+            return _LONGEST_REST_S + backoff_s
+        return backoff_s if counts.queue["active"] or counts.queue["backoff"] else 0.0
 
 
 def queue_order(pod: Entry) -> int:

@@ -17,8 +17,9 @@ from berth.api.json_objects import JsonObject, items, merge_patch, replaced, rfc
 from berth.api.quantity import QuantityError
 from berth.api.selectors import SelectorError
 from berth.apiserver.kinds.catalogue import built_in
-from berth.apiserver.kinds.conform import MismatchError, conformed
+from berth.apiserver.kinds.conform import MismatchError, conformed, without_empty_fields
 from berth.apiserver.kinds.errors import StatusError
+from berth.apiserver.kinds.fields import message_of
 from berth.apiserver.kinds.served_resources import ServedResource
 from berth.apiserver.storage.admission import DefaultAdmission
 from berth.apiserver.storage.object_registry import ObjectRegistry
@@ -159,9 +160,10 @@ class WorldServer:
 
     def checked(self, obj: JsonObject) -> JsonObject:
         """A copy with the right types and canonical quantities. An unknown field of a manifest gets a note."""
-        body, unknown = conformed(
-            self.resource_of(obj), without_nulls(msgspec.json.decode(encode(without(obj, "apiVersion", "kind"))))
-        )
+        resource, copy = self.resource_of(obj), msgspec.json.decode(encode(without(obj, "apiVersion", "kind")))
+        body, unknown = conformed(resource, without_nulls(copy))
+        if known := message_of(resource):
+            body = without_empty_fields(known, body)
         if unknown and not obj["metadata"].get("uid"):
             self.note(f"{title_of(obj)}: unknown fields are ignored: {', '.join(unknown)}.")
         return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **body}

@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from datetime import datetime
+from functools import partial
 from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, parse_time, rfc3339, rfc3339_micro, without
@@ -73,6 +74,19 @@ def conformed(resource: ServedResource, obj: JsonObject, old: JsonObject | None 
         text = f'{resource.kind} in version "{resource.version}" cannot be handled as a {resource.kind}: {error}'
         raise errors.bad_request(text) from error
     return result, unknown
+
+
+def without_empty_fields(known: Message, obj: JsonObject) -> JsonObject:
+    """Drop the fields of a normalized object that Go cannot tell from absent ones, such as `schedulerName: ""`."""
+    result: JsonObject = {}
+    for name, value in obj.items():
+        field = known.fields[name]
+        if value and field.is_message and not field.mapped:
+            inner = partial(without_empty_fields, message(field.kind))
+            result[name] = list(map(inner, value)) if field.repeated else inner(value)
+        elif value or field.always or field.pointer or (field.is_message and not (field.repeated or field.mapped)):
+            result[name] = value
+    return result
 
 
 def zero(kind: Message) -> JsonObject:

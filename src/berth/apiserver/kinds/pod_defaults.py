@@ -65,14 +65,28 @@ def _complete_container(container: JsonObject) -> None:
         if probe := section(container, name):
             _complete_probe(probe)
     for variable in items(container, "env"):
-        if reference := section(section(variable, "valueFrom"), "fieldRef"):
-            reference.setdefault("apiVersion", "v1")
+        _complete_field_reference(section(variable, "valueFrom"))
+    for hook in ("postStart", "preStop"):
+        _complete_action(section(section(container, "lifecycle"), hook))
+
+
+def _complete_field_reference(source: JsonObject) -> None:
+    if reference := section(source, "fieldRef"):
+        reference.setdefault("apiVersion", "v1")
+    if reference := section(source, "resourceFieldRef"):
+        reference.setdefault("divisor", "0")
 
 
 def _complete_probe(probe: JsonObject) -> None:
     for name, value in (("timeoutSeconds", 1), ("periodSeconds", 10), ("successThreshold", 1), ("failureThreshold", 3)):
         probe[name] = probe.get(name) or value
-    if action := probe.get("httpGet"):
+    _complete_action(probe)
+
+
+def _complete_action(handler: JsonObject) -> None:
+    if action := handler.get("grpc"):
+        action["service"] = action.get("service") or ""
+    if action := handler.get("httpGet"):
         action.setdefault("path", "/")
         action.setdefault("scheme", "HTTP")
 
@@ -83,7 +97,9 @@ def _complete_volume(volume: JsonObject) -> None:
     for name in _FILE_VOLUMES:
         if name in volume:
             volume[name].setdefault("defaultMode", _FILE_MODE)
-    for source in items(section(volume, "projected"), "sources"):
+    for source in (volume, *items(section(volume, "projected"), "sources")):
+        for file in items(section(source, "downwardAPI"), "items"):
+            _complete_field_reference(file)
         if token := source.get("serviceAccountToken"):
             token.setdefault("expirationSeconds", _TOKEN_LIFE_S)
     if (path := volume.get("hostPath")) is not None:

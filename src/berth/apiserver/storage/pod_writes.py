@@ -130,7 +130,7 @@ def _needs_no_budget(pod: JsonObject) -> bool:
 
 def _is_ready(pod: JsonObject) -> bool:
     conditions = items(section(pod, "status"), "conditions")
-    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
+    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions)
 
 
 def _may_evict_unhealthy(budget: JsonObject) -> bool:
