@@ -2,13 +2,12 @@
 
 import json
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 from e2e.scenarios.cluster import SYSTEM, condition, until
 from e2e.scenarios.installations import Installation, hostname
 from e2e.scenarios.workloads import Workloads, container
+from testkit.servers.scheduler import COMMAND
 
 
 @pytest.mark.expects("^large: FailedScheduling")
@@ -18,16 +17,7 @@ def test_the_leader_explains_a_waiting_pod(berth: Installation, work: Workloads)
 
     create("large", 1_000_000)
     message = until("it was tried", lambda: condition(work.get("pod", "large")[0], "PodScheduled").get("message"))
-    command = [
-        str(Path(sys.executable).with_name("berth")),
-        "explain",
-        "large",
-        "-n",
-        work.namespace,
-        "--all",
-        "-ojson",
-    ]
-    found = json.loads(subprocess.check_output(command))
+    found = json.loads(subprocess.check_output([COMMAND, "explain", "large", "-n", work.namespace, "--all", "-ojson"]))
     assert found["source"].startswith(f"the leader {SYSTEM}/{hostname(berth.leader())}; ")
     assert found["source"].endswith("on a copy from the API server"), found["limits"]
     assert found["message"] == message

@@ -40,6 +40,8 @@ def forwarding_kubelet(name: str, forwarded: list[str]) -> Iterator[JsonObject]:
 
 
 async def _forward(forwarded: list[str], request: web.BaseRequest) -> web.WebSocketResponse:
+    if request.headers["Accept"] != "*/*":
+        raise web.HTTPNotAcceptable
     forwarded.append(request.path.removeprefix("/portForward/"))
     websocket, port = web.WebSocketResponse(protocols=[PROTOCOL]), int(request.query["port"])
     await websocket.prepare(request)

@@ -86,9 +86,11 @@ class AiohttpTransport:
             ApiError: the server refused it. aiohttp does not keep the server's message.
             TransportError: no response came.
         """
-        url = URL(self._server + path, encoded=True)
+        url, accept = URL(self._server + path, encoded=True), {"Accept": "*/*"}  # a kubelet refuses JSON here
         try:
-            return await self._http.ws_connect(url, protocols=[protocol], server_hostname=self._server_hostname)
+            return await self._http.ws_connect(
+                url, protocols=[protocol], headers=accept, server_hostname=self._server_hostname
+            )
         except aiohttp.WSServerHandshakeError as error:
             raise error_from_response(error.status, f"GET {url.path}".encode()) from error
         except (aiohttp.ClientError, TimeoutError, OSError) as error:

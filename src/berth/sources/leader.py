@@ -63,6 +63,8 @@ class Leader(msgspec.Struct, frozen=True):
             raise NoLeaderError(f"you may not get and create pods/portforward in {self.namespace}") from None
         except NotFoundError:
             raise NoLeaderError(f"there is no pod {self.name}; see --leader-namespace") from None
+        except ApiError as error:
+            raise NoLeaderError(f"port forwarding to {self.name} failed: {error}") from error
         except KubeError as error:
             hint = ", or does not accept your client certificate" if self.session.credentials.cert_pem else ""
             raise NoLeaderError(f"{self.name} cannot be reached{hint}: {error}") from error

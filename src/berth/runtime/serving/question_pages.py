@@ -12,7 +12,7 @@ from berth.cluster.kinds import NODE, POD
 from berth.explain.document import Explanation
 from berth.explain.explanation import explain
 from berth.explain.words import Viewer
-from berth.framework.unfinished import Progress, Unfinished
+from berth.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.records.capture import capture, header_of, recorded_kinds
 from berth.records.encoding import LineEncoder
 from berth.records.segments import compress
@@ -28,6 +28,7 @@ from berth.scheduling.scheduler import Scheduler
 
 _DUMP_PATIENCE_S: Final = 50.0  # the connection ends after a minute
 _FRAME_BYTES: Final = 256 << 10
+_CUT_SHORT: Final = "A search for devices reached its time limit, so some nodes may be judged wrongly."
 _MOST_NAMESPACES: Final = 20  # each costs a review; further ones stay hidden
 
 
@@ -98,10 +99,12 @@ def explanation_steps(
     If the pod or its message changes during the search for repairs, all is repeated. The caller limits the time.
     """
     questions = scheduler.questions()
-    questions.progress = Progress((), {})
+    questions.progress = progress = Progress((), {})
     while pod := find_pod():
         try:
             before = explain(questions, pod, viewer=viewer)
+            if CUT_SHORT in progress.kept:
+                return msgspec.structs.replace(before, limits=(*before.limits, _CUT_SHORT))
             if not with_repairs or before.state != "waiting" or not before.nodes or before.because.kind == "preemption":
                 return before
             repairs, searched = yield from own_repairs(questions, pod, sees_nodes=viewer.sees_nodes)
