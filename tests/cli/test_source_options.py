@@ -55,7 +55,9 @@ def test_bad_input_ends_with_an_error(
 
 @pytest.mark.parametrize("version", ["1.36", "1.37"])
 def test_a_pod_group_switches_its_gates_on(version: str) -> None:
-    snapshot = Snapshot([a_pod_group(min_count=2), *map(manifest_of, (a_node(), a_pod(group="job")))], version=version)
+    snapshot = Snapshot(
+        [a_pod_group(min_count=2), manifest_of(a_node()), manifest_of(a_pod(group="job"))], version=version
+    )
     world = ClusterWorld(snapshot, config_for(flags(), snapshot))
     world.run()
     assert len(world.waiting()) == 1

@@ -78,6 +78,8 @@ def test_a_custom_workload_gets_a_note(tmp_path: Path) -> None:
         ("NAME READY\nweb 1/1\n", "1: want a Kubernetes object, as from kubectl get -o yaml"),
         ("a: b\nc: {{ .Values.c }}\n", "2: not valid YAML.*helm template"),
         ('{"kind":\n"List", "items": [}', "2: not valid YAML or JSON"),
+        ("", " .*empty"),
+        ("a:\n\tb: c", "2: .*not tabs"),
         (HELM_TEST * 2, "5: .*want a line with --- between"),
         (TEXT.replace("Pod", "pod"), "1: v1 has no kind pod: want Pod of v1"),
         ("kind: KubeSchedulerConfiguration", "1: .*--config"),

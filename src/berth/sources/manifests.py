@@ -19,6 +19,11 @@ from berth.worlds.snapshot import InputError, title_of
 _BUILT_IN: Final = {(each.group, each.kind): each for each in built_in(MINORS[-1], pod_groups=True)}
 _SPACE: Final = re.compile(r"\s*")
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+_HINTS: Final = {
+    "{{": "render a chart with helm template first",
+    "\t": "indent with spaces, not tabs",
+    "```": "remove the Markdown fence",
+}
 _UNREAD: Final = frozenset({"Event", "Binding", "CustomResourceDefinition"})
 
 
@@ -125,6 +130,8 @@ def _text(data: bytes, name: str) -> str:
     """PowerShell redirects output as UTF-16. Other encodings differ from UTF-8 only in comments and annotations."""
     is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     text = data.decode("utf-16" if is_wide else "utf-8", "replace").replace("\ufeff", "")
+    if not text.strip():
+        raise InputError(f"{name}: want YAML or JSON, but it is empty; the command that wrote it may have failed")
     if "\0" in text:
         raise InputError(f"{name}: want YAML or JSON, got binary data; unpack an archive first")
     return text
@@ -142,7 +149,8 @@ def _documents(text: str, name: str) -> Iterator[tuple[int, Any, Mapping[int, in
             yield line, value, reader.lines
     except yaml.MarkedYAMLError as error:
         line = error.problem_mark.line + 1 if error.problem_mark else 1
-        hint = "; render a chart with helm template first" if "{{" in "".join(text.split("\n")[line - 1 : line]) else ""
+        faulty = "".join(text.split("\n")[line - 1 : line])
+        hint = next((f"; {words}" for sign, words in _HINTS.items() if sign in faulty), "")
         raise InputError(f"{name}:{line}: not valid YAML or JSON: {error.problem}{hint}") from error
     except yaml.YAMLError as error:
         raise InputError(f"{name}: not valid YAML or JSON: {str(error).splitlines()[0]}") from error

@@ -20,7 +20,7 @@ from berth.worlds.snapshot import Snapshot
 from berth.worlds.workloads import PLAYED
 from berth.worlds.world_server import ROLLED_OUT, WorldServer, naming
 
-_STRUCTS: Final = {"Pod": Pod, "Node": Node}
+_STRUCTS: Final[dict[str, type[Pod | Node]]] = {"Pod": Pod, "Node": Node}
 _NAMED: Final = 3  # objects in a note
 # Admission reads the first kinds. Then come all kinds without pods, at 1.
 _ORDER: Final = {
