@@ -29,7 +29,7 @@ def tape() -> Tape:
     tape = Tape(world.scheduler)
     for number, pod in enumerate(pods):
         world.run(1)
-        world.recreate({**pod, "metadata": {**pod["metadata"], "ownerReferences": []}})
+        world.put(world.take_off({**pod, "metadata": {**pod["metadata"], "ownerReferences": []}}))
         if number == 9:
             tape.cut()
     world.run(1)

@@ -70,7 +70,7 @@ CHANGES = {
     "a new node": lambda world: world.add_node(world.all("Node")[0], "new"),
     "a lost node": lambda world: world.remove(world.all("Node")[0]),
     "a deleted DaemonSet": lambda world: world.delete(world.all("DaemonSet")[0]),
-    "a pod that comes again": lambda world: world.recreate(pod(world, "web-3")),
+    "a pod that comes again": lambda world: world.put(world.take_off(pod(world, "web-3"))),
     "fewer replicas": lambda world: world.put(replaced(world.all("ReplicaSet")[0], ("spec", "replicas"), 3)),
 }
 

@@ -159,12 +159,8 @@ class ClusterWorld:
                 self._core.inform(pods, old, None)
             return self._server.put(self._cordoned_if_joining(obj))
 
-    def recreate(self, pod: JsonObject) -> JsonObject:
-        """Make *pod* pending. It keeps its name, its uid and its claims."""
-        return self.put(self.take_off(pod))
-
     def take_off(self, pod: JsonObject) -> JsonObject:
-        """The first half of `recreate`. `put` the result before any controller runs."""
+        """Remove *pod*, and return it as pending, with its uid and its claims. `put` it before any controller runs."""
         copy, old = pending_copy(self._server, pod), self._server.stored(pod)
         if old is not None:
             copy["metadata"] |= {name: old["metadata"][name] for name in _IDENTITY if name in old["metadata"]}
