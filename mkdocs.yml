@@ -49,6 +49,7 @@ nav:
       - how-to/waiting-pods.md
       - how-to/monitor.md
       - how-to/ask-the-leader.md
+      - how-to/capacity.md
   - Extending:
       - extending/README.md
       - extending/tutorial.md
@@ -75,6 +76,7 @@ nav:
   - Reference:
       - reference/configuration.md
       - reference/flags.md
+      - reference/simulate.md
       - reference/chart.md
       - reference/sources.md
       - Plugins:

@@ -26,6 +26,7 @@ from berth.api.durations import Duration
 from berth.api.pod import TopologySpreadConstraint
 from berth.cli.flag_table import GROUPS
 from berth.cli.flags import parse_flags
+from berth.cli.simulate import simulate_parser
 from berth.config import plugin_args, types
 from berth.config.bounds import BOUNDS
 from berth.config.encode import encode_config
@@ -206,6 +207,12 @@ def flags() -> str:
     return "\n\n".join(sections)
 
 
+def simulate_flags() -> str:
+    actions = (each for each in simulate_parser()._actions if each.option_strings and each.dest != "help")
+    rows = ((f"{', '.join(each.option_strings)} {each.metavar or ''}".strip(), each.help or "") for each in actions)
+    return table(("flag", "meaning"), *((f"`{flag}`", meaning) for flag, meaning in rows))
+
+
 # -- the chart ---------------------------------------------------------------------------------------------------------
 
 
@@ -375,7 +382,7 @@ def decisions() -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(configuration, arguments, plugins, differences, flags, values, rights),
+        *(configuration, arguments, plugins, differences, flags, simulate_flags, values, rights),
         *(versions, gates, lacking, metrics, alerts, decisions),
         *(first_plugin, plugin_api, plugin_fields, testing_api),
     )

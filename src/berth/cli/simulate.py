@@ -4,6 +4,8 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
 from typing import Final, get_args
 
+from msgspec.structs import replace
+
 from berth.cli.invocation import called
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
@@ -19,6 +21,7 @@ from berth.reports.terminal import encoded
 from berth.simulate.results import Simulation
 from berth.simulate.scenario import NewNodes, Order, Scenario
 from berth.simulate.simulation import MAX_COPIES, Measures, run_simulation
+from berth.worlds.loading import gates_in_use
 from berth.worlds.snapshot import InputError
 from berth.worlds.world import Timing
 
@@ -105,6 +108,8 @@ def _simulate(options: Namespace) -> int:
         raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
     snapshot = read_sources(options, options.sources)
     template = read_sources(options, [options.until_full]) if options.until_full else None
+    if template is not None and snapshot.config is None:
+        snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})
     unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"
     configs = [(file or unnamed, config_for(options, snapshot, file)) for file in options.config or [""]]
     simulation, _worlds = run_simulation(

@@ -4,8 +4,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from berth.api.durations import Duration
 from berth.api.requests import CPU, PODS, quantity_text
-from berth.explain.words import amount_text, counted, duration_text, listed, natural, resource_text
+from berth.explain.words import amount_text, counted, listed, natural, resource_text
 from berth.reports.terminal import safe, table
 from berth.simulate.results import (
     ClusterUse,
@@ -108,7 +109,8 @@ def _facts(run: RunResult) -> Iterator[tuple[str, str]]:
     if run.waiting and (message := run.waiting[0].message):
         yield f"Event of {_short(run.waiting[0].workload)}", message.partition(" preemption:")[0]
     if run.bound:
-        last = f", the last after {duration_text(run.bound[-1].at_s)}" if run.bound[-1].at_s else ""
+        last_s = round(run.bound[-1].at_s)
+        last = f", the last after {Duration.of_seconds(last_s)}" if last_s else ""
         yield "Placed", counted(len(run.bound), "pod") + last
     yield from ((title.capitalize(), text) for title, text in _outcomes(run).items())
 

@@ -4,6 +4,8 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.config.effective import EffectiveConfig
@@ -28,6 +30,7 @@ class Play:
     def __init__(self, snapshot: Snapshot, effective: EffectiveConfig, scenario: Scenario, seed: int) -> None:
         self._scenario, self._seed, self._edits = scenario, seed, ScenarioEdits(scenario)
         snapshot = self._edits.of_manifests(snapshot, effective.row.minor)
+        snapshot = replace(snapshot, now_s=math.ceil(snapshot.now_s))  # grace periods end on whole seconds
         self.world = ClusterWorld(snapshot, effective, seed=seed, timing=scenario.timing)
         self.timeline: list[Moment] = []
         self.notes = self._edits.notes

@@ -1,0 +1,52 @@
+import re
+
+import pytest
+import yaml
+from testkit.simulations import ANEW, printed
+from testkit.worlds import SIX_NODES, a_workload
+
+from berth.api.json_objects import replaced
+
+PAGE = (SIX_NODES.parent.parent / "docs" / "how-to" / "capacity.md").read_text("utf-8")
+EXAMPLES = dict(re.findall(r"^\$ berth simulate ([^\n]*)\n(.*?)```", PAGE, re.DOTALL | re.MULTILINE))
+ERRORS = {
+    "--set pod/wbe:cpu=1": "--set pod/wbe:cpu=1: want a name or a pattern that matches",
+    "--set cpu=1": "want KIND/NAME:FIELD=VALUE",
+    "--remove shipper": "--remove: want KIND/NAME",
+    "--remove ds/web": "--remove ds/web: want a name",
+    "--drain node-7": "--drain node-7: want a name",
+    "--add-nodes gpu=1": "want the name of a node of the sources, got 'gpu'",
+    "--nodes-after 1m": "needs --add-nodes",
+    "--until-full now.yaml": "--until-full now.yaml: want one of Pod",
+    "-o xml": "got 'xml'",
+    "absent.yaml": "absent.yaml: No such file",
+}
+
+
+def test_the_page_on_capacity_shows_real_output() -> None:
+    assert len(EXAMPLES) >= 5
+    for arguments, shown in EXAMPLES.items():
+        assert shown.removeprefix("…\n") in printed(arguments.replace("'", ""))
+
+
+@pytest.mark.parametrize("flags", ERRORS)
+def test_bad_input_is_named(flags: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert printed(f"now.yaml {flags}", code=1) == ""
+    assert ERRORS[flags] in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("containers", ["main", [], [{"name": "c", "resources": {"requests": {"cpu": "x"}}}]])
+@pytest.mark.parametrize("flags", ["--set deploy/app:cpu=1", "--until-full"])
+def test_a_malformed_workload_is_named(flags: str, containers: object, capsys: pytest.CaptureFixture[str]) -> None:
+    app = replaced(a_workload("Deployment", "app"), ("spec", "template", "spec", "containers"), containers)
+    printed(f"now.yaml {flags}", app, code=1)
+    assert "Deployment default/app" in capsys.readouterr().err
+
+
+def test_the_exit_code_tells_if_a_pod_waits_with_any_configuration() -> None:
+    printed(f"{ANEW} --fail-if-waiting --config pack.yaml", code=0)
+    printed(f"{ANEW} --fail-if-waiting --config pack.yaml --config default", code=3)
+
+
+def test_yaml_has_the_versioned_document() -> None:
+    assert yaml.safe_load(printed("indexer.yaml -o yaml"))["version"] == 1
