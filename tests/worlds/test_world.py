@@ -2,7 +2,8 @@ from contextlib import suppress
 from typing import Any
 
 import pytest
-from testkit.worlds import a_workload, ended, events, six_nodes, waiting
+from testkit.live import manifests, pending_causes
+from testkit.worlds import a_workload, ended, events, six_nodes, waiting, world_of
 
 from berth.api.json_objects import JsonObject, replaced, without
 from berth.testing import a_node, a_pod, a_pod_group
@@ -145,3 +146,19 @@ def test_a_pod_that_fails_with_errors_does_not_keep_the_world_going() -> None:
             raise ValueError(pod)
 
     assert waiting(ended(a_node(), a_pod(), plugins=[Broken])) == ["web"]
+
+
+@pytest.mark.parametrize("grace_s", [0, 30])
+def test_a_run_stops_if_a_victim_returns_for_ever(grace_s: int) -> None:
+    (evenly,) = pending_causes.CAUSES["spread"].pod["spec"]["topologySpreadConstraints"]
+    victims = pending_causes.running("web", 1, cpu="1", terminationGracePeriodSeconds=grace_s)
+    world = world_of(
+        *pending_causes.nodes(2, "ab"),
+        manifests.a_pod("hog", cpu="4", nodeName="node-02", priority=9),
+        *({**each, "metadata": {**each["metadata"], "uid": "victim"}} for each in victims),
+        manifests.a_pod("stuck", cpu="1", priority=1, labels={"app": "web"}, topologySpreadConstraints=[evenly]),
+    )
+
+    world.run()
+
+    assert world.notes[-1].endswith("are preempted and return without end.")

@@ -19,6 +19,7 @@ from berth.worlds.world_server import WorldServer, key_in_store, naming
 PodChange = Literal["created", "bound", "unschedulable", "preempted", "evicted", "finished", "gone"]
 
 _STUCK_S: Final = 60.0  # a pod that has exceeded its grace period by this time stays
+_MOST_ROUNDS: Final = 10
 _DISRUPTIONS: Final[dict[str, PodChange]] = {"PreemptionByScheduler": "preempted", "EvictionByEvictionAPI": "evicted"}
 
 
@@ -60,6 +61,8 @@ class PodLives:
         self._server, self._controllers, self._timing = server, controllers, timing
         self._timers: list[_Timer] = []
         self._lost: dict[str, tuple[str, ...]] = {}  # pods without a replacement yet, by their controller's uid
+        self._rounds: dict[str, int] = {}  # preemptions of a pod and of its forerunners, since another pod was bound
+        self.is_endless = False
 
     @property
     def next_timer_s(self) -> float:
@@ -111,11 +114,13 @@ class PodLives:
     def trial(self) -> Iterator[None]:
         """Afterwards, each timer has as much time left as before."""
         timers, lost, events, start_s = list(self._timers), dict(self._lost), len(self.history), self._server.now_s
+        rounds = dict(self._rounds), self.is_endless
         try:
             yield
         finally:
             self._timers = [each._replace(at_s=each.at_s + self._server.now_s - start_s) for each in timers]
             self._lost = lost
+            self._rounds, self.is_endless = rounds
             del self.history[events:]
 
     def _created(self, pod: JsonObject) -> None:
@@ -145,6 +150,20 @@ class PodLives:
 
     def _record(self, what: PodChange, pod: JsonObject, replaces: str = "") -> None:
         self.history.append(PodEvent(self._server.now_s, what, _name(pod), _node(pod), replaces))
+        if self._rounds or what == "preempted":
+            self._count_rounds(what, _name(pod), replaces)
+
+    def _count_rounds(self, what: PodChange, name: str, replaces: str) -> None:
+        """A nomination keeps room, but cannot keep a victim's replacement from breaking the preemptor's spread."""
+        if what == "bound" and name not in self._rounds:
+            self._rounds.clear()
+        elif replaces in self._rounds:
+            self._rounds[name] = self._rounds.pop(replaces)
+        elif what == "preempted":
+            self._rounds[name] = self._rounds.get(name, 0) + 1
+            if self._rounds[name] >= _MOST_ROUNDS:
+                self.is_endless = True
+                self._server.note(f"The run was stopped: pods like {name} are preempted and return without end.")
 
 
 def _name(pod: JsonObject) -> str:

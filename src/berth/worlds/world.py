@@ -224,6 +224,8 @@ class ClusterWorld:
         """Run only the core. No time passes."""
         futile = 0
         while self.scheduler.has_work and futile < _SPARE_CYCLES + _CYCLES_PER_POD * len(self.cluster.unscheduled):
+            if self._lives.is_endless:
+                break
             events = len(self.history)
             self._core.handle(ScheduleOne())
             self._deliver()
@@ -251,7 +253,7 @@ class ClusterWorld:
         if self.now_s < self._progress_s + self._core.patience_s():
             next_s = min(next_s, self.scheduler.wake_at_s)
         next_s = max(next_s, self.now_s + _SHORTEST_STEP_S)
-        if next_s == math.inf or next_s > end_s:
+        if next_s == math.inf or next_s > end_s or self._lives.is_endless:
             return False
         self._go_to(next_s)
         return True
