@@ -96,7 +96,7 @@ def _scenario(options: Namespace) -> Scenario:
             anew=options.anew,
             order=options.order,
             until_s=options.until,
-            timing=Timing(options.ready_after, options.job_takes),
+            timing=Timing(ready_after_s=options.ready_after, job_takes_s=options.job_takes),
         )
     except SettingError as error:
         raise InputError(str(error)) from error

@@ -24,8 +24,9 @@ _DISRUPTIONS: Final[dict[str, PodChange]] = {"PreemptionByScheduler": "preempted
 
 
 class Timing(msgspec.Struct, frozen=True):
-    """The run time of a Job's pod. With None, it never ends."""
+    """The time from a binding until the pod is ready, and the run time of a Job's pod. With None, it never ends."""
 
+    ready_after_s: float = 0.0
     job_takes_s: float | None = None
 
 
@@ -54,7 +55,7 @@ def in_phase(pod: JsonObject, new_phase: str, now: str) -> JsonObject:
 
 
 class PodLives:
-    """Containers start at once and never fail, and a deleted pod takes its whole grace period."""
+    """Containers never fail, and a deleted pod takes its whole grace period."""
 
     def __init__(self, server: WorldServer, controllers: WorldControllers, timing: Timing) -> None:
         self.history: list[PodEvent] = []
@@ -82,7 +83,7 @@ class PodLives:
             self._created(new)
         if _node(new) and not (old and _node(old)):
             self._record("bound", new)
-            self._set_timer(new, "Running", self._server.now_s)
+            self._set_timer(new, "Running", self._server.now_s + self._timing.ready_after_s)
         elif old and not _node(new) and _reason(new, "PodScheduled") and not _reason(old, "PodScheduled"):
             self._record("unschedulable", new)
         if old and is_terminating(new) and not is_terminating(old):
