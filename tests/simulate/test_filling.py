@@ -28,6 +28,10 @@ def test_the_limit_is_not_called_full() -> None:
     assert "4 more fit, 1 each on 4 nodes; --max-pods allows no more" in printed(f"{FILL} web.yaml --max-pods 4")
 
 
+def test_a_typo_in_the_template_gets_a_note() -> None:
+    assert "nodeSelecter" in printed(FILL, a_workload("Job", "a", pod={"nodeSelecter": {"disk": "ssd"}}))
+
+
 def test_only_whole_gangs_count() -> None:
     assert "10 more fit (2 gangs of 5)" in printed(FILL, a_pod_group(min_count=5), a_pod(cpu="600m", group="job"))
 

@@ -24,13 +24,14 @@ _NAME: Final = "until-full"
 _OWNER: Final = {"apiVersion": "berth.dev/v1", "kind": "Simulation", "name": _NAME, "uid": _NAME, "controller": True}
 
 
-def fill(world: ClusterWorld, template: Snapshot, max_pods: int) -> Filling:
-    """*template* has one pod or workload, and any objects that its pods need. The world stays as it was."""
+def fill(world: ClusterWorld, template: Snapshot, max_pods: int, notes: list[str]) -> Filling:
+    """*template* has one pod or workload, and any objects that its pods need. Only *notes* is changed."""
     models = [each for each in template.objects if each["kind"] in _TEMPLATES]
     if len(models) != 1:
         raise InputError(f"--until-full {template.origin}: want one of {', '.join(_TEMPLATES)}, got {len(models)}")
+    checker = WorldServer(world.effective.row.minor, world.now_s)
     with naming(models[0], template.places):
-        model = WorldServer(world.effective.row.minor, world.now_s).checked(models[0])
+        model = checker.checked(models[0])
     with world.trial():
         try:
             for each in template.objects:
@@ -43,6 +44,7 @@ def fill(world: ClusterWorld, template: Snapshot, max_pods: int) -> Filling:
         world.remove(pod)
         by_node, left = _add_copies(world, pod, group, size, max_pods)
         sentence, reasons = _refusal(world, left) if left else ("", {})
+        notes += (*template.notes, *checker.notes, *world.notes)
     like = "/".join(key_in_store(model))
     return Filling(like, by_node.total(), dict(sorted(by_node.items())), reasons, left is not None, sentence, size)
 

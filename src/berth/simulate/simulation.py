@@ -47,7 +47,7 @@ def run_simulation(
         if measures.runs > 1:
             run = replace(run, repeats=_repeats(play.world, snapshot, scenario, measures.runs))
         if measures.template is not None:
-            run = replace(run, filling=fill(play.world, measures.template, measures.max_pods))
+            run = replace(run, filling=fill(play.world, measures.template, measures.max_pods, notes))
         runs.append(run)
         worlds.append(play.world)
         notes += (*play.world.notes, *play.notes, *_overfull(run))
