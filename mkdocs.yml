@@ -47,6 +47,7 @@ nav:
       - how-to/reload.md
       - groups.md
       - how-to/waiting-pods.md
+      - how-to/make-room.md
       - how-to/monitor.md
       - how-to/ask-the-leader.md
       - how-to/capacity.md

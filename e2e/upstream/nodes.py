@@ -24,6 +24,7 @@ from berth.sandbox.nodes.hollow import HollowKubelet, HollowNode, Pace, zoned_no
 NODES = 3
 HEARTBEAT_S = 10.0  # as often as a kubelet renews its lease and looks after its node's status
 JOB_S = 2.0  # how long the pods of Jobs run
+PACE = Pace(heartbeat_s=HEARTBEAT_S, job_s=JOB_S)
 START_S = 60.0
 STOP_S = 5.0
 
@@ -34,10 +35,11 @@ class HollowNodes:
     Args:
         plane: a control plane that has been started.
         nodes: by default, ``NODES`` nodes spread over the zones.
+        pace: the delays of the kubelets.
     """
 
-    def __init__(self, plane: ControlPlane, nodes: Sequence[HollowNode] = ()) -> None:
-        self._plane = plane
+    def __init__(self, plane: ControlPlane, nodes: Sequence[HollowNode] = (), pace: Pace = PACE) -> None:
+        self._plane, self._pace = plane, pace
         self._nodes = list(nodes or zoned_nodes(NODES))
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="hollow-nodes", daemon=True)
@@ -74,8 +76,7 @@ class HollowNodes:
         connector = aiohttp.TCPConnector(ssl=tls, socket_factory=sockets.open)
         try:
             async with aiohttp.ClientSession(base_url=plane.server, headers=headers, connector=connector) as session:
-                pace = Pace(heartbeat_s=HEARTBEAT_S, job_s=JOB_S)
-                kubelet = HollowKubelet(HttpAccess(session), pace=pace, kubelet_version=plane.version)
+                kubelet = HollowKubelet(HttpAccess(session), pace=self._pace, kubelet_version=plane.version)
                 await kubelet.register(self._nodes)
                 registered.set()
                 await kubelet.run()

@@ -7,6 +7,7 @@ from typing import Final, get_args
 from msgspec.structs import replace
 
 from berth.cli.invocation import called
+from berth.cli.make_room import check_room_options, make_room
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
     add_world_options,
@@ -18,6 +19,7 @@ from berth.cli.source_options import (
 from berth.repairs.settings import Selection, SettingError, parse_selection, parse_setting
 from berth.reports.simulation_text import simulation_text
 from berth.reports.terminal import encoded
+from berth.simulate.playing import Play
 from berth.simulate.results import Simulation
 from berth.simulate.scenario import NewNodes, Order, Scenario
 from berth.simulate.simulation import MAX_COPIES, Measures, run_simulation
@@ -68,6 +70,11 @@ def simulate_parser() -> ArgumentParser:
     add("--max-pods", type=_count, default=MAX_COPIES, metavar="COUNT", help=f"for --until-full; default: {MAX_COPIES}")
     add("--fail-if-waiting", action="store_true", help=f"exit with {_WAITS} if a pod waits at the end of any run")
     add("-o", "--output", default="", metavar="FORMAT", help=", ".join(_OUTPUTS))
+    add = parser.add_argument_group("making room").add_argument
+    room = "find the moves that let this pod or its gang in, or COUNT pods like it; -o plan.yaml writes the plan"
+    add("--make-room", default="", metavar="POD[=COUNT]", help=room)
+    add("--take", type=_count, metavar="COUNT", help="plan for so many pods; default: the fewest that need a move")
+    add("--time", type=seconds, default=60.0, metavar="TIME", help="the limit of the search for moves; default: 1m")
     add_world_options(parser)
     return parser
 
@@ -104,6 +111,12 @@ def _scenario(options: Namespace) -> Scenario:
 
 def _simulate(options: Namespace) -> int:
     scenario = _scenario(options)
+    if options.make_room:
+        count, snapshot = check_room_options(options), read_sources(options, options.sources)
+        world = Play(snapshot, config_for(options, snapshot), scenario, snapshot.seed).to_end()
+        return make_room(options, world, count)
+    if options.take:
+        raise InputError("--take needs --make-room")
     if options.output not in ("", *_OUTPUTS):
         raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
     snapshot = read_sources(options, options.sources)

@@ -65,6 +65,17 @@ def is_active(pod: JsonObject) -> bool:
     return phase(pod) not in ("Succeeded", "Failed") and not is_terminating(pod)
 
 
+def belongs_to_node(pod: JsonObject) -> bool:
+    """True for static pods and for the pods of DaemonSets."""
+    is_mirror = "kubernetes.io/config.mirror" in section(pod["metadata"], "annotations")
+    return is_mirror or (controller_of(pod) or {}).get("kind") in ("DaemonSet", "Node")
+
+
+def is_ready(pod: JsonObject) -> bool:
+    conditions = items(section(pod, "status"), "conditions")
+    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions)
+
+
 def ready_since(pod: JsonObject) -> datetime | None:
     """The time at which the pod became ready; None if it is not ready."""
     for condition in items(section(pod, "status"), "conditions"):

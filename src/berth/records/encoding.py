@@ -32,6 +32,7 @@ _KEPT_ANNOTATIONS: Final = frozenset(
         ELASTIC_ANNOTATION,
         POLICY_ANNOTATION,
         "cluster-autoscaler.kubernetes.io/safe-to-evict",
+        "karpenter.sh/do-not-disrupt",
         "kubernetes.io/config.mirror",
         "storageclass.kubernetes.io/is-default-class",
     }

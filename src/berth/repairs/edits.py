@@ -18,6 +18,8 @@ from berth.plugins.node_unschedulable import CORDON
 Edit = Callable[[JsonObject], JsonObject]
 
 CONTAINER_LISTS: Final = ("initContainers", "containers")
+# Without a controller, a ReplicaSet would adopt copies of its pods, and delete them as surplus.
+COPY_OWNER: Final = {"apiVersion": "berth.dev/v1", "kind": "Simulation", "name": "copy", "uid": "-", "controller": True}
 _KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations", "ownerReferences")
 _TEMPLATE: Final = ("spec", "template", "spec")
 _SPEC_PATHS: Final = {"Pod": ("spec",), "PodGroup": ("spec",), "CronJob": ("spec", "jobTemplate", *_TEMPLATE)}

@@ -9,7 +9,7 @@ from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.pod import Pod
 from berth.cluster.groups import Form
 from berth.explain.explanation import explain
-from berth.repairs.edits import as_new, with_label, with_priority, with_spec
+from berth.repairs.edits import COPY_OWNER, as_new, with_label, with_priority, with_spec
 from berth.simulate.results import Filling
 from berth.worlds.core_link import decoded
 from berth.worlds.snapshot import InputError, Snapshot, title_of
@@ -20,8 +20,6 @@ _TEMPLATES: Final = ("Pod", "Deployment", "ReplicaSet", "StatefulSet", "Job")
 _GROUP_KINDS: Final = {Form.BUILT_IN: "PodGroup", Form.CUSTOM: "PodGroup.scheduling.x-k8s.io"}
 _LOWEST_PRIORITY: Final = -(2**31)  # so a copy preempts no pod
 _NAME: Final = "until-full"
-# Without a controller, a ReplicaSet would adopt the copies, and delete them as surplus.
-_OWNER: Final = {"apiVersion": "berth.dev/v1", "kind": "Simulation", "name": _NAME, "uid": _NAME, "controller": True}
 
 
 def fill(world: ClusterWorld, template: Snapshot, max_pods: int, notes: list[str]) -> Filling:
@@ -60,7 +58,7 @@ def _pod_of(model: JsonObject) -> JsonObject:
         }
         for each in items(section(model, "spec"), "volumeClaimTemplates")
     ]
-    own = {"name": _NAME, "namespace": key_in_store(model)[0], "ownerReferences": [_OWNER]}
+    own = {"name": _NAME, "namespace": key_in_store(model)[0], "ownerReferences": [COPY_OWNER]}
     return {
         "apiVersion": "v1",
         "kind": "Pod",

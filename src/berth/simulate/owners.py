@@ -1,15 +1,10 @@
 """`Owners`: the controllers above an object."""
 
-from berth.api.json_objects import JsonObject, section
+from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
+from berth.controllers.pods import belongs_to_node
 from berth.controllers.state import Id, controller_of
 from berth.worlds.world import ClusterWorld
-
-
-def belongs_to_node(pod: JsonObject) -> bool:
-    """True for static pods and for the pods of DaemonSets."""
-    is_mirror = "kubernetes.io/config.mirror" in section(pod["metadata"], "annotations")
-    return is_mirror or (controller_of(pod) or {}).get("kind") in ("DaemonSet", "Node")
 
 
 class Owners:

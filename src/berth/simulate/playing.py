@@ -9,12 +9,11 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.config.effective import EffectiveConfig
-from berth.controllers.pods import is_active
+from berth.controllers.pods import belongs_to_node, is_active
 from berth.controllers.state import controller_of
 from berth.explain.words import counted
 from berth.repairs.edits import with_cordon
 from berth.scheduling.selection import draw
-from berth.simulate.owners import belongs_to_node
 from berth.simulate.results import DrainedNode, Moment, PodStep
 from berth.simulate.scenario import Order, Scenario, ScenarioEdits
 from berth.worlds.core_link import decoded

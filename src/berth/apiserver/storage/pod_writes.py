@@ -23,6 +23,7 @@ from berth.apiserver.storage.object_registry import (
 from berth.apiserver.storage.store import Key
 from berth.apiserver.storage.topology import topology_labels
 from berth.controllers.disruption_budget import covers
+from berth.controllers.pods import is_ready
 
 _BUSY_S: Final = 10  # Retry-After for a budget whose status is outdated
 
@@ -85,7 +86,7 @@ class PodWrites:
             raise errors.StatusError(500, "", message)
         budget = budgets[0]
         metadata, status = budget["metadata"], section(budget, "status")
-        if not _is_ready(pod) and _may_evict_unhealthy(budget):
+        if not is_ready(pod) and _may_evict_unhealthy(budget):
             return
         if status.get("observedGeneration", 0) < metadata.get("generation", 0):
             cause = f"The disruption budget {metadata['name']} is still being processed by the server."
@@ -126,11 +127,6 @@ class PodWrites:
 def _needs_no_budget(pod: JsonObject) -> bool:
     phase = section(pod, "status").get("phase")
     return phase in ("Succeeded", "Failed", "Pending") or "deletionTimestamp" in pod["metadata"]
-
-
-def _is_ready(pod: JsonObject) -> bool:
-    conditions = items(section(pod, "status"), "conditions")
-    return any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions)
 
 
 def _may_evict_unhealthy(budget: JsonObject) -> bool:

@@ -1,0 +1,155 @@
+"""`berth move`: carries out a plan of moves, or takes off the holds of a killed run."""
+
+import asyncio
+import json
+import signal
+import sys
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.api.json_objects import JsonObject, items
+from berth.cli.invocation import called
+from berth.cli.source_options import (
+    LIVE,
+    add_world_options,
+    config_for,
+    exit_code_of,
+    open_session,
+    read_sources,
+    seconds,
+)
+from berth.explain.words import counted
+from berth.kube.discovery import server_version
+from berth.mover.move_requests import NODES, MoveClient, MoveRequest, holder_of, releasing
+from berth.mover.plan_run import PlanRun, prove, require_complete, works
+from berth.repairs.moves.move_plan import MAX_PLAN_BYTES, MovePlan, held_for, parse_plan
+from berth.repairs.moves.rehearsal import PlanError
+from berth.reports.plan_text import plan_lines
+from berth.reports.terminal import safe
+from berth.worlds.snapshot import InputError
+from berth.worlds.world import ClusterWorld
+
+_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
+
+
+def move(arguments: Sequence[str]) -> int:
+    """Returns the exit code."""
+    parser = move_parser()
+    options = parser.parse_args(arguments)
+    if not (options.plan or options.release):
+        parser.error("want PLAN or --release")
+    return exit_code_of(partial(_move, options))
+
+
+def move_parser() -> ArgumentParser:
+    description = (
+        "Carry out a plan from 'berth simulate --make-room'. It taints nodes and evicts pods, with your rights."
+    )
+    parser = ArgumentParser(prog=called("move"), usage="%(prog)s PLAN | --release [flags]", description=description)
+    add = parser.add_argument
+    add("plan", nargs="?", metavar="PLAN", help="a file, or - with --yes or --dry-run")
+    add("-y", "--yes", action="store_true", help="do not ask")
+    add("--dry-run", action="store_true", help="check plan and rights, print the requests, and change nothing")
+    add("--timeout", type=seconds, default=600.0, metavar="TIME", help="the limit of each wait; default: 10m")
+    add("--release", action="store_true", help="only take off the holds that a killed run has left: all, or PLAN's")
+    add_world_options(parser)
+    return parser
+
+
+def _move(options: Namespace) -> int:
+    plan = _read_plan(options.plan) if options.plan else None
+    if plan is None or options.release:
+        asyncio.run(_release(options, plan))
+        return 0
+    snapshot = require_complete(read_sources(options, [LIVE]))
+    world = ClusterWorld(snapshot, config_for(options, snapshot))
+    if works(world, replace(plan, nodes=(), moves=())):
+        _say(f"No move is needed: there is room for {plan.pods[0].key}.")
+        for name in (each["metadata"]["name"] for each in world.all("Node") if _is_left_by(plan, each)):
+            _say(f"{name} is still held. If its run was killed, use {called('move')} --release.")
+        return 0
+    try:
+        asyncio.run(_carry_out(options, prove(world, plan), world, snapshot.origin))
+    except PlanError as error:
+        raise InputError(f"{options.plan} does not fit the cluster as it is: {error}. Make a new plan.") from error
+    return 0
+
+
+def _read_plan(name: str) -> MovePlan:
+    if name == "-":
+        return parse_plan(sys.stdin.buffer.read(MAX_PLAN_BYTES + 1), "the standard input")
+    try:
+        with Path(name).open("rb") as file:
+            return parse_plan(file.read(MAX_PLAN_BYTES + 1), name)
+    except OSError as error:
+        raise InputError(f"{name}: {error.strerror}") from error
+
+
+async def _carry_out(options: Namespace, plan: MovePlan, world: ClusterWorld, origin: str) -> None:
+    async with open_session(options) as session:
+        run = PlanRun(session, plan, world, options.timeout, _say)
+        requests = await run.dry_run()
+        for line in (f"Plan for {plan.pods[0].key}:", *plan_lines(world, plan), *world.notes, f"Source: {origin}."):
+            _say(line)
+        if not _is_approved(options, f"Evict {counted(len(plan.moves), 'pod')} at {session.server}?", requests):
+            return
+
+        def stop(*_: object) -> None:
+            run.must_stop = True
+
+        handlers = {it: signal.signal(it, stop) for it in _SIGNALS if signal.getsignal(it) != signal.SIG_IGN}
+        try:
+            await run.carry_out()
+        finally:
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
+            for name, error in run.left_held.items():
+                print(safe(f"{name} may still be held: {error}. Use {called('move')} --release."), file=sys.stderr)
+        if run.left_held:
+            raise InputError("the pods are placed, but a hold is left")
+
+
+def _is_left_by(plan: MovePlan | None, node: JsonObject) -> bool:
+    if plan is None:
+        return held_for(node) is not None
+    return held_for(node) == plan.hold.value and node["metadata"]["name"] in plan.nodes
+
+
+async def _release(options: Namespace, plan: MovePlan | None) -> None:
+    async with open_session(options) as session:
+        await server_version(session)  # without a cluster, this fails at once
+        client = MoveClient(session)
+        nodes = [each for each in items(await client.get(NODES) or {}, "items") if _is_left_by(plan, each)]
+        for node in nodes:
+            _say(f"{node['metadata']['name']} is held for {held_for(node)}, by {holder_of(node) or 'an unknown run'}")
+        question = f"Take off {counted(len(nodes), 'hold')} at {session.server}?"
+        if not nodes:
+            _say(f"No node is held{' for this plan' if plan else ''}.")
+        elif _is_approved(options, question, list(map(releasing, nodes))):
+            for node in nodes:
+                await client.release(node["metadata"]["name"], holder_of(node))
+                _say(f"the hold is off {node['metadata']['name']}")
+
+
+def _is_approved(options: Namespace, question: str, requests: Sequence[MoveRequest]) -> bool:
+    """False for a dry run. Any answer but yes raises `InputError`."""
+    if options.dry_run:
+        for method, path, body in requests:
+            _say(f"{method} {path} {json.dumps(body)}")
+        return False
+    if not options.yes:
+        if not sys.stdin.isatty():
+            raise InputError("there is no terminal to ask on; give --yes. Nothing was changed.")
+        print(f"{safe(question)} [y/N] ", end="", flush=True)
+        if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+            raise InputError("the answer was not yes. Nothing was changed.")
+    return True
+
+
+def _say(line: str) -> None:
+    print(safe(line), flush=True)

@@ -1,0 +1,1 @@
+"""Carries out a plan of moves through the API server, with the rights of the caller."""

@@ -1,0 +1,1 @@
+"""Plans that make room for a waiting pod by moving other pods."""

@@ -1,0 +1,220 @@
+"""`Clearings`: finds sets of pods on one node, without which a waiting pod passes all filters there.
+
+The dry run of preemption orders all nodes, with pods of any priority as victims. The nodes are then searched in
+batches. The results are only candidates: a rehearsal decides.
+"""
+
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from itertools import combinations
+from math import comb
+from typing import Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.json_objects import JsonObject, section
+from berth.api.pod import Pod
+from berth.cluster.columns import Indices, Rows
+from berth.cluster.node_view import MovablePods
+from berth.cluster.pods import PodInfo
+from berth.controllers.disruption_budget import covers
+from berth.framework.cycle_state import CycleState
+from berth.framework.interface import NodeStatuses
+from berth.framework.status import Code
+from berth.plugins.default_preemption.dry_run import DryRun, select_victims
+from berth.plugins.default_preemption.ranking import RankedPods, Ranking
+from berth.repairs.moves.move_plan import MovePlan, held_for
+from berth.repairs.moves.rehearsal import nominated_nodes
+from berth.repairs.moves.staying import manifest_in, reason_to_stay
+from berth.scheduling.diagnosis import FitError
+from berth.scheduling.filters import CycleError
+from berth.worlds.generated_claims import device_claim_names
+from berth.worlds.world import ClusterWorld
+
+Clearing = tuple[PodInfo, ...]  # the largest pod first, because it is the hardest to place
+
+_ANY_PRIORITY: Final = 2**31
+_NODES_PER_BATCH: Final = 64
+_NODES_PER_DEVICE_BATCH: Final = 8
+_SETS_PER_SIZE: Final = 500  # all sets of 11 pods, or all pairs of 32
+_DEVICES: Final = "DynamicResources"
+# If a pod leaves its node, these filters still give the same result for all other nodes.
+_LOCAL_FILTERS: Final = ("NodeUnschedulable", "TaintToleration", "NodeAffinity", "NodePorts", "NodeResourcesFit")
+
+
+def node_of(clearing: Clearing) -> str:
+    return clearing[0].pod.spec.node_name
+
+
+def kind_of(clearing: Clearing) -> Hashable:
+    """Equal for sets of interchangeable pods."""
+    return node_of(clearing), *((each.pod.metadata.controller_uid, each.class_key) for each in clearing)
+
+
+class Clearings:
+    """For the pods of *goal*.
+
+    Attributes:
+        staying: by pod, the reason why it is not moved.
+    """
+
+    def __init__(self, world: ClusterWorld, goal: MovePlan, is_late: Callable[[], bool]) -> None:
+        self._world, self._hold, self._is_late = world, goal.hold, is_late
+        self._own = {each.uid for each in goal.pods}
+        self._table, self._ranking = world.cluster.table, Ranking(world.cluster.table)
+        held = {each["metadata"]["name"] for each in world.all("Node") if held_for(each) is not None}
+        self._taken = held | nominated_nodes(world, goal)
+        self._budgets: dict[str, list[Callable[[JsonObject], bool]]] = {}  # the exhausted ones, by namespace
+        for budget in world.all("PodDisruptionBudget"):
+            if section(budget, "status").get("disruptionsAllowed", 0) <= 0:
+                self._budgets.setdefault(budget["metadata"]["namespace"], []).append(covers(budget))
+        self._places: dict[bytes, set[str]] = {}  # by spec: up to two nodes
+        self.staying: dict[str, str] = {}
+
+    def of(self, pod: Pod) -> Iterator[Clearing]:
+        """In each batch, the smallest sets come first. Between two results, the caller may make trials."""
+        self._places.clear()
+        for nodes_for, search, size in (
+            (self._nodes_by_victims, self._by_what_if, _NODES_PER_BATCH),
+            (self._nodes_short_of_devices, self._by_removal, _NODES_PER_DEVICE_BATCH),
+        ):
+            names = [each for each in nodes_for(pod) if each not in self._taken]
+            for start in range(0, len(names), size):
+                if self._is_late():
+                    return
+                kinds: dict[Hashable, Clearing] = {}
+                for each in sorted(search(pod, names[start : start + size]), key=self._cost):
+                    kinds.setdefault(kind_of(each), each)
+                yield from kinds.values()
+
+    def size(self, pod: PodInfo) -> float:
+        """The sum of the shares that the pod takes of its node's resources."""
+        table = self._world.cluster.table
+        row = table.row_of(pod.pod.spec.node_name)
+        known = ((table.resource_index(name), amount) for name, amount in pod.taken.items())
+        return float(sum(amount / max(table.allocatable[at, row], 1) for at, amount in known if at is not None))
+
+    def _cost(self, clearing: Clearing) -> tuple[int, int, float, str, list[str]]:
+        priority, size = max(each.priority for each in clearing), sum(map(self.size, clearing))
+        return len(clearing), priority, size, node_of(clearing), [each.key for each in clearing]
+
+    def _may_move(self, pod: PodInfo) -> bool:
+        if pod.uid in self._own:
+            return False
+        obj = manifest_in(self._world, pod.pod)
+        reason = reason_to_stay(self._world, obj, self._hold)
+        if not reason and any(covered(obj) for covered in self._budgets.get(pod.pod.metadata.namespace, ())):
+            reason = "has a disruption budget with nothing left"
+        if not reason and not self._places_for(pod.pod) - {pod.pod.spec.node_name}:
+            reason = "fits on no other node"
+        if reason:
+            self.staying[pod.key] = reason
+        return not reason
+
+    def _places_for(self, pod: Pod) -> set[str]:
+        pending = replace(pod, spec=replace(pod.spec, node_name="", volumes=(), resource_claims=()))
+        spec = self._world.cluster.info(pending).spec_template
+        if spec not in self._places:
+            verdicts = self._world.scheduler.questions().verdicts(pending)
+            codes = [verdicts.codes.get(each, np.zeros(len(verdicts.rows))) for each in _LOCAL_FILTERS]
+            self._places[spec] = set(map(verdicts.table.name, verdicts.rows[~np.any(codes, axis=0)][:2].tolist()))
+        return self._places[spec]
+
+    # -- what-ifs ---------------------------------------------------------------------------------------------------
+
+    def _nodes_by_victims(self, pod: Pod) -> list[str]:
+        with self._world.scheduler.questions().asking():
+            if (statuses := self._statuses(pod)) is None:
+                return []
+            found = select_victims(self._ranked(pod, statuses.unschedulable_rows()), statuses, ())
+        order = np.argsort(found.ranked.count(found.is_victim)[found.candidates], kind="stable")
+        return list(map(self._table.name, found.ranked.rows[found.candidates[order]].tolist()))
+
+    def _by_what_if(self, pod: Pod, names: Sequence[str]) -> list[Clearing]:
+        ranked = self._ranked(pod, np.sort(np.array(list(map(self._world.cluster.table.row_of, names)))))
+        ranked = _taken(ranked, np.flatnonzero([self._may_move(ranked.pods.pod(i)) for i in range(len(ranked.pods))]))
+        with self._world.scheduler.questions().asking():
+            if (statuses := self._statuses(pod)) is None:
+                return []
+            found = select_victims(ranked, statuses, ())
+            return [each[::-1] for each in (*map(found.victims, found.candidates), *_small_sets(found, statuses))]
+
+    def _statuses(self, pod: Pod) -> NodeStatuses | None:
+        """None unless filters reject all nodes."""
+        finder, state = self._world.scheduler.questions().finder(pod), CycleState()
+        info = self._world.cluster.info(pod)
+        try:
+            outcome = finder.schedule(state, info, 1)
+        except CycleError:  # no move mends the error of a plugin, and the pod's explanation shows it
+            return None
+        return finder.statuses(state, info, outcome) if isinstance(outcome, FitError) else None
+
+    def _ranked(self, pod: Pod, rows: Rows) -> RankedPods:
+        """On each node, the pods that take least of the resources of *pod* come first. So few become victims."""
+        if self._table is not self._world.cluster.table:
+            self._table, self._ranking = self._world.cluster.table, Ranking(self._world.cluster.table)
+        ranked, asked = self._ranking.below(_ANY_PRIORITY, rows), self._world.cluster.info(pod).asked.items()
+        sizes = [sum(it.taken.get(name, 0) / amount for name, amount in asked if amount) for it in ranked.pods.samples]
+        return _taken(ranked, np.lexsort((np.array(sizes)[ranked.pods.classes], ranked.pods.nodes)))
+
+    # -- devices, which a what-if does not free ---------------------------------------------------------------------
+
+    def _nodes_short_of_devices(self, pod: Pod) -> list[str]:
+        verdicts, names = self._world.scheduler.questions().verdicts(pod), list[str]()
+        for rows, codes in verdicts.kinds() if _DEVICES in verdicts.codes else ():
+            others = [verdicts.status(*each).code for each in codes if each[0] != _DEVICES]
+            if len(others) < len(codes) and all(each is Code.UNSCHEDULABLE for each in others):
+                names += map(verdicts.table.name, rows.tolist())
+        users = {name: sum(map(self._has_devices, self._pods_on(name))) for name in names}
+        return sorted(filter(users.__getitem__, names), key=users.__getitem__)
+
+    def _by_removal(self, pod: Pod, names: Sequence[str]) -> list[Clearing]:
+        found: list[Clearing] = []
+        for name in names:
+            needed = movable = tuple(sorted(filter(self._may_move, self._pods_on(name)), key=self.size, reverse=True))
+            if self._fits_without(pod, movable):
+                for spared in reversed(movable):
+                    fewer = tuple(each for each in needed if each is not spared)
+                    needed = fewer if self._fits_without(pod, fewer) else needed
+                found += needed, *((it,) for it in movable if self._has_devices(it) and self._fits_without(pod, (it,)))
+        return found
+
+    def _fits_without(self, pod: Pod, clearing: Clearing) -> bool:
+        if not clearing or self._is_late():
+            return False
+        with self._world.trial():
+            for each in clearing:
+                self._world.remove(manifest_in(self._world, each.pod))
+            return self._statuses(pod) is None
+
+    def _pods_on(self, name: str) -> list[PodInfo]:
+        row = self._world.cluster.table.row_of(name)
+        return [] if row is None else list(self._world.cluster.table.pods(row).values())
+
+    def _has_devices(self, pod: PodInfo) -> bool:
+        return bool(device_claim_names(manifest_in(self._world, pod.pod)))
+
+
+def _taken(ranked: RankedPods, indices: Indices) -> RankedPods:
+    pods = ranked.pods
+    some = MovablePods(pods.nodes[indices], pods.classes[indices], pods.samples, lambda i: pods.pod(indices.item(i)))
+    return RankedPods(ranked.rows, some, ranked.priorities[indices], ranked.starts_us[indices])
+
+
+def _small_sets(found: DryRun, statuses: NodeStatuses) -> Iterator[Clearing]:
+    """Tries the same positions on all nodes at once. Leaves out a set if a part of it is enough."""
+    pods, rows = found.ranked.pods, found.ranked.rows
+    what_if, counts = statuses.what_if(rows, pods), np.bincount(pods.nodes, minlength=len(rows))
+    first, nodes = np.cumsum(counts) - counts, found.candidates
+    enough = {tuple[int, ...](): np.zeros(len(rows), dtype=np.bool_)}  # by positions, for each node
+    for size in range(1, counts.max(initial=0) + 1):
+        nodes = nodes[np.flatnonzero([0 < comb(each, size) <= _SETS_PER_SIZE for each in counts[nodes].tolist()])]
+        for positions in combinations(range(counts[nodes].max(initial=0)), size):
+            enough[positions] = np.any([enough[part] for part in combinations(positions, size - 1)], axis=0)
+            tried = nodes[(counts[nodes] > positions[-1]) & ~enough[positions][nodes]]
+            if len(tried):
+                sets = first[tried, None] + positions
+                what_if.move(sets.ravel(), -1)
+                enough[positions][tried] = fits = what_if.run(tried) == 0
+                what_if.move(sets.ravel(), 1)
+                yield from (tuple(map(pods.pod, each)) for each in sets[fits].tolist())

@@ -1,0 +1,42 @@
+"""A plan of moves as text."""
+
+from collections.abc import Iterator
+
+from berth.api.json_objects import section
+from berth.controllers.disruption_budget import covers
+from berth.explain.words import counted, listed
+from berth.repairs.moves.move_plan import Move, MovePlan
+from berth.repairs.moves.rehearsal import stored
+from berth.reports.terminal import safe
+from berth.worlds.world import ClusterWorld
+
+
+def plan_lines(world: ClusterWorld, plan: MovePlan) -> list[str]:
+    """Names every node and pod that is written to, because a person approves this text."""
+    steps = list(_steps(world, plan))
+    width = max(len(step) for step, remark in steps if remark)
+    return [safe(f"{number:3}  {step:{width}}   {remark}".rstrip()) for number, (step, remark) in enumerate(steps, 1)]
+
+
+def _steps(world: ClusterWorld, plan: MovePlan) -> Iterator[tuple[str, str]]:
+    hold, prefix = plan.hold, f"{plan.pods[0].namespace}/"
+    names = [each.key.removeprefix(prefix) for each in plan.pods]
+    tolerate = f"{listed(names)} tolerate{'s' * (len(names) == 1)}"
+    taint = f"taint {hold.key}={hold.value}:{hold.effect}, which {tolerate} from now on"
+    for node in plan.nodes:
+        yield f"hold {node} for {names[0]}", taint if node == plan.nodes[0] else ""
+    for move in plan.moves:
+        name = move.key.removeprefix(prefix)
+        yield f"evict {name}", f"{_budget_text(world, move)}; the replacement is expected on {move.to}"
+        yield f"wait until {name} is gone and its replacement ready", ""
+    ends = [f"{name} is bound to {pod.to}" for name, pod in zip(names, plan.pods, strict=True)]
+    yield from ((each, "") for each in ends[:-1])
+    more = f"; any pod may take the room for the {counted(plan.copies, 'other')}" if plan.copies else ""
+    yield ends[-1], f"the {'hold is' if len(plan.nodes) == 1 else 'holds are'} taken off{more}"
+
+
+def _budget_text(world: ClusterWorld, move: Move) -> str:
+    for budget in world.all("PodDisruptionBudget"):
+        if budget["metadata"]["namespace"] == move.namespace and covers(budget)(stored(world, move)):
+            return f"its budget allows {section(budget, 'status').get('disruptionsAllowed', 0)} now"
+    return "it has no budget"

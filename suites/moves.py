@@ -1,0 +1,161 @@
+"""`python -m suites.moves`: makes plans of moves, and carries them out on a real control plane.
+
+kube-controller-manager replaces the pods and keeps the budgets. Pods are slow to start and to end. An older pod waits
+for the same room, and another client uses up the budget at random times. Each third run is for a gang. The commands
+have only the documented rights. The judge reads all versions of all pods from etcd.
+"""
+
+import argparse
+import io
+import multiprocessing
+import random
+import re
+import sys
+import tempfile
+import threading
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import ExitStack, redirect_stderr, redirect_stdout
+from functools import partial
+from http import HTTPStatus
+from pathlib import Path
+from typing import NamedTuple
+
+import yaml
+from e2e.controlplane import build
+from e2e.upstream.nodes import HollowNodes
+from suites.api_servers import cluster_named
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, CustomGroups, install_crd
+from testkit.live.scattered_pods import ScatteredPods, serves
+from testkit.live.scene import ALONE, Scene
+from testkit.servers import history
+from testkit.servers.client import ApiClient, ApiError
+from testkit.servers.clusters import RealCluster
+
+from berth.cli.main import main as berth
+from berth.sandbox.nodes.hollow import Pace
+
+_GUIDE = Path(__file__).parents[1] / "docs" / "how-to" / "make-room.md"
+_CONTROLLERS = "--controllers=deployment,replicaset,statefulset,disruption"
+_NODES = 5
+
+
+class _Stage(NamedTuple):
+    server: str
+    token: str
+    etcd_url: str
+    folder: Path
+    flags: tuple[str, ...]
+
+
+def _prepare(scene: ScatteredPods, chance: random.Random, is_gang: bool) -> list[str]:
+    """Returns the pods that must get the room."""
+    scene.start(
+        ("Deployment", "web", 2 * _NODES, chance.randint(450, 600)),
+        ("StatefulSet", "db", _NODES, chance.randint(450, 600)),
+        ("ReplicaSet", "other", 1, 0),
+    )
+    short_milli, form = chance.randint(1, 1000), CustomGroups()
+    scene.create(scene.too_large("older", short_milli))
+    names = ["big-0", "big-1"] if is_gang else ["big"]
+    pods = [scene.too_large(name, short_milli) for name in names]
+    for each in (form.group("big", 2), *(form.join(pod, "big") for pod in pods)) if is_gang else pods:
+        scene.create(each)
+    return names
+
+
+def _use_budget(scene: ScatteredPods, chance: random.Random, stop: threading.Event) -> None:
+    left = 2
+    while left and not stop.wait(chance.uniform(0, 1)):
+        for pod in filter(serves, scene.api.items(scene.pods_path, {"labelSelector": "app=other"})):
+            eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod["metadata"]["name"]}}
+            try:
+                scene.api.post(f"{scene.pods_path}/{pod['metadata']['name']}/eviction", eviction)
+                left -= 1
+            except ApiError as error:
+                if error.status != HTTPStatus.TOO_MANY_REQUESTS:
+                    raise
+
+
+def _faults(
+    scene: ScatteredPods, names: Sequence[str], planned: set[str], versions: Sequence[history.Written]
+) -> Iterator[str]:
+    yield from (f"{name} still waits" for name in names if not scene.node_of(name))
+    yield from (f"{name} is still held" for name in scene.held())
+    serving, counts, evicted = dict[str, bool](), list[int](), set[str]()
+    for _, pod in versions:
+        meta = pod["metadata"]
+        if meta["namespace"] == scene.name and (app := meta.get("labels", {}).get("app")):
+            serving[meta["uid"]] = serves(pod)
+            counts.append(sum(serving.values()))
+            if "deletionTimestamp" in meta and app != "other":
+                evicted.add(meta["uid"])
+    if (fewest := min(counts[counts.index(scene.size) :])) < scene.size - 1:
+        yield f"the budget was broken: {fewest} of {scene.size} pods were ready"
+    if not planned or evicted != planned:
+        yield f"planned: {sorted(planned)}, evicted: {sorted(evicted)}"
+
+
+def _run(stage: _Stage, seed: int) -> Counter[str]:
+    chance, since, stop = random.Random(seed), history.etcd_revision(stage.etcd_url), threading.Event()
+    scene = ScatteredPods(ApiClient(stage.server, stage.token), f"run-{seed}", _NODES)
+    names, plan, output = _prepare(scene, chance, seed % 3 == 0), stage.folder / f"{seed}.yaml", io.StringIO()
+    with redirect_stdout(output), redirect_stderr(output), ThreadPoolExecutor() as threads:
+        code = berth(["simulate", "live", "-n", scene.name, "--make-room", names[0], "-o", str(plan), *stage.flags])
+        rival = threads.submit(_use_budget, scene, chance, stop)
+        try:
+            code = code or berth(["move", str(plan), "--yes", "--timeout=1m", *stage.flags])
+        finally:
+            stop.set()
+    rival.result()
+    planned = {each["uid"] for each in yaml.safe_load(plan.read_bytes())["moves"]} if plan.exists() else set()
+    faults = list(_faults(scene, names, planned, history.written(stage.etcd_url, "pods", since)))
+    scene.remove()
+    if code or faults:
+        print(f"seed {seed}: exit code {code}", *faults, output.getvalue(), sep="\n", flush=True)
+    return Counter(good=int(not (code or faults)), moves=len(planned), waits=output.getvalue().count("would violate"))
+
+
+def _grant_documented_rights(api: ApiClient, user: str) -> None:
+    role = api.create(
+        yaml.safe_load(re.findall(r"(?s)```yaml\n(apiVersion: rbac.*?)```", _GUIDE.read_text("utf-8"))[0])
+    )
+    name = {"name": role["metadata"]["name"]}
+    binding = {"roleRef": {"kind": "ClusterRole", **name}, "subjects": [{"kind": "User", "name": user}]}
+    api.create({"apiVersion": role["apiVersion"], "kind": "ClusterRoleBinding", "metadata": name, **binding})
+
+
+def main(words: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(prog="python -m suites.moves", description=__doc__)
+    parser.add_argument("--runs", type=int, default=100)
+    parser.add_argument("--at-once", type=int, default=5, help="runs that share the cluster")
+    parser.add_argument("--slow-s", type=float, default=1.0, help="the time that a pod needs to start, and to end")
+    parser.add_argument("--seed", type=int, default=1, help="of the first run")
+    parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, help="minor version of the control plane")
+    options = parser.parse_args(words)
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="berth-moves-")))
+        cluster = stack.enter_context(cluster_named("real", folder, options.kubernetes))
+        assert isinstance(cluster, RealCluster)
+        plane, scene = cluster.plane, Scene(cluster, folder)
+        stack.callback(scene.close)
+        install_crd(scene.api)
+        _grant_documented_rights(scene.api, "berth")
+        scheduler = scene.start_scheduler(config={**ALONE, "profiles": [COSCHEDULING_PROFILE]})
+        plane.start_controller_manager(_CONTROLLERS, "--kube-api-qps=500", "--kube-api-burst=500")
+        stack.enter_context(HollowNodes(plane, pace=Pace(start_s=options.slow_s, stop_s=options.slow_s)))
+        flags = (
+            f"--kubeconfig={plane.kubeconfig_for('berth')}",
+            f"--config={folder / scheduler.wait_synced().name}.yaml",
+        )
+        run = partial(_run, _Stage(plane.server, plane.token_of("admin"), plane.etcd_url, folder, flags))
+        pool = stack.enter_context(ProcessPoolExecutor(options.at_once, multiprocessing.get_context("spawn")))
+        total = sum(pool.map(run, range(options.seed, options.seed + options.runs)), Counter[str]())
+    print(f"moves: {total['good']} of {options.runs} runs placed their pods within the budget;", end=" ")
+    print(f"{total['moves']} moves, {total['waits']} waits for a budget")
+    return 0 if total["good"] == options.runs else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

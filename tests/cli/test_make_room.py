@@ -1,0 +1,50 @@
+from pathlib import Path
+
+import pytest
+from testkit.worlds import SIX_NODES
+
+from berth.cli.main import main
+from berth.repairs.moves.move_plan import parse_plan
+
+Capture = pytest.CaptureFixture[str]
+
+
+def _simulate(flags: str) -> int:
+    return main(["simulate", str(SIX_NODES / "now.yaml"), str(SIX_NODES / "indexer.yaml"), *flags.split()])
+
+
+def test_the_example_prints_the_text_of_the_guide(capsys: Capture) -> None:
+    assert _simulate("--make-room indexer=5") == 0
+    text = capsys.readouterr().out
+    assert text.splitlines()[1].split()[3:7] == ["1", "2", "3", "4"]
+    assert text in (SIX_NODES.parents[1] / "docs" / "how-to" / "make-room.md").read_text("utf-8")
+
+
+def test_a_plan_goes_to_a_file_or_to_the_output(capsys: Capture, tmp_path: Path) -> None:
+    assert _simulate("--make-room indexer=2 --take 2 -o json") == 0
+    plan = parse_plan(capsys.readouterr().out.encode(), "")
+    assert (plan.copies, plan.nodes, len(plan.moves)) == (1, ("node-01", "node-02"), 2)
+    assert _simulate(f"--make-room pod/indexer=2 --take 2 -o {tmp_path}/plan.yaml") == 0
+    assert parse_plan((tmp_path / "plan.yaml").read_bytes(), "") == plan
+
+
+@pytest.mark.parametrize(
+    ("flags", "code", "text"),
+    [
+        ("--make-room indexer --add-nodes 1", 0, "No move is needed: indexer gets new-1."),
+        ("--make-room indexer --set node/*:pods=4", 3, "default/web-1 fits on no other node (like 17 more)"),
+        ("--make-room indexer --set pod/indexer:cpu=4", 3, "No plan was found. It can never fit"),
+        ("--make-room indexer --time 0", 3, "within the limits of the search"),
+        ("--make-room indexer=0", 1, "from 1 to 1000, got 'indexer=0'"),
+        ("--make-room indexr", 1, "try indexer"),
+        ("--make-room rs/web", 1, "no pod of the ReplicaSet web waits"),
+        ("--make-room indexer --take 2", 1, "--take: want at most 1"),
+        ("--make-room indexer --runs 2", 1, "cannot be used with --runs"),
+        ("--make-room indexer -o html", 1, "got 'html'"),
+        ("--make-room indexer -o /no/folder/plan.yaml", 1, "No such file"),
+        ("--take 1", 1, "--take needs --make-room"),
+    ],
+)
+def test_without_a_plan_the_reason_is_given(capsys: Capture, flags: str, code: int, text: str) -> None:
+    assert _simulate(flags) == code
+    assert text in "".join(capsys.readouterr())

@@ -1,0 +1,218 @@
+"""`berth move` on the sandbox, with faults between its requests. `suites.moves` has a real control plane."""
+
+import io
+import json
+import signal
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+from testkit.live.manifests import a_node, a_taint
+from testkit.live.scattered_pods import ScatteredPods, serves
+from testkit.servers.client import NODES, ApiClient
+from testkit.servers.scheduler import SchedulerProcess
+
+from berth.cli.main import main
+from berth.kube.errors import ForbiddenError, TooManyRequestsError, TransportError
+from berth.kube.session import ApiSession
+from berth.mover import plan_run
+from berth.sandbox.nodes.hollow import Pace
+from berth.sandbox.sandbox import SandboxOptions, SandboxProcess
+
+_NUMBERS = count()
+Hooks = dict[str, Callable[[], object]]
+
+
+class Mover(ScatteredPods):
+    """Two nodes with two pods each, and a plan that empties the first node.
+
+    Attributes:
+        before, after: each is called once, at the first request of that name.
+        writes: the names of the requests that have changed something.
+    """
+
+    def __init__(self, api: ApiClient, kubeconfig: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        super().__init__(api, f"test-{next(_NUMBERS)}", 2)
+        self.before, self.after, self.writes = Hooks(), Hooks(), list[str]()
+        self._capsys, self._flags = capsys, (f"--kubeconfig={kubeconfig}", "--no-leader", "-n", self.name)
+        self._file = kubeconfig.with_name("plan.json")
+        self.start(("StatefulSet", "db", 4, 900))
+        self.create(self.too_large("big", 1000))
+        self.plan = json.loads(self.berth(0, "simulate", "live", "--make-room=big", "-o", "json"))
+
+    def berth(self, code: int, *words: str) -> str:
+        found, text = main([*words, *self._flags]), "".join(self._capsys.readouterr())
+        assert found == code, text
+        return text
+
+    def move(self, code: int, flags: str = "--yes") -> str:
+        self._file.write_text(json.dumps(self.plan))
+        return self.berth(code, "move", str(self._file), "--timeout=1m", *flags.split())
+
+    def patch_node(self, number: int, **spec: object) -> None:
+        self.api.patch(f"{NODES}/{self.name}-{number}", {"spec": spec})
+
+
+def _name(method: str, path: str, body: bytes | None) -> str:
+    if method == "GET":
+        return "read " + path.partition("?")[0].rpartition("/")[2]
+    of_node = "hold" if b"held-for" in (body or b"") else "release"
+    return "try " * ("dryRun" in path) + ("evict" if method == "POST" else of_node if NODES in path else "tolerate")
+
+
+def _failing(error: Exception) -> Callable[[], None]:
+    def fail() -> None:
+        raise error
+
+    return fail
+
+
+@pytest.fixture(scope="module")
+def sandbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ApiClient, Path]]:
+    kubeconfig = tmp_path_factory.mktemp("move") / "kubeconfig"
+    flags = f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false"
+    with (
+        SandboxProcess(SandboxOptions(kubeconfig=kubeconfig, pace=Pace(start_s=0.01, stop_s=0.01))) as process,
+        SchedulerProcess(kubeconfig.parent, *flags) as scheduler,
+    ):
+        scheduler.wait_synced()
+        yield ApiClient(process.endpoint.url, process.endpoint.token), kubeconfig
+
+
+@pytest.fixture
+def mover(
+    sandbox: tuple[ApiClient, Path], capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Mover]:
+    mover, request = Mover(*sandbox, capsys), ApiSession.request
+
+    async def hooked(session: ApiSession, method: str, path: str, body: bytes | None = None, **options: Any) -> bytes:
+        name = _name(method, path, body)
+        mover.before.pop(name, lambda: None)()
+        answer = await request(session, method, path, body, **options)
+        mover.writes += [] if " " in name else [name]
+        mover.after.pop(name, lambda: None)()
+        return answer
+
+    monkeypatch.setattr(ApiSession, "request", hooked)
+    yield mover
+    held = mover.held()
+    mover.remove()
+    assert (held, mover.before, mover.after) == ([], {}, {})
+
+
+def test_a_plan_is_carried_out_despite_lost_answers_conflicts_and_a_429(mover: Mover) -> None:
+    taint, lost = a_taint("theirs", "x", "PreferNoSchedule"), _failing(TransportError("reset", may_be_applied=True))
+    mover.before = {"hold": lambda: mover.patch_node(0, taints=[taint]), "evict": _failing(TooManyRequestsError(429))}
+    mover.after = dict.fromkeys(("tolerate", "hold", "evict", "release"), lost)
+    mover.move(0)
+    assert mover.api.get(f"{NODES}/{mover.node_of('big')}")["spec"]["taints"] == [taint]
+    assert "No move is needed" in mover.move(0)
+    assert mover.writes == ["tolerate", "hold", "evict", "evict", "release"]
+
+
+def test_only_a_yes_changes_anything(mover: Mover, monkeypatch: pytest.MonkeyPatch) -> None:
+    def answer(text: str) -> None:
+        monkeypatch.setattr("sys.stdin", io.StringIO(text))
+        monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+
+    requests = [each.split()[0] for each in mover.move(0, "--dry-run --yes").splitlines()[-5:]]
+    assert requests == ["PATCH", "PATCH", "POST", "POST", "PATCH"]
+    assert "give --yes" in mover.move(1, "")
+    answer("\n")
+    assert "the answer was not yes" in mover.move(1, "")
+    assert mover.writes == []
+    answer("y\n")
+    assert "big is bound" in mover.move(0, "")
+
+
+def test_a_missing_right_or_a_wrong_plan_changes_nothing(mover: Mover) -> None:
+    for name in ("try evict", "try hold", "read podgroups"):
+        mover.before[name] = _failing(ForbiddenError(403, message="You may not"))
+        assert "You may not" in mover.move(1)
+    first, second = mover.plan["moves"]
+    mover.plan["moves"] = [first]
+    assert "big would still wait" in mover.move(1)
+    mover.plan["moves"] = [first, second | {"uid": "old"}]
+    assert "is another pod now" in mover.move(1)
+    mover.plan["moves"] = [first, second]
+    mover.api.patch(
+        f"{mover.pods_path}/{second['name']}", {"metadata": {"labels": {"scheduling.x-k8s.io/pod-group": "g"}}}
+    )
+    assert "must not be moved: it is in a group" in mover.move(1)
+    assert mover.writes == []
+
+
+def test_an_exhausted_budget_is_waited_for_without_a_hold(mover: Mover) -> None:
+    mover.api.patch(mover.budget_path, {"spec": {"maxUnavailable": 0}})
+    assert "disruption budget" in mover.move(1, "--yes --timeout=0")
+    assert mover.writes == []
+
+
+def test_a_signal_or_a_crash_takes_the_hold_off(mover: Mover) -> None:
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        before = signal.signal(number, lambda *_: None)  # the tests may have inherited an ignored signal
+        mover.before = dict.fromkeys(("hold", "release"), partial(signal.raise_signal, number))
+        assert "interrupted" in mover.move(1)
+        signal.signal(number, before)
+    mover.after["hold"] = _failing(MemoryError())
+    with pytest.raises(MemoryError):
+        mover.move(1)
+    assert mover.writes == ["tolerate", *["hold", "release"] * 4]
+
+
+def test_a_hold_that_was_left_blocks_other_runs_until_it_is_released(mover: Mover) -> None:
+    mover.before = dict.fromkeys(("evict", "release"), _failing(ForbiddenError(403)))
+    assert "may still be held" in mover.move(1)
+    assert "is held for big; if that run was killed" in mover.move(1)
+    mover.move(0, "--release --dry-run")
+    mover.plan["pods"][0]["name"] = "other"
+    assert "No node is held for this plan" in mover.move(0, "--release --yes")
+    assert mover.held()
+    mover.berth(0, "move", "--release", "--yes")
+
+
+def test_the_hold_of_a_faster_run_stays(mover: Mover) -> None:
+    mover.before["hold"] = lambda: mover.patch_node(0, taints=[a_taint("berth/held-for", "big")])
+    mover.move(1)
+    assert mover.writes == ["tolerate"]
+    mover.move(0, "--release --yes")
+
+
+def test_a_surprise_ends_the_run_before_an_eviction(mover: Mover) -> None:
+    mover.after["hold"] = lambda: mover.patch_node(0, taints=[])
+    assert "has lost its hold" in mover.move(1)
+    mover.after["hold"] = lambda: mover.patch_node(1, unschedulable=True)
+    assert "would find no other node" in mover.move(1)
+    assert "evict" not in mover.writes
+
+
+def test_a_replacement_without_a_node_gets_its_old_one_back(mover: Mover, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(plan_run, "_HOMELESS_S", 0)
+    selector = {"nodeSelector": {"kubernetes.io/hostname": mover.plan["nodes"][0]}}
+    pinned = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}, "template": {"spec": selector}}}
+    mover.before["evict"] = lambda: mover.api.patch(f"/apis/apps/v1/namespaces/{mover.name}/statefulsets/db", pinned)
+    assert "no replacement" in mover.move(1)
+    mover.wait(lambda pods: sum(map(serves, pods)) == mover.size)
+    assert mover.writes.count("evict") == 1
+
+
+def test_a_move_that_is_not_needed_is_left_out(mover: Mover) -> None:
+    mover.after["evict"] = lambda: mover.api.create(a_node(f"{mover.name}-2", cpu="8", labels={"pool": mover.name}))
+    assert "its move is not needed" in mover.move(0)
+    assert mover.writes.count("evict") == 1
+
+
+def test_a_new_pod_of_the_same_name_is_not_evicted(mover: Mover) -> None:
+    path, uids = f"{mover.pods_path}/{mover.plan['moves'][1]['name']}", []
+
+    def replace_pod() -> None:
+        mover.api.patch(mover.budget_path, {"spec": {"maxUnavailable": 4}})
+        mover.api.delete(path)
+        uids.append(mover.api.wait_for(path, serves)["metadata"]["uid"])
+
+    mover.after["evict"] = lambda: mover.before.update(evict=replace_pod)
+    mover.move(0)
+    assert (mover.writes.count("evict"), [mover.api.get(path)["metadata"]["uid"]]) == (1, uids)
