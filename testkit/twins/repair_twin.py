@@ -31,6 +31,7 @@ class Step(NamedTuple):
     subject: str
     facts: Facts
     node: str = ""
+    moved: tuple[str, ...] = ()
 
 
 def random_facts(seed: int) -> Facts:
@@ -54,7 +55,7 @@ def random_facts(seed: int) -> Facts:
 
 def _manifest(name: str, facts: Mapping[str, Any]) -> JsonObject:
     sizes: JsonObject = {"cpu": f"{facts['cpu']}m", "memory": f"{facts['memory']}Mi"}
-    taints = [a_taint(each) for each in _TAINTS if facts.get(each)]
+    taints = [a_taint(each) for each in (*_TAINTS, "hold") if facts.get(each)]
     if "zone" in facts:
         obj = a_node(name, **sizes, labels={"zone": facts["zone"], "disk": facts["disk"]}, taints=taints)
         obj["spec"]["unschedulable"] = facts["cordon"]
@@ -72,7 +73,8 @@ def _manifest(name: str, facts: Mapping[str, Any]) -> JsonObject:
         obj = a_pod(name, **sizes, host_port=facts.get("port", 0), labels={"app": facts["app"]}, **spec)
         if facts["on"]:
             status = {"phase": "Running", "startTime": f"2020-01-01T00:00:{facts['age']:02}Z"}
-            obj = {**owned(obj, facts["app"]), "status": status}
+            ready = {"type": "Ready", "status": "True", "lastTransitionTime": status["startTime"]}
+            obj = {**owned(obj, facts["app"]), "status": {**status, "conditions": [ready]}}
     obj["metadata"]["uid"] = f"uid-{name}"
     return obj
 
@@ -113,6 +115,11 @@ def _steps(facts: Facts, prices: Mapping[str, float]) -> Iterator[Step]:
         yield Step(prices["node"], "node", {"new": {**facts[name], "cordon": False, "cpu": 99, "memory": 99}}, "new")
     for name in (*nodes, "new"):
         yield from _steps_of_node(name, facts, prices)
+        pods = [pod for pod, each in facts.items() if each.get("on") == name]
+        for moved in (each for size in range(len(pods)) for each in combinations(pods, size + 1)):
+            yield Step(
+                prices["move"] * len(moved), "priority", {name: {"hold": True}, "p": {"hold": True}}, name, moved
+            )
     yield from _steps_of_pod(facts["p"], prices)
 
 
@@ -121,14 +128,21 @@ def _victims(world: ClusterWorld, facts: Facts, steps: Sequence[Step]) -> float:
     changed, nodes = Facts(), {each.node for each in steps if each.node}
     for name, more in (each for step in steps for each in step.facts.items()):
         changed[name] = changed.get(name, facts.get(name, {})) | more
+    moved = next((each.moved for each in steps if each.moved), ())
+    if moved:  # another step may serve the replacements, but must not resize pods
+        nodes = {facts[moved[0]]["on"], *(name for name, each in changed.items() if each.get("on"))}
     if len(nodes) > 1 or any("cpu" not in each for each in changed.values()):
         return inf
     with world.trial():
         for name, each in ({**changed, "p": changed.get("p", facts["p"])}).items():
             world.put(_manifest(name, each))
         world.run()
+        for name in sorted(moved, key=lambda it: -sum(facts[it][r] / facts[facts[it]["on"]][r] for r in _RESOURCES)):
+            if world.waiting() and (obj := world.get("Pod", "default", name)):
+                world.delete(obj)
+                world.run()
         pod, victims = world.pod("default/p"), [each.node for each in world.history if each.what == "preempted"]
-        if pod is None or world.waiting() or {*victims, *nodes} - {pod.spec.node_name}:
+        if pod is None or world.waiting() or (moved and victims) or {*victims, *nodes} - {pod.spec.node_name}:
             return inf
         return len(victims)
 

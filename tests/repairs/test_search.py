@@ -27,6 +27,7 @@ def _texts(world: ClusterWorld, **options: Any) -> list[str]:
 def test_the_example_has_its_repairs_with_prices_and_edges() -> None:
     repairs, searched = _search(six_nodes())
     assert [(each.text, each.price, each.who, each.fails) for each in repairs] == [
+        ("move 1 pod, such as web-1 from node-01 to node-05", 1, "operator (berth move)", None),
         ("ask for 1750m CPU, 250m less; with 1751m it fits nowhere", 1.25, "you", 1751),
         ("a priority above 0: one web pod is evicted, and finds another place", 3, "you", None),
         ("web asks for 516m instead of 600m CPU, in the 3 pods of one node", 4.4, "owner of web", 517),

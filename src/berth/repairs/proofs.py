@@ -11,6 +11,9 @@ from berth.api.pod import Pod
 from berth.cluster.pods import PodInfo
 from berth.repairs.changes import Change, changed_pod
 from berth.repairs.edits import with_spec
+from berth.repairs.move_offer import MOVE
+from berth.repairs.moves.move_plan import Move
+from berth.repairs.moves.room_search import RoomSearch
 from berth.scheduling.questions import Questions
 from berth.worlds.snapshot import InputError
 from berth.worlds.world import ClusterWorld
@@ -31,6 +34,7 @@ class Outcome(msgspec.Struct, frozen=True):
         displaced: the pods that must leave their nodes first.
         breaks_budget: True if evicting them exceeds a disruption budget.
         neighbours: the pods that are on the node already.
+        moves: the proven moves of the displaced pods. Without them, these are victims.
     """
 
     node: str = ""
@@ -38,10 +42,12 @@ class Outcome(msgspec.Struct, frozen=True):
     displaced: tuple[Pod, ...] = ()
     breaks_budget: bool = False
     neighbours: tuple[PodInfo, ...] = ()
+    moves: tuple[Move, ...] = ()
 
     @property
     def costs(self) -> dict[str, float]:
-        return {"victim": len(self.displaced)}
+        """`MOVE` has the cost of the first move."""
+        return {"move": len(self.moves) - 1} if self.moves else {"victim": len(self.displaced)}
 
     @property
     def key(self) -> tuple[bool, frozenset[str]]:
@@ -57,12 +63,13 @@ class Prover:
         rivals: other waiting pods that the queue may try first. They get the first choice of any new room.
         replicas: the number of other waiting pods of the pod's controller. They are no rivals: any of them will do.
         was_overtaken: True if rivals have spoilt some change.
+        left_out_moves: True if a search for moves has ended at a limit.
     """
 
     def __init__(self, world: ClusterWorld, members: Sequence[Pod], is_late: Callable[[], bool]) -> None:
         self.world, self._is_late, self._keys = world, is_late, [each.key for each in members]
         self._scheduler, self._questions = world.scheduler, world.scheduler.questions()
-        self.members, self.was_overtaken = list(map(self._hide, members)), False
+        self.members, self.was_overtaken, self.left_out_moves = list(map(self._hide, members)), False, False
         pod, owner = members[0], members[0].metadata.controller_uid
         replicas = [it for it in self._others() if owner and _template(world, it) == _template(world, pod)]
         for each in (*replicas, *(it for it in self._others() if it.priority < pod.priority)):
@@ -114,6 +121,8 @@ class Prover:
     def attempt(self, changes: Sequence[Change]) -> Outcome:
         """Run the whole cycle of the pod or its group."""
         try:
+            if MOVE in changes:
+                return self._attempt_with_moves(changes)
             outcome = self._attempt(changes, with_rivals=False)
         except InputError:  # the API server would refuse the change too, for example the name of a claim
             return Outcome()
@@ -131,11 +140,23 @@ class Prover:
             victims = tuple(each.pod for each in attempt.victims)
             return Outcome(node, attempt.fits, victims, attempt.violations > 0, tuple(table.pods(row).values()))
 
+    def _attempt_with_moves(self, changes: Sequence[Change]) -> Outcome:
+        with self.changed(changes, with_rivals=True) as members:
+            search = RoomSearch(self.world, self._is_late)
+            plan = None if self._has_new_waiting() else search.plan_for(members[0])
+            self.left_out_moves |= search.is_cut_short
+            if plan is None:
+                return Outcome()
+            moved = tuple(filter(None, (self.world.pod(each.key) for each in plan.moves)))
+            return Outcome(plan.pods[0].to, 1, moved, moves=plan.moves)
+
     def _has_new_waiting(self) -> bool:
         return any(each.uid not in self._waited for each in self.world.cluster.unscheduled.values())
 
     def does_no_harm(self, changes: Sequence[Change], outcome: Outcome) -> bool:
         """True if no budget is broken, each victim comes again and is placed, and no nominated pod loses its node."""
+        if MOVE in changes:
+            return bool(outcome.moves)
         world, nominations = self.world, self.world.cluster.nominations
         nominated = [each.key for each in nominations.pods() if nominations.node_of(each.uid) == outcome.node]
         if outcome.breaks_budget or not all(each.metadata.controller_uid for each in outcome.displaced):
@@ -154,7 +175,7 @@ class Prover:
 
 
 def _changes_cluster(changes: Sequence[Change]) -> bool:
-    return any((each.edits or each.created) and not each.of_pod for each in changes)
+    return MOVE in changes or any((each.edits or each.created) and not each.of_pod for each in changes)
 
 
 def _template(world: ClusterWorld, pod: Pod) -> tuple[str | None, bytes]:

@@ -21,12 +21,14 @@ from berth.repairs.cluster_offers import offers_of_cluster, priority_offers
 from berth.repairs.commands import commands_for
 from berth.repairs.edges import Sizes, edges, with_size
 from berth.repairs.limit_ranges import breaks_limit_range
+from berth.repairs.move_offer import MOVE_OFFER, can_combine, move_commands, with_moves
 from berth.repairs.new_nodes import node_offers, smallest_node
 from berth.repairs.pod_offers import offers_before_filters, offers_of_pod
 from berth.repairs.prices import DEFAULT_PRICES, Prices, price_of
 from berth.repairs.proofs import Outcome, OutOfTimeError, Prover
 from berth.repairs.rejections import nearest_rejections, waiting_members
 from berth.repairs.wording import repair_of
+from berth.worlds.core_link import decoded
 from berth.worlds.snapshot import InputError
 from berth.worlds.world import ClusterWorld
 
@@ -61,13 +63,15 @@ def find_repairs(
     priorities = list(priority_offers(world, members))
     with world.trial():
         prover = Prover(world, members, lambda: stopwatch() > end_s)
-        search = _Search(prover, options, priorities)
+        search = _Search(prover, options, [*priorities, MOVE_OFFER])
         sentences = [search.run()]
     repairs = sorted(search.best.values(), key=lambda each: (each.price, each.text))
     if prover.replicas and repairs:
         sentences.append(
             f"{counted(prover.replicas + 1, 'pod')} of {workload_of(pod)} wait; a repair places at least one."
         )
+    if prover.left_out_moves:
+        sentences.append("Not all moves were tried.")
     if prover.was_overtaken:
         sentences.append("Other waiting pods may take new room first; this is allowed for.")
     return tuple(repairs if options.show_all else repairs[:_SHOWN]), " ".join(sentences)
@@ -104,16 +108,20 @@ class _Search:
         return f"No change{sizes} helps{where}."
 
     def _extended(self, sets: Iterable[Offers]) -> list[Offers]:
-        """Each set with one more offer. Changes of the pod alone come first, because their proofs are fast."""
+        """Each set with one more offer. Changes of the pod alone come first, because their proofs are fast.
+
+        Moves are the last offer of a set, and such sets come last.
+        """
         longer: dict[frozenset[Offer], Offers] = {}
-        for offers in filter(self._may_win, sets):
+        for offers in (each for each in sets if MOVE_OFFER not in each and self._may_win(each)):
             for offer in self._offers_after(offers):
-                if all(offer.subject != each.subject for each in offers):
+                if all(offer.subject != each.subject for each in offers) and can_combine((*offers, offer)):
                     longer.setdefault(frozenset((*offers, offer)), (*offers, offer))
 
-        def order(offers: Offers) -> tuple[bool, float, float]:
+        def order(offers: Offers) -> tuple[bool, bool, float, float]:
             changes = [self._smallest[each] for each in offers]
-            return not all(each.of_pod for each in changes), self._price(changes), sum(each.rank for each in offers)
+            is_slow = not all(each.of_pod for each in changes)
+            return MOVE_OFFER in offers, is_slow, self._price(changes), sum(each.rank for each in offers)
 
         return sorted(longer.values(), key=order)
 
@@ -189,6 +197,10 @@ class _Search:
     def _keep(self, offers: Offers, changes: Sequence[Change], outcome: Outcome, price: float) -> None:
         kinds = sorted(each.kind for each in offers)
         commands = commands_for(self._prover.members, changes, self._prover.world.get)
+        if outcome.moves:
+            pod = decoded(self._prover.members[0], Pod)
+            commands += move_commands(changes, pod)
+            changes = with_moves(changes, outcome.moves, pod)
         self.best[tuple(kinds)] = repair_of(offers, changes, outcome, price, commands)
 
 

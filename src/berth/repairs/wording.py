@@ -18,7 +18,7 @@ def repair_of(
         each.data if is_single else {"kind": offer.kind, **each.data, "fails": each.fails}
         for offer, each in zip(offers, changes, strict=True)
     ]
-    if outcome.displaced:
+    if outcome.displaced and not outcome.moves:
         text += f": {_victims_text(outcome.displaced)}"
     elif is_single:
         text += changes[0].fails_text

@@ -83,7 +83,8 @@ class RoomSearch:
     def _drafts(self, pod: Pod, goal: MovePlan, clearings: Clearings, failed: set[Hashable]) -> Iterator[_Draft]:
         """The caller adds a clearing of each failed draft to *failed*."""
         if goal.size == 1 and self._world.cluster.group_of(pod) is None:
-            if pod.spec.node_name or self._world.scheduler.questions().attempt(pod, preempt=False).node_name:
+            attempt = None if pod.spec.node_name else self._world.scheduler.questions().attempt(pod)
+            if attempt is None or attempt.node_name or attempt.nominated:
                 yield _Draft((), ())
             else:
                 yield from (_Draft((node_of(each),), (each,)) for each in clearings.of(pod))

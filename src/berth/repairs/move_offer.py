@@ -1,0 +1,38 @@
+"""Moves as a change of a repair. The pods are chosen during the proof, after all other changes."""
+
+import shlex
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.explain.words import counted, workload_of
+from berth.repairs.changes import OPERATOR, Change, Offer
+from berth.repairs.moves.move_plan import Move
+
+MOVE: Final = Change("move pods", f"{OPERATOR} (berth move)", {"move": 1}, {})
+MOVE_OFFER: Final = Offer("move", "move", lambda _: MOVE)
+_RECREATING: Final = ("ReplicaSet", "DaemonSet", "Job")  # a changed pod of theirs gets another name
+
+
+def can_combine(offers: Iterable[Offer]) -> bool:
+    """A plan allows no preemption, and the replacement of a resized pod has its old size."""
+    kinds = {each.kind for each in offers}
+    return "move" not in kinds or kinds.isdisjoint(("priority", "resize"))
+
+
+def with_moves(changes: Sequence[Change], moves: Sequence[Move], pod: Pod) -> list[Change]:
+    name = moves[0].key.removeprefix(f"{pod.metadata.namespace}/")
+    text = f"move {counted(len(moves), 'pod')}, such as {name} from {moves[0].source} to {moves[0].to}"
+    data = {"moves": [{"pod": each.key, "from": each.source, "to": each.to} for each in moves]}
+    return [replace(each, text=text, data=data) if each is MOVE else each for each in changes]
+
+
+def move_commands(changes: Sequence[Change], pod: Pod) -> list[str]:
+    meta, target = pod.metadata, pod.metadata.name
+    owner = next((each for each in meta.owner_references if each.controller and each.kind in _RECREATING), None)
+    if owner and any(each.of_pod for each in changes):
+        target = f"{owner.kind.lower() if workload_of(pod) == owner.name else 'deployment'}/{workload_of(pod)}"
+    flags = shlex.join((f"--namespace={meta.namespace}", f"--make-room={target}"))
+    return [f"berth simulate live {flags} -o plan.yaml && berth move plan.yaml"]
