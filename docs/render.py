@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import inspect
 import re
+from argparse import ArgumentParser
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from itertools import pairwise
@@ -26,6 +27,7 @@ from berth.api.durations import Duration
 from berth.api.pod import TopologySpreadConstraint
 from berth.cli.flag_table import GROUPS
 from berth.cli.flags import parse_flags
+from berth.cli.move import move_parser
 from berth.cli.simulate import simulate_parser
 from berth.config import plugin_args, types
 from berth.config.bounds import BOUNDS
@@ -208,7 +210,15 @@ def flags() -> str:
 
 
 def simulate_flags() -> str:
-    actions = (each for each in simulate_parser()._actions if each.option_strings and each.dest != "help")
+    return _flags_of(simulate_parser())
+
+
+def move_flags() -> str:
+    return _flags_of(move_parser())
+
+
+def _flags_of(parser: ArgumentParser) -> str:
+    actions = (each for each in parser._actions if each.option_strings and each.dest != "help")
     rows = ((f"{', '.join(each.option_strings)} {each.metavar or ''}".strip(), each.help or "") for each in actions)
     return table(("flag", "meaning"), *((f"`{flag}`", meaning) for flag, meaning in rows))
 
@@ -382,7 +392,7 @@ def decisions() -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(configuration, arguments, plugins, differences, flags, simulate_flags, values, rights),
+        *(configuration, arguments, plugins, differences, flags, simulate_flags, move_flags, values, rights),
         *(versions, gates, lacking, metrics, alerts, decisions),
         *(first_plugin, plugin_api, plugin_fields, testing_api),
     )

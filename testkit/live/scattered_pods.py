@@ -37,11 +37,11 @@ class ScatteredPods:
     def create(self, obj: JsonObject) -> JsonObject:
         return self.api.create(merge_patch(obj, {"metadata": {"namespace": self.name}}))
 
-    def start(self, *workloads: tuple[str, str, int, int]) -> None:
+    def start(self, *workloads: tuple[str, str, int, int], **pod_spec: object) -> None:
         """Each is kind, name, replicas and milli-cores. Returns when the budget has counted them all."""
         for kind, name, replicas, milli in workloads:
             spec = {"podManagementPolicy": "Parallel", "serviceName": name} if kind == "StatefulSet" else {}
-            pod = {"nodeSelector": {"pool": self.name}}
+            pod = {"nodeSelector": {"pool": self.name}, **pod_spec}
             self.create(a_workload(kind, name, cpu=f"{milli}m", pod=pod, replicas=replicas, **spec))
             self.size += replicas
         self.wait(lambda pods: sum(map(serves, pods)) == self.size)

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from testkit.live.manifests import a_node, a_taint
+from testkit.live.pod_groups import BuiltInGroups
 from testkit.live.scattered_pods import ScatteredPods, serves
 from testkit.servers.client import NODES, ApiClient
 from testkit.servers.scheduler import SchedulerProcess
@@ -19,6 +20,7 @@ from berth.cli.main import main
 from berth.kube.errors import ForbiddenError, TooManyRequestsError, TransportError
 from berth.kube.session import ApiSession
 from berth.mover import plan_run
+from berth.sandbox.api_server import ServerOptions
 from berth.sandbox.nodes.hollow import Pace
 from berth.sandbox.sandbox import SandboxOptions, SandboxProcess
 
@@ -27,7 +29,7 @@ Hooks = dict[str, Callable[[], object]]
 
 
 class Mover(ScatteredPods):
-    """Two nodes with two pods each, and a plan that empties the first node.
+    """A gang of four on two nodes, which can spare one member, and a plan that empties the first node.
 
     Attributes:
         before, after: each is called once, at the first request of that name.
@@ -39,7 +41,8 @@ class Mover(ScatteredPods):
         self.before, self.after, self.writes = Hooks(), Hooks(), list[str]()
         self._capsys, self._flags = capsys, (f"--kubeconfig={kubeconfig}", "--no-leader", "-n", self.name)
         self._file = kubeconfig.with_name("plan.json")
-        self.start(("StatefulSet", "db", 4, 900))
+        self.create(BuiltInGroups().group("db", 3))
+        self.start(("StatefulSet", "db", 4, 900), schedulingGroup={"podGroupName": "db"})
         self.create(self.too_large("big", 1000))
         self.plan = json.loads(self.berth(0, "simulate", "live", "--make-room=big", "-o", "json"))
 
@@ -58,7 +61,7 @@ class Mover(ScatteredPods):
 
 def _name(method: str, path: str, body: bytes | None) -> str:
     if method == "GET":
-        return "read " + path.partition("?")[0].rpartition("/")[2]
+        return "read " + path.partition("?")[0].rpartition("/")[2] + " by field" * ("fieldSelector" in path)
     of_node = "hold" if b"held-for" in (body or b"") else "release"
     return "try " * ("dryRun" in path) + ("evict" if method == "POST" else of_node if NODES in path else "tolerate")
 
@@ -73,9 +76,10 @@ def _failing(error: Exception) -> Callable[[], None]:
 @pytest.fixture(scope="module")
 def sandbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ApiClient, Path]]:
     kubeconfig = tmp_path_factory.mktemp("move") / "kubeconfig"
-    flags = f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false"
+    flags = f"--kubeconfig={kubeconfig}", "--secure-port=0", "--leader-elect=false", BuiltInGroups().gates_flag()
+    server, pace = ServerOptions(pod_groups=True), Pace(start_s=0.01, stop_s=0.01)
     with (
-        SandboxProcess(SandboxOptions(kubeconfig=kubeconfig, pace=Pace(start_s=0.01, stop_s=0.01))) as process,
+        SandboxProcess(SandboxOptions(kubeconfig=kubeconfig, server=server, pace=pace)) as process,
         SchedulerProcess(kubeconfig.parent, *flags) as scheduler,
     ):
         scheduler.wait_synced()
@@ -139,7 +143,7 @@ def test_a_missing_right_or_a_wrong_plan_changes_nothing(mover: Mover) -> None:
     assert "is another pod now" in mover.move(1)
     mover.plan["moves"] = [first, second]
     mover.api.patch(
-        f"{mover.pods_path}/{second['name']}", {"metadata": {"labels": {"scheduling.x-k8s.io/pod-group": "g"}}}
+        f"{mover.pods_path}/{second['name']}", {"metadata": {"labels": {"kueue.x-k8s.io/pod-group-name": "g"}}}
     )
     assert "must not be moved: it is in a group" in mover.move(1)
     assert mover.writes == []
@@ -187,6 +191,16 @@ def test_a_surprise_ends_the_run_before_an_eviction(mover: Mover) -> None:
     mover.after["hold"] = lambda: mover.patch_node(1, unschedulable=True)
     assert "would find no other node" in mover.move(1)
     assert "evict" not in mover.writes
+
+
+def test_a_gang_that_loses_its_spare_member_during_the_proof_stays(mover: Mover) -> None:
+    other = next(it for it in filter(serves, mover.pods()) if it["spec"]["nodeName"] not in mover.plan["nodes"])
+    path = f"{mover.pods_path}/{other['metadata']['name']}/status"
+    mover.api.patch(mover.budget_path, {"spec": {"maxUnavailable": 4}})
+    fail = partial(mover.api.patch, path, {"status": {"conditions": [{"type": "Ready", "status": "False"}]}})
+    mover.after["hold"] = lambda: mover.after.update({"read pods": fail})
+    text = mover.move(1)
+    assert ("has changed" in text, "is needed by its gang" in text, "evict" in mover.writes) == (True, True, False)
 
 
 def test_a_replacement_without_a_node_gets_its_old_one_back(mover: Mover, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,7 +6,7 @@ from suites.cheapest_repairs import compare
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups
 from testkit.live.repair_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned
-from testkit.worlds import six_nodes, world_of
+from testkit.worlds import a_workload, six_nodes, world_of
 
 from berth.explain.document import Repair
 from berth.repairs.prices import parse_prices
@@ -65,6 +65,14 @@ def test_a_search_leaves_the_objects_as_they_were() -> None:
     world = six_nodes()
     before, first = state(), _search(world)
     assert (state(), _search(world)) == (before, first)
+
+
+def test_a_move_follows_another_change_and_names_the_workload() -> None:
+    gated = a_workload("Deployment", "big", cpu="2", pod={"schedulingGates": [{"name": "quota"}]})
+    first = _search(six_nodes(gated))[0][0]
+    assert (first.kind, first.price, first.displaced) == ("gate+move", 4, ("default/web-1",))
+    assert first.changes[1]["moves"][0]["from"] == first.node == "node-01"
+    assert "--make-room=deployment/big -o plan.yaml && berth move plan.yaml" in first.commands[-1]
 
 
 def test_prices_change_the_order() -> None:

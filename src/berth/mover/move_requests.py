@@ -37,8 +37,12 @@ class MoveRequest(NamedTuple):
     body: JsonObject
 
 
+def pods_path(pod: PlannedPod) -> str:
+    return f"/api/v1/namespaces/{pod.namespace}/pods"
+
+
 def pod_path(pod: PlannedPod) -> str:
-    return f"/api/v1/namespaces/{pod.namespace}/pods/{pod.name}"
+    return f"{pods_path(pod)}/{pod.name}"
 
 
 def holder_of(node: JsonObject) -> str:

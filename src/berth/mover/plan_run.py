@@ -15,6 +15,7 @@ from urllib.parse import urlencode
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, rfc3339, section
+from berth.api.pod import Pod
 from berth.controllers.pods import is_active, is_ready, is_terminating
 from berth.controllers.state import controller_of
 from berth.explain.words import duration_text
@@ -30,10 +31,13 @@ from berth.mover.move_requests import (
     holder_of,
     patiently,
     pod_path,
+    pods_path,
 )
 from berth.repairs.moves.move_plan import Move, MovePlan, PlannedPod, held_for, tolerates
 from berth.repairs.moves.rehearsal import PlanError, nominated_nodes, rehearse, same_pod, stored
+from berth.repairs.moves.staying import manifest_in
 from berth.sources.live import read_live
+from berth.worlds.core_link import decoded
 from berth.worlds.snapshot import InputError, Snapshot
 from berth.worlds.world import ClusterWorld
 
@@ -142,6 +146,8 @@ class PlanRun:
         prove(world, replace(self._plan, moves=moves))
         replacement = _Replacement(self._client, world, move)
         await replacement.note_siblings()
+        if await self._has_lost_member(world, move):
+            return f"the group of {move.key} has changed"
         self._check_stop()
         try:
             await self._client.send(evicting(move))
@@ -153,6 +159,15 @@ class PlanRun:
         await self._wait(replacement.obstacle)
         self._say(replacement.arrival)
         return ""
+
+    async def _has_lost_member(self, world: ClusterWorld, move: Move) -> bool:
+        """The proof may have taken seconds, and the eviction API knows no gangs."""
+        group = world.cluster.group_of(decoded(stored(world, move), Pod))
+        if group is None:
+            return False
+        counted = {each.uid for each in group.scheduled_members() if is_ready(manifest_in(world, each.pod))}
+        pods = items(await self._client.get(pods_path(move)) or {}, "items")
+        return not counted <= {each["metadata"]["uid"] for each in pods if is_active(each) and is_ready(each)}
 
     async def _budget_refusal(self, moves: Sequence[Move]) -> str:
         """Asks about all *moves*, because the first is in vain without the last."""
@@ -218,7 +233,7 @@ class _Replacement:
         workload = world.get(self._owner["kind"], move.namespace, self._owner["name"]) or {}
         labels = section(section(section(workload, "spec"), "selector"), "matchLabels")
         query = urlencode({"labelSelector": ",".join(map("=".join, labels.items()))})
-        self._path = f"/api/v1/namespaces/{move.namespace}/pods?{query}"
+        self._path = f"{pods_path(move)}?{query}"
         self._known: set[str] = set()
         self._gone_s: float | None = None
         self.arrival = ""

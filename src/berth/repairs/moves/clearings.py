@@ -92,7 +92,7 @@ class Clearings:
         table = self._world.cluster.table
         row = table.row_of(pod.pod.spec.node_name)
         known = ((table.resource_index(name), amount) for name, amount in pod.taken.items())
-        return float(sum(amount / max(table.allocatable[at, row], 1) for at, amount in known if at is not None))
+        return sum(amount / max(int(table.allocatable[at, row]), 1) for at, amount in known if at is not None)
 
     def _cost(self, clearing: Clearing) -> tuple[int, int, float, str, list[str]]:
         priority, size = max(each.priority for each in clearing), sum(map(self.size, clearing))

@@ -66,7 +66,7 @@ def hold_node(world: ClusterWorld, name: str, hold: Taint) -> None:
 def nominated_nodes(world: ClusterWorld, plan: MovePlan) -> set[str]:
     """A hold would take these nodes from other pods."""
     nominations, own = world.cluster.nominations, {each.uid for each in plan.pods}
-    return {nominations.node_of(each.uid) for each in nominations.pods() if each.uid not in own}
+    return {nominations.node_of(each.uid) or "" for each in nominations.pods() if each.uid not in own}
 
 
 def copies_of(world: ClusterWorld, plan: MovePlan) -> list[JsonObject]:
