@@ -56,7 +56,8 @@ def test_templates_lose_their_secrets(tmp_path: Path) -> None:
 
 
 def acme() -> list[JsonObject]:
-    groups, rules = BuiltInGroups(), {"nodeSelector": {"team": "acme"}, "tolerations": [a_taint("for", "acme")]}
+    groups = BuiltInGroups()
+    rules: JsonObject = {"nodeSelector": {"team": "acme"}, "tolerations": [a_taint("for", "acme")]}
     node = a_node("acme-1", labels={"team": "acme"})
     return [
         node | {"spec": {"taints": [a_taint("for", "acme")]}},

@@ -24,10 +24,13 @@ from testkit.servers.controlplane import ControlPlane, free_ports
 from testkit.servers.kubelet import forwarding_kubelet
 
 from berth.api.json_objects import JsonObject, merge_patch
+from berth.cli.dump import dump
 from berth.cli.explain import explain
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.session import ApiSession
+from berth.records.lines import ManifestLine, QueuedLine
 from berth.records.moments import moment_of
+from berth.records.segments import Segment
 from berth.sandbox.certificates import make_identity
 from berth.sandbox.inputs import utc_now
 from berth.sources.leader import NoLeaderError, find_leader
@@ -133,6 +136,14 @@ def test_a_client_certificate_works(installed: Installed, tmp_path: Path) -> Non
     assert "queue" in installed.why(
         installed.kubeconfig_with({"client-certificate": pair, "client-key": pair}, tmp_path)
     )
+
+
+def test_a_dump_has_the_leaders_queue_and_the_objects_of_simulations(installed: Installed, tmp_path: Path) -> None:
+    flags = f"--kubeconfig={installed.plane.admin_kubeconfig}", "--leader-namespace=berth"
+    assert dump([*flags, "-o", str(tmp_path / "dump")]) == 0
+    lines = [line for _, line in Segment(str(tmp_path / "dump")).lines()]
+    assert any(isinstance(each, QueuedLine) and each.attempts for each in lines)
+    assert any(isinstance(each, ManifestLine) for each in lines)
 
 
 def test_an_exec_plugin_works_and_runs_once(installed: Installed, tmp_path: Path) -> None:

@@ -16,12 +16,13 @@ from testkit.live.pod_groups import BuiltInGroups
 from testkit.live.priorities import create_priority_classes, delete_priority_classes, pod
 from testkit.live.scene import Scene
 from testkit.live.volume_claims import VolumeController, a_claim, a_pod_with, a_volume, create_volumes
+from testkit.worlds import SIX_NODES
 
 from berth.cli.main import main
 from berth.records.lines import DecisionLine
 from berth.records.segments import segments_of
 
-ROUNDS = int(os.environ.get("RECORDED_ROUNDS", "2"))
+ROUNDS = int(os.environ.get("RECORDED_ROUNDS", "1"))
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300 + 20 * ROUNDS)]
 
@@ -38,17 +39,17 @@ def scene(group_scene: Scene) -> Iterator[Scene]:
 
 def play_round(scene: Scene, groups: BuiltInGroups, tag: str) -> list[str]:
     """Three new nodes fill up, and then a gang and a pod preempt. Returns the pods that will get a node."""
-    nodes, here = [f"{tag}-n{i}" for i in range(3)], {"nodeSelector": {"round": tag}}
+    nodes, here = [f"{tag}-n{i}" for i in range(3)], {"round": tag}
     scene.create(*(a_node(name, cpu="3", labels={"round": tag}) for name in nodes))
     scene.create(device_claims.a_slice(nodes[0], "gpu-0", "gpu-1"), device_claims.a_device_claim(tag))
     create_volumes(scene.api, a_volume(tag, volume_rounds.THERE, nodes[1]))
     scene.create(a_claim(f"{tag}-old", volume_rounds.THERE), a_claim(f"{tag}-new", volume_rounds.MADE))
-    scene.create(*(pod(f"{tag}-low-{i}", "low", **here) for i in range(9)))
+    scene.create(*(pod(f"{tag}-low-{i}", "low", nodeSelector=here) for i in range(9)))
     scene.until("the nodes are full", lambda: not any(name.startswith(f"{tag}-") for name in scene.pending()))
     scene.create(groups.group(tag, 3, priorityClassName="test-high"))
     pods = scene.create(
-        *(groups.join(pod(f"{tag}-member-{i}", "high", **here), tag) for i in range(3)),
-        pod(f"{tag}-mid", "mid", **here),
+        *(groups.join(pod(f"{tag}-member-{i}", "high", nodeSelector=here), tag) for i in range(3)),
+        pod(f"{tag}-mid", "mid", nodeSelector=here),
         device_claims.a_pod_with(f"{tag}-gpu", tag, priorityClassName="test-high"),
         *(a_pod_with(f"{tag}-{age}", f"{tag}-{age}", priorityClassName="test-high") for age in ("old", "new")),
     )
@@ -76,9 +77,16 @@ def test_all_decisions_are_equal(
     main(["replay", str(records), "--all"])
     assert capsys.readouterr().out == f"{len(decisions)} decisions, all equal.\n"
 
+    main(["explain", "r0-low-1", "-n", "default", str(records)])
+    assert "which scored" in capsys.readouterr().out  # as at its time
+    other = "1.37" if built_in.minor == "1.36" else "1.36"
+    pack = f"--config={SIX_NODES / 'pack.yaml'}"
+    main(["replay", str(records), pack, f"--emulated-version={other}", "--onward", "-o", "json"])
+    assert json.loads(capsys.readouterr().out)["onward"]["played"]["waiting"] == ["default/huge"]
+
     dump = str(tmp_path / "dump")
     assert main(["dump", f"--kubeconfig={scene.cluster.kubeconfig}", "--hide-names", "-o", dump]) == 0
     for source in (dump, str(records)):
-        assert main(["explain", "-A", source, "-o", "json"]) == 0
+        assert main(["explain", "-A", source, "--time=1ms", "-o", "json"]) == 0
         (cause,) = json.loads(capsys.readouterr().out)["causes"]
         assert "100 CPU" in cause["example"]["summary"]

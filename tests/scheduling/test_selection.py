@@ -16,7 +16,7 @@ ROWS = np.array([3, 5, 8, 9], dtype=np.intp)
 
 
 def chosen(*totals: int, seed: int = 0, uid: str = "uid", attempt: int = 1) -> int:
-    return select(ROWS[: len(totals)], np.array(totals, dtype=np.int64), seed, uid, attempt)
+    return select(ROWS[: len(totals)], np.array(totals, dtype=np.int64), seed, uid, attempt)[0]
 
 
 # totals; the rows that may be taken

@@ -1,23 +1,28 @@
 """`berth dump`: writes the scheduler's view of a cluster to one file, without secrets."""
 
 import argparse
+import asyncio
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
 
 from berth.cli.invocation import called
-from berth.cli.source_options import add_world_options, config_for, exit_code_of, read_sources
+from berth.cli.leader_answers import is_what_if
+from berth.cli.leader_options import leader_of, without_leader
+from berth.cli.source_options import LIVE, add_world_options, config_for, exit_code_of, open_session, read_sources
 from berth.explain.words import counted
 from berth.records.capture import capture, recorded_config
 from berth.records.dumps import dump_lines
 from berth.records.hidden_names import HiddenDump
-from berth.records.segments import compress, open_private
+from berth.records.lines import Line
+from berth.records.segments import Segment, compress, open_private
 from berth.reports.terminal import safe
+from berth.sources.leader import NoLeaderError
 from berth.sources.recorded import scheduler_facts
-from berth.worlds.snapshot import InputError
+from berth.worlds.snapshot import InputError, Snapshot
 from berth.worlds.world import ClusterWorld
 
 _NAMED: Final = 10
@@ -41,7 +46,11 @@ def dump(arguments: Sequence[str]) -> int:
 
 
 def _run(args: argparse.Namespace) -> int:
-    lines, notes = _from_sources(args)
+    snapshot = read_sources(args, args.sources)
+    asks_leader = args.sources in ([], [LIVE]) and not is_what_if(args)
+    state, origin = asyncio.run(_from_leader(args)) if asks_leader else ([], snapshot.origin)
+    lines = list(dump_lines(state, snapshot.objects) if state else _from_world(args, snapshot))
+    notes = [f"The dump is from {origin}.", *snapshot.notes]
     if args.hide_names:
         hidden = HiddenDump(lines)
         keys = hidden.check(lambda header: config_for(args, scheduler_facts(header, "the dump")))
@@ -53,15 +62,23 @@ def _run(args: argparse.Namespace) -> int:
     return 0
 
 
-def _from_sources(args: argparse.Namespace) -> tuple[list[bytes], list[str]]:
-    snapshot = read_sources(args, args.sources)
+async def _from_leader(args: argparse.Namespace) -> tuple[list[Line], str]:
+    """Its state, and the origin of the dump. The state is empty if the leader cannot be asked."""
+    async with open_session(args) as session:
+        try:
+            leader = await leader_of(args, session)
+            return [line for _, line in Segment(leader.name, await leader.dump()).lines()], leader.name
+        except NoLeaderError as error:
+            return [], f"the API server{without_leader(args, error)}"
+
+
+def _from_world(args: argparse.Namespace, snapshot: Snapshot) -> Iterator[bytes]:
     effective = config_for(args, snapshot)
     world = ClusterWorld(snapshot, effective)
     header, *state = capture(world.scheduler, effective.row.minor, world.now_s)
     config = recorded_config(effective.config, effective.row.minor, effective.features.gates)
     header = replace(header, config=config)  # that of the world lacks the extenders' verbs
-    lines = list(dump_lines((header, *state), world.snapshot().objects))
-    return lines, [f"The dump is from {snapshot.origin}.", *snapshot.notes]
+    return dump_lines((header, *state), world.snapshot().objects)
 
 
 def _write(name: str, data: bytes) -> None:

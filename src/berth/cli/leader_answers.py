@@ -21,10 +21,18 @@ from berth.worlds.snapshot import InputError, Snapshot
 _WHAT_IFS: Final = ("filename", "config", "emulated_version", "feature_gates", "seed", "at")
 
 
+def is_what_if(args: Namespace) -> bool:
+    """True if a flag asks about other rules or objects than the leader has."""
+    return any(getattr(args, flag, None) not in (None, [], "") for flag in _WHAT_IFS)
+
+
 def is_for_leader(args: Namespace, names: list[Named], sources: list[str]) -> bool:
     """The leader knows only existing pods, and only its own rules."""
-    is_what_if = any(getattr(args, flag) not in (None, [], "") for flag in _WHAT_IFS)
-    return [each.kind for each in names] == ["Pod"] and sources in ([], [LIVE]) and not (is_what_if or args.no_leader)
+    return (
+        [each.kind for each in names] == ["Pod"]
+        and sources in ([], [LIVE])
+        and not (is_what_if(args) or args.no_leader)
+    )
 
 
 def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Explanation]) -> Explanation:

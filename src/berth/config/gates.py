@@ -19,7 +19,7 @@ FLAG = "--feature-gates"
 _TRUE = frozenset({"1", "t", "T", "true", "TRUE", "True"})
 _FALSE = frozenset({"0", "f", "F", "false", "FALSE", "False"})
 _GROUPS = {"AllAlpha": Stage.ALPHA, "AllBeta": Stage.BETA}
-_MERGED = {"GangScheduling": "GenericWorkload", "WorkloadAwarePreemption": "GenericWorkload"}
+MERGED_GATES = {"GangScheduling": "GenericWorkload", "WorkloadAwarePreemption": "GenericWorkload"}
 
 
 def parse_bool(text: str) -> bool:
@@ -108,7 +108,7 @@ def _report_unknown(row: VersionRow, name: str, value: bool, faults: list[Fault]
     if name not in known:
         faults.append(replace(other(FLAG, f"unrecognized feature gate: {name}"), meant=closest(name, known)))
         return
-    advice = f"; use {_MERGED[name]}" if name in _MERGED else ""
+    advice = f"; use {MERGED_GATES[name]}" if name in MERGED_GATES else ""
     notices.append(f"feature gate {name}={_go(value)} is not known to Kubernetes {row.minor} and has no effect{advice}")
 
 
@@ -148,7 +148,7 @@ def _values(row: VersionRow, own: Mapping[str, bool]) -> Mapping[str, bool]:
         for name, spec in served.gates.items():
             if name not in own:
                 gone = elsewhere < position  # its feature became permanent, or part of another
-                values[name] = gone and (own[_MERGED[name]] if name in _MERGED else spec.default)
+                values[name] = gone and (own[MERGED_GATES[name]] if name in MERGED_GATES else spec.default)
     return MappingProxyType(values)
 
 

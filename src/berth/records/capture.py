@@ -11,6 +11,7 @@ from berth.cluster.kinds import CSI_STORAGE_CAPACITY, RESOURCE_SLICE
 from berth.cluster.objects import Kind
 from berth.config.encode import encode_config
 from berth.config.features import FeatureGates
+from berth.config.gates import MERGED_GATES
 from berth.config.load import default_config
 from berth.config.redaction import redacted
 from berth.config.types import MULTI_POINT, KubeSchedulerConfiguration
@@ -46,6 +47,7 @@ def recorded_kinds(scheduler: Scheduler) -> dict[str, Kind[Any]]:
 
 def header_of(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> Header:
     gates = scheduler.parts.features.gates
+    merged = {name: True for name in MERGED_GATES if gates.enabled(name)}  # for a replay as an older version
     return Header(
         v=lines.FORMAT_VERSION,
         berth=__version__,
@@ -53,7 +55,8 @@ def header_of(scheduler: Scheduler, minor: str, now_s: float, gap: int = 0) -> H
         seed=scheduler.parts.settings.seed,
         t=now_s,
         config=recorded_config(scheduler.config, minor, gates),
-        gates={name: not spec.default for name, spec in gates.specs.items() if gates.enabled(name) != spec.default},
+        gates={name: not spec.default for name, spec in gates.specs.items() if gates.enabled(name) != spec.default}
+        | merged,
         kinds=tuple(recorded_kinds(scheduler)),
         gap=gap,
     )

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable
 from typing import Any
 
-import numpy as np
 from msgspec.structs import replace
 
 from berth.api.meta import PodKey
@@ -79,30 +78,33 @@ class LineJournal:
         progress: Progress | None = None,
     ) -> Placement | Failure:
         self.catch_up()
-        start, found = finder.sampler.start, list[Found]()
-        outcome = run_cycle(finder, cluster, pod, attempt, extenders, progress=progress, on_found=found.append)
-        self.found = found[0] if found else None
+        start, self.found = finder.sampler.start, None
+        outcome = run_cycle(finder, cluster, pod, attempt, extenders, progress=progress, on_found=self._keep)
         line = self._line(pod.key, attempt, (pod,), extenders, progress)
-        if extenders and extenders.sample_start is not None:
-            start = extenders.sample_start
+        line.start = start if extenders is None or extenders.sample_start is None else extenders.sample_start
+        line.nomination = pod.pod.status.nominated_node_name
         if isinstance(outcome, Placement):
-            line = _with_node(line, found[0])
+            _add_node(line, outcome, self.found)
         else:
-            line = replace(line, node=outcome.nominated_node_name or "")
-            line = _with_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
-        self._write(replace(line, start=start, nomination=pod.pod.status.nominated_node_name))
+            line.node = outcome.nominated_node_name or ""
+            _add_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
+        self._write(line)
         return outcome
+
+    def _keep(self, found: Found) -> None:
+        self.found = found
 
     def decide_group(self, cycle: GroupCycle) -> tuple[RootDecision, GroupPostFilterResult | None]:
         inputs, members, greedy = _group_inputs(cycle), cycle.search.members, cycle.search.greedy
         decision, result = cycle.decide()
         line = self._line(PodKey(name_of(cycle.root)), greedy.attempt, members, greedy.extenders, cycle.progress)
-        nodes = {each.member.key: each.node_name for each in decision.assignments}
+        line.group, line.cut_short = inputs, line.cut_short or greedy.ran_out_of_time
+        line.nodes = {each.member.key: each.node_name for each in decision.assignments}
         if not decision.status.ok:
             nominations = decision.nominations or {}
-            nodes = {each.key: nominations[each.uid] for each in members if each.uid in nominations}
-            line = _with_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
-        self._write(replace(line, nodes=nodes, group=inputs, cut_short=line.cut_short or greedy.ran_out_of_time))
+            line.nodes = {each.key: nominations[each.uid] for each in members if each.uid in nominations}
+            _add_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
+        self._write(line)
         return decision, result
 
     def _line(
@@ -135,21 +137,16 @@ class LineJournal:
         return known.metadata.resource_version if known else ""
 
 
-def _with_node(line: DecisionLine, found: Found) -> DecisionLine:
-    if found.scored is None:
-        return replace(line, node=found.node_name, fits=1, best=1)
-    totals = found.scored.totals
-    score = totals.item(totals.argmax())
-    best = int(np.count_nonzero(totals == score))
-    return replace(line, node=found.node_name, fits=len(totals), best=best, score=score)
+def _add_node(line: DecisionLine, placement: Placement, found: Found | None) -> None:
+    line.node, line.fits, line.best = placement.node_name, placement.feasible_nodes, 1
+    if found is not None and found.scored is not None and found.best is not None:
+        line.best, line.score = len(found.best), found.scored.totals.item(found.best.item(0))
 
 
-def _with_failure(line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> DecisionLine:
-    keys, message = tuple(sorted(each.key for each in victims)), status.message
-    out = "preempt" if keys else "wait" if status.rejected else "error"
-    return replace(
-        line, out=out, victims=keys, message=message, cut_short=line.cut_short or REASON_TIMED_OUT in message
-    )
+def _add_failure(line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> None:
+    line.victims, line.message = tuple(sorted(each.key for each in victims)), status.message
+    line.out = "preempt" if line.victims else "wait" if status.rejected else "error"
+    line.cut_short |= REASON_TIMED_OUT in line.message
 
 
 def _group_inputs(cycle: GroupCycle) -> GroupInputs:

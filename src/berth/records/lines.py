@@ -176,7 +176,7 @@ class GroupInputs(_Fields, frozen=True, kw_only=True):
     remembered: dict[PodUid, str] = {}
 
 
-class DecisionLine(_Fields, frozen=True, kw_only=True):
+class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False, kw_only=True):
     """The outcome of one cycle, and from *nomination* on, its inputs besides the state.
 
     Attributes:

@@ -11,7 +11,8 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, section
+from berth.api.json_objects import JsonObject, rfc3339, section
+from berth.api.meta import Condition
 from berth.api.pod import Pod
 from berth.cluster.group_kinds import POD_GROUP, SUCCEEDED_POD
 from berth.config.versions import ROWS
@@ -115,13 +116,15 @@ def moment_after(header: Header, recorded: Iterable[Line]) -> Moment:
 
 
 def manifest_of(kind_name: str, obj: Any, minor: str) -> JsonObject:
-    """*kind_name* is a key of `KINDS`."""
+    """*kind_name* is a key of `KINDS`. A PodGroup gets the form of *minor*, which need not be the recorded one."""
     kind, fields = lines.KINDS[kind_name], msgspec.json.decode(msgspec.json.encode(obj))
     if kind is SUCCEEDED_POD:
         return {"apiVersion": "v1", "kind": "Pod", "spec": {}, **fields, "status": {"phase": "Succeeded"}}
     version = kind.group_version
     if kind.name == POD_GROUP.name:
         version = next((row for row in ROWS if row.minor == minor), ROWS[-1]).behaviours.pod_group_version
+        if section(fields, "spec").pop("disruptionMode", None) in ("PodGroup", {"all": {}}):
+            fields["spec"]["disruptionMode"] = {"all": {}} if version == POD_GROUP.group_version else "PodGroup"
     return {"apiVersion": version, "kind": kind.name.partition(".")[0], **fields}
 
 
@@ -130,7 +133,7 @@ class _State:
         self._objects: dict[_Key, Any] = {}
         self._assumed: dict[_Key, Any] = {}
         self._rows: dict[_Key, int] = {}
-        self._placed: dict[str, str] = {}  # by uid
+        self._placed: dict[str, lines.PlacedLine] = {}  # by uid
         self._nominated: dict[str, tuple[Pod, ...]] = {}
         self._manifests: list[JsonObject] = []
 
@@ -145,7 +148,7 @@ class _State:
             case lines.AssumedLine():
                 self._assumed[_key(line.assumed, line.object)] = None if line.ended else line.object
             case lines.PlacedLine():
-                self._placed[line.uid] = line.node
+                self._placed[line.uid] = line
             case lines.NominatedLine():
                 self._nominated[line.nominated] = line.pods
             case lines.ManifestLine():
@@ -168,13 +171,20 @@ class _State:
             allocated = self._assumed.get((lines.ALLOCATION, *key[1:])) if key[0] == "resourceclaim" else None
             obj = allocated or self._assumed.get(key) or self._objects[key]
             if isinstance(obj, Pod) and not obj.spec.node_name:
-                spec = replace(obj.spec, node_name=self._placed.get(obj.uid, ""))
-                obj = replace(
-                    obj, spec=spec, status=replace(obj.status, nominated_node_name=nominated.get(obj.uid, ""))
-                )
+                obj = self._as_believed(obj, nominated.get(obj.uid, ""))
             if obj.metadata.uid not in replaced:
                 found.append(manifest_of(key[0], obj, minor))
         return found + self._manifests
+
+    def _as_believed(self, pod: Pod, nominated: str) -> Pod:
+        placed, status = self._placed.get(pod.uid), replace(pod.status, nominated_node_name=nominated)
+        if placed is None or not placed.node:
+            return replace(pod, status=status)
+        since = rfc3339(datetime.fromtimestamp(placed.t, UTC)) if placed.t else None
+        status = replace(
+            status, conditions=(Condition(type="PodScheduled", status="True", last_transition_time=since),)
+        )
+        return replace(pod, spec=replace(pod.spec, node_name=placed.node), status=status)
 
 
 def _key(kind: str, obj: Any) -> _Key:

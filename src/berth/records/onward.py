@@ -11,6 +11,7 @@ from itertools import islice
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM
 from berth.api.json_objects import JsonObject, section, without
@@ -44,7 +45,7 @@ class Onward(msgspec.Struct, frozen=True):
 
 def play_onward(segments: Sequence[Segment], number: int, effective: EffectiveConfig) -> Onward:
     """Begin before the line with this *number* in the first segment. Raises `InputError`."""
-    header = segments[0].header()
+    header = replace(segments[0].header(), minor=effective.row.minor)
     start = moment_after(header, islice(_lines(segments), number - 1))
     world = ClusterWorld(Snapshot(start.manifests, start.now_s, seed=header.seed), effective)
     player = _Player(world, header.minor)

@@ -39,6 +39,9 @@ from berth.scheduling.trial import unreserve
 
 C = TypeVar("C", bound=Consultation)
 
+# Time limits stay, because another configuration may start an endless search. But this computer may be slower.
+_TIME_FACTOR = 10
+
 _TIME_LIMIT = "a search ended at its time limit"
 _NO_ANSWER = "the recording lacks the answer of an extender"
 _OTHER_GROUPS = "this configuration has other forms of pod groups"
@@ -57,7 +60,7 @@ class Past:
 
     def __init__(self, header: Header, effective: EffectiveConfig) -> None:
         observer = Observer()
-        observer.stopwatch = time.process_time  # a search that the recorded configuration never made may be endless
+        observer.stopwatch = lambda: time.process_time() / _TIME_FACTOR
         self.scheduler = Scheduler(
             effective.config,
             effective.row,
@@ -187,7 +190,7 @@ class Past:
 
     def _repeat_group(self, line: DecisionLine, inputs: GroupInputs) -> None:
         cluster, members = self._cluster, [self._pod(line, key) for key in inputs.members]
-        finder, root = self._finder(members[0]), cluster.groups and cluster.groups.get(inputs.root)
+        finder, root = self._finder(members[0]), cluster.groups.get(inputs.root) if cluster.groups else None
         groups = cluster.groups.leaves(root) if cluster.groups and root else []
         by_group = [tuple(pod for pod in members if pod.uid in group.pending) for group in groups]
         if root is None or sum(map(len, by_group)) != len(members):

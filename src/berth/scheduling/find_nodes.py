@@ -17,7 +17,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.cluster.cache import Cluster
-from berth.cluster.columns import Rows, is_prefix
+from berth.cluster.columns import Indices, Rows, is_prefix
 from berth.cluster.node_view import MovablePods, NodeView
 from berth.cluster.nodes import NodeTable
 from berth.cluster.pods import PodInfo
@@ -62,6 +62,7 @@ class Found(msgspec.Struct, frozen=True, eq=False):
         evaluated: number of nodes that were evaluated.
         scored: the scores; None if only one node is feasible, because it needs none.
         rejected: returns the results for the rejected nodes; call it before the cluster changes.
+        best: the indices of the highest scores, if there are scores.
     """
 
     node_name: str
@@ -69,6 +70,7 @@ class Found(msgspec.Struct, frozen=True, eq=False):
     evaluated: int
     scored: Scored | None
     rejected: Callable[[], RejectedNodes]
+    best: Indices | None = None
 
 
 class NoNodes(msgspec.Struct, frozen=True):
@@ -208,8 +210,8 @@ class NodeFinder:
             scored = replace(scored, totals=scored.totals + added)
         if logs_nodes:
             _log_scores(pod, self._table, scored)
-        chosen = select(rows, scored.totals, self._seed, pod.uid, attempt)
-        return Found(self._table.name(chosen), rows, filtered.evaluated, scored, rejected)
+        chosen, best = select(rows, scored.totals, self._seed, pod.uid, attempt)
+        return Found(self._table.name(chosen), rows, filtered.evaluated, scored, rejected, best)
 
     def statuses(self, state: CycleState, pod: PodInfo, fit_error: FitError) -> NodeStatuses:
         """The input for PostFilter after `schedule` returned *fit_error*."""

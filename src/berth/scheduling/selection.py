@@ -10,18 +10,18 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.cluster.columns import Rows
+from berth.cluster.columns import Indices, Rows
 
 _MASK: Final = (1 << 64) - 1
 
 
-def select(rows: Rows, totals: NDArray[np.int64], seed: int, uid: str, attempt: int) -> int:
-    """One of the *rows* with the highest total. There must be at least one row."""
+def select(rows: Rows, totals: NDArray[np.int64], seed: int, uid: str, attempt: int) -> tuple[int, Indices]:
+    """One of the *rows* with the highest total, and the indices of all such rows. There must be at least one row."""
     best = np.flatnonzero(totals == totals.max())
     if len(best) == 1:
-        return int(rows[best[0]])
+        return int(rows[best[0]]), best
     drawn = draw(seed, uid, attempt)
-    return int(rows[best[drawn % len(best)]])
+    return int(rows[best[drawn % len(best)]]), best
 
 
 def draw(seed: int, uid: str, attempt: int) -> int:

@@ -7,6 +7,7 @@ from testkit.builders.config import a_document, decoded, names, with_profile
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.extender_world import ExtenderWorld
 from testkit.drivers.group_search import GROUPS_ON
+from testkit.drivers.recordings import Tape
 
 from berth.api.pod import Pod, TopologySpreadConstraint
 from berth.api.selectors import LabelSelector
@@ -138,6 +139,15 @@ def test_a_slow_group_goes_on_after_a_break_for_others(monkeypatch: pytest.Monke
     for placed in (8, 10):
         world.tick(2)
         assert (num_assumed(world), world.patches_sent) == (placed, [])
+
+
+def test_a_replay_remembers_the_same_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = with_gang(members_of("g", 7, cpu="100m"), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
+    assert num_assumed(world) == 0
+    tape = Tape(world.scheduler)
+    world.add(a_pod(on="n1", cpu="500m")).tick(2)  # a fresh search would now begin on n2
+    assert num_assumed(world) == 7
+    tape.check()
 
 
 def test_a_remembered_node_is_checked_again(monkeypatch: pytest.MonkeyPatch) -> None:
