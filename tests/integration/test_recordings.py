@@ -75,7 +75,8 @@ def test_all_decisions_are_equal(
     assert kinds >= {("bind", False), ("bind", True), ("preempt", False), ("preempt", True), ("wait", False)}
     assert sum(len(each.gets) for each in decisions) >= 2 * ROUNDS
     main(["replay", str(records), "--all"])
-    assert capsys.readouterr().out == f"{len(decisions)} decisions, all equal.\n"
+    in_time = sum(not each.cut_short for each in decisions)  # on an overloaded machine, a search may run out of time
+    assert capsys.readouterr().out.startswith(f"{in_time} decisions, all equal.\n")
 
     main(["explain", "r0-low-1", "-n", "default", str(records)])
     assert "which scored" in capsys.readouterr().out  # as at its time

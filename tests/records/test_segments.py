@@ -25,6 +25,8 @@ def state() -> bytes:
         (b'{"in":"os.system","now":{}}', "must be a kind that the scheduler reads, got 'os.system'"),
         (b'{"in":"pod"}', 'want either "now" or "gone"'),
         (b'{"in":"pod","now":{"spec":{"priority":"x"}}}', "got `str` - at `$.now.spec.priority`"),
+        (b'{"in":"pod","now":{}}', "metadata.name is missing"),
+        (b'{"manifest":{"kind":1}}', "at `$.kind`"),
         (b'{"t":1e99,"stuck":[]}', "at `$.t`"),
         (b'{"in":"\xff"}', "this is no line"),
         pytest.param(b" " * 100_000, "a line must be shorter", id="a line without end"),

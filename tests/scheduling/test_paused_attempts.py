@@ -16,6 +16,7 @@ from testkit.builders.devices import (
     an_exact,
 )
 from testkit.drivers.extender_world import GPU, ExtenderWorld, with_extender
+from testkit.drivers.recordings import Tape
 
 from berth.api.dra import DeviceRequest
 from berth.api.pod import Pod
@@ -196,3 +197,14 @@ def test_other_pods_go_on_while_preemption_sorts_many_pods(monkeypatch: pytest.M
     assert preemptor.uid in world.queue.in_flight.paused
     world.run()
     assert world.cluster.nominations.node_of(preemptor.uid) == "full-59"
+
+
+def test_a_replay_repeats_a_paused_search_unless_it_timed_out() -> None:
+    world = DeviceWorld(2, 30)
+    world.pause("hopeless", *HOPELESS)
+    world.pause("slow", an_exact(count=30))
+    tape = Tape(world.scheduler)
+    world.run()
+    replay = tape.replay()
+    assert (replay.repeated, replay.differences) == ({"bind": 1}, [])
+    assert replay.skipped == {"a search ended at its time limit": 1}

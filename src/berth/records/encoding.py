@@ -123,9 +123,25 @@ def decode_line(text: bytes) -> Line:
     if not (kind is None or kind in KINDS or (key, kind) == ("assumed", lines.ALLOCATION)):
         raise msgspec.ValidationError(f'"{key}" must be a kind that the scheduler reads, got {kind[:64]!r}')
     line: Line = _decoder(key, kind).decode(text)
+    _check_objects(line)
+    return line
+
+
+class _ManifestHead(msgspec.Struct, rename="camel"):
+    api_version: str
+    kind: str
+    metadata: ObjectMeta
+
+
+def _check_objects(line: Line) -> None:
     if isinstance(line, ObjectLine) and (line.now is None) == (line.gone is None):
         raise msgspec.ValidationError('want either "now" or "gone"')
-    return line
+    objects = [getattr(line, name) for name in _OBJECT_FIELDS.get(type(line), ())]
+    if isinstance(line, lines.ManifestLine):
+        objects = [msgspec.convert(line.manifest, _ManifestHead)]
+    may_be_new = isinstance(line, AssumedLine)  # the claim for extended resources gets its name later
+    if not (may_be_new or all(each is None or each.metadata.name for each in objects)):
+        raise msgspec.ValidationError("metadata.name is missing")
 
 
 @cache

@@ -17,7 +17,7 @@ from berth.worlds.snapshot import InputError
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
-_PLAIN_START: Final = b'{"v":'
+FIRST_BYTES: Final = (_ZSTD_START, b'{"v":')
 _MAX_LINE_BYTES: Final = 128 << 20
 _READ_BYTES: Final = 1024  # they can unpack to 32 MiB
 
@@ -80,7 +80,7 @@ def is_recording(path: Path) -> bool:
     if not path.is_file():
         return path.is_dir() and bool(_files(path))
     with path.open("rb") as file:
-        return file.read(len(_PLAIN_START)).startswith((_ZSTD_START, _PLAIN_START))
+        return file.read(_READ_BYTES).startswith(FIRST_BYTES)
 
 
 def segments_of(path: Path) -> list[Segment]:

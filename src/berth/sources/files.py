@@ -11,8 +11,8 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, parse_time, without
-from berth.records.moments import read_moment
-from berth.records.segments import is_recording
+from berth.records.moments import moment_of, read_moment
+from berth.records.segments import FIRST_BYTES, is_recording
 from berth.sources.manifests import ManifestReader
 from berth.sources.recorded import snapshot_of
 from berth.worlds.snapshot import DEFAULT_NOW_S, InputError, Snapshot
@@ -47,7 +47,9 @@ def read_source(name: str, namespace: str, at: str, pod: str = "") -> Snapshot:
     reader, origin = ManifestReader(namespace), "standard input" if name == "-" else name
     try:
         if name == "-":
-            reader.read(_unpacked(sys.stdin.buffer.read(), origin), origin)
+            if (data := sys.stdin.buffer.read()).startswith(FIRST_BYTES):
+                return snapshot_of(moment_of(data, origin), origin)
+            reader.read(_unpacked(data, origin), origin)
         elif is_recording(Path(name)):
             return snapshot_of(read_moment(Path(name), at, pod), name)
         elif Path(name).is_dir():
