@@ -77,6 +77,7 @@ nav:
   - Reference:
       - reference/configuration.md
       - reference/flags.md
+      - reference/explain.md
       - reference/simulate.md
       - reference/chart.md
       - reference/sources.md

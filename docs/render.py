@@ -25,6 +25,7 @@ from msgspec.structs import fields
 from berth.api.affinity import NodeAffinity
 from berth.api.durations import Duration
 from berth.api.pod import TopologySpreadConstraint
+from berth.cli.explain import explain_parser
 from berth.cli.flag_table import GROUPS
 from berth.cli.flags import parse_flags
 from berth.cli.move import move_parser
@@ -207,6 +208,10 @@ def flags() -> str:
             )
         sections.append(f"## {title}\n\n{table(('flag', 'meaning'), *rows)}")
     return "\n\n".join(sections)
+
+
+def explain_flags() -> str:
+    return _flags_of(explain_parser())
 
 
 def simulate_flags() -> str:
@@ -392,7 +397,18 @@ def decisions() -> str:
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
     for part in (
-        *(configuration, arguments, plugins, differences, flags, simulate_flags, move_flags, values, rights),
+        *(
+            configuration,
+            arguments,
+            plugins,
+            differences,
+            flags,
+            explain_flags,
+            simulate_flags,
+            move_flags,
+            values,
+            rights,
+        ),
         *(versions, gates, lacking, metrics, alerts, decisions),
         *(first_plugin, plugin_api, plugin_fields, testing_api),
     )

@@ -12,7 +12,7 @@ ZONE = "topology.kubernetes.io/zone"
 
 
 class PendingCause(NamedTuple):
-    """*remedy* is a part of the cheapest repair."""
+    """*remedy* is a part of one of the repairs."""
 
     objects: list[JsonObject]
     pod: JsonObject
@@ -51,6 +51,7 @@ def _volume_in_zone_b() -> list[JsonObject]:
     return [volume, replaced(claim, ("metadata", "annotations"), dict(BOUND))]
 
 
+_DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
 _SIX = range(1, 7)
 _EXAMPLE = [
     *nodes(6, cpu="3750m"),
@@ -70,90 +71,90 @@ CAUSES = {
         a_pod("stuck", cpu="2"),
         "pieces",
         "No node has 2 CPU free in one piece. The most is 1750m, on all 6 nodes; 10.5 CPU are free in total.",
-        "",
+        "ask for 1750m CPU",
     ),
     "larger than any node": PendingCause(
         _EXAMPLE[:12],
         a_pod("stuck", cpu="4"),
         "too-large",
         "It can never fit here: it asks for 4 CPU, and the largest node has 3550m beside its DaemonSets.",
-        "",
+        "ask for 3550m CPU",
     ),
     "taint": PendingCause(
         [*nodes(14, taints=[a_taint("workergroup", "a100")]), a_node("small", cpu="1")],
         a_pod("stuck", cpu="4"),
         "taint",
         "14 nodes have room for it, but are kept for others by the taint workergroup=a100.",
-        "",
+        "tolerate the taint workergroup=a100",
     ),
     "label that no node has": PendingCause(
         [*nodes(3, labels={"disktype": "ssd"}), a_node("slow", labels={"disktype": "hdd"})],
         a_pod("stuck", nodeSelector={"disktype": "SSD"}),
         "label",
         "No node has the label disktype=SSD; 3 have disktype=ssd.",
-        "",
+        "disktype=ssd",
     ),
     "spread": PendingCause(
         [*nodes(4, "abcc"), *running("web", 1, 1, 2, 2, cpu="1"), *running("batch", 3, 4, cpu="4")],
         a_pod("stuck", cpu="1", labels={"app": "web"}, topologySpreadConstraints=[_EVENLY]),
         "spread",
         "Only zone c may take the next pod (they have 2, 2 and 0, and may differ by 1), and both nodes there are full.",
-        "",
+        "one more node like node-03",
     ),
     "anti-affinity": PendingCause(
         [*nodes(3), *running("etcd", 1, 2, 3, affinity=keep_apart_from("etcd", HOST))],
         a_pod("stuck", labels={"app": "etcd"}, affinity=keep_apart_from("etcd", HOST)),
         "anti-affinity",
         "All 3 nodes run a pod of app=etcd already, beside which it must not be.",
-        "",
+        "one more node",
     ),
     "host port": PendingCause(
         [*nodes(3), *running("exporter", 1, 2, 3, kind="DaemonSet", host_port=9100)],
         a_pod("stuck", host_port=9100),
         "port",
         "Port 9100 is taken on all 3 nodes, by pods of exporter.",
-        "",
+        "host port 9101",
     ),
     "volume in a full zone": PendingCause(
         [*nodes(3, "abb"), *_volume_in_zone_b(), *running("batch", 2, 3, cpu="3250m")],
         a_pod_with("stuck", "data", cpu="1"),
         "volume",
         "Its volume pv-1 is in zone b, where no node has 1 CPU free (750m at most).",
-        "",
+        "ask for 750m CPU",
     ),
     "missing claim": PendingCause(
-        [*nodes(1), a_class("late-binding")],
+        [*nodes(1), replaced(a_class("late-binding"), ("metadata", "annotations"), {_DEFAULT_CLASS: "true"})],
         a_pod_with("stuck", "data"),
         "claim",
         'Its claim "data" does not exist.',
-        "",
+        "create the claim",
     ),
     "pod limit": PendingCause(
         [*nodes(3, pods=2), *running("web", 1, 1, 2, 2, 3, 3)],
         a_pod("stuck", cpu="1"),
         "pod-limit",
         "All 3 nodes have room, but none may hold more than 2 pods.",
-        "",
+        "one more node",
     ),
     "pinned": PendingCause(
         [*nodes(4), *running("web", 4, 4, cpu="2")],
         a_pod("stuck", cpu="1", affinity=pinned_to("node-04")),
         "pinned",
         "It may only run on node-04, which is full of pods as important as itself.",
-        "",
+        "a priority above 0",
     ),
     "gate": PendingCause(
         nodes(1),
         a_pod("stuck", schedulingGates=[{"name": "example.com/quota"}]),
         "gate",
         "It is held back on purpose by the gate example.com/quota; whoever set it must remove it.",
-        "",
+        "remove the gate",
     ),
     "no scheduler": PendingCause(
         nodes(1),
         a_pod("stuck", schedulerName="my-sched"),
         "no-scheduler",
         'Nobody schedules it: no scheduler here is called "my-sched".',
-        "",
+        "schedulerName",
     ),
 }

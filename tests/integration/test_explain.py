@@ -50,7 +50,9 @@ def test_the_first_line_names_cause_and_remedy_and_the_verdicts_add_up_to_the_ev
         time.sleep(pause_s)
         (pod,) = real_scene.create(cause.pod)
         event = real_scene.until("an event", partial(real_scene.events, pod=pod))[0]["note"] if is_tried else ""
-        assert explain(["stuck", f"--kubeconfig={real_scene.cluster.kubeconfig}", "-o", "json"]) == 0
+        assert (
+            explain(["stuck", f"--kubeconfig={real_scene.cluster.kubeconfig}", "-o", "json", "--all", "--time=60"]) == 0
+        )
         found = msgspec.json.decode(capsys.readouterr().out, type=Explanation)
         if found.message == event:
             break
@@ -60,7 +62,8 @@ def test_the_first_line_names_cause_and_remedy_and_the_verdicts_add_up_to_the_ev
     assert not is_tried or event.startswith(f"{added_up(found)} ")
     assert (found.because.kind, found.cause) == (cause.kind, cause.sentence)
     assert found.summary.lower() == f"stuck waits: {cause.sentence} {found.remedy}".lower()
-    assert cause.remedy in found.remedy
+    assert found.remedy == f"What helps: {found.repairs[0].text}."
+    assert any(cause.remedy in each.text for each in found.repairs)
 
 
 def test_kubectl_completes_pending_pods_and_namespaces(

@@ -9,6 +9,7 @@ from typing import Any, Final
 from berth.cli.checked_config import CheckedConfig, check_config, counted
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
+from berth.cli.invocation import called
 from berth.config.comparison import ChangedValue, changed_values, needing_restart
 from berth.config.encode import encode_config, to_yaml
 from berth.config.faults import ConfigError, show
@@ -39,7 +40,9 @@ def _parser() -> argparse.ArgumentParser:
     shared = argparse.ArgumentParser(add_help=False)
     for flag in (FLAGS[name] for name in _RUN_FLAGS):
         shared.add_argument(f"--{flag.name}", action="append", default=[], metavar=flag.kind.word, help=flag.help)
-    parser = argparse.ArgumentParser(prog="berth config", description="Examine configuration files, without a cluster.")
+    parser = argparse.ArgumentParser(
+        prog=called("config"), description="Examine configuration files, without a cluster."
+    )
     commands = parser.add_subparsers(dest="command", required=True)
     check = commands.add_parser("check", parents=[shared], help="list faults and warnings; exit 1 if there are faults")
     check.add_argument("file")

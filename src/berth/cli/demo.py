@@ -25,7 +25,7 @@ from rich.markup import escape
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Table
 
-from berth.cli.invocation import typed
+from berth.cli.invocation import called, typed
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.errors import KubeError
 from berth.kube.session import ApiSession
@@ -46,7 +46,7 @@ _INTERRUPTED: Final = 130  # the exit code that shells expect after Ctrl-C
 def demo(arguments: Sequence[str]) -> int:
     """Run the demo; returns the exit code."""
     parser = argparse.ArgumentParser(
-        prog="berth demo", description="Schedules some pods in a sandbox cluster, and shows their nodes."
+        prog=called("demo"), description="Schedules some pods in a sandbox cluster, and shows their nodes."
     )
     parser.add_argument("--kubeconfig", type=Path, help="where to write one (default: a new temporary folder)")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running until Ctrl-C")

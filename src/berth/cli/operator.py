@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Sequence
 
+from berth.cli.invocation import called
 from berth.config.options import RunOptions
 from berth.kube.credentials import choose_source
 from berth.kube.errors import CredentialsError
@@ -17,7 +18,7 @@ from berth.runtime.logs import configure
 def operator(arguments: Sequence[str]) -> int:
     """Returns the exit code."""
     parser = argparse.ArgumentParser(
-        prog="berth operator", description="Writes phase and counts of the PodGroups of scheduling.x-k8s.io."
+        prog=called("operator"), description="Writes phase and counts of the PodGroups of scheduling.x-k8s.io."
     )
     parser.add_argument("--kubeconfig", default="", help="default: the service account of the pod")
     parser.add_argument("-v", "--v", type=int, default=0, help="verbosity; 2 logs each write")

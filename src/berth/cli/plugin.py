@@ -13,7 +13,7 @@ from typing import Final
 from berth import v1
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
-from berth.cli.invocation import typed
+from berth.cli.invocation import called, typed
 from berth.config.faults import ConfigError
 from berth.extending.plugin_class import PluginClass
 from berth.plugins.registry import IN_TREE
@@ -42,7 +42,7 @@ def plugin(arguments: Sequence[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="berth plugin", description="Start a plugin, or list the available ones.")
+    parser = argparse.ArgumentParser(prog=called("plugin"), description="Start a plugin, or list the available ones.")
     commands = parser.add_subparsers(dest="command", required=True)
     new = commands.add_parser("new", help="write a plugin, its tests and its configuration into the current folder")
     new.add_argument("name", type=_class_name, help="of its class, such as FastDisk")

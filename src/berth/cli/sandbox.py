@@ -9,7 +9,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from berth.cli.invocation import typed
+from berth.cli.invocation import called, typed
 from berth.config.options import MAX_PORT
 from berth.config.versions import ROWS
 from berth.sandbox.api_server import ServerOptions
@@ -33,7 +33,7 @@ def sandbox(arguments: Sequence[str]) -> int:
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog="berth sandbox", description="An API server and hollow nodes, for trying things out."
+        prog=called("sandbox"), description="An API server and hollow nodes, for trying things out."
     )
     parser.add_argument("--nodes", type=_count, default=50, help="how many hollow nodes (default: %(default)s)")
     parser.add_argument("--port", type=_port, default=0, help="of the API server on loopback (default: a free one)")

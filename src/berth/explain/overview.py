@@ -3,6 +3,7 @@
 from collections.abc import Callable, Hashable, Iterable
 
 from berth.api.pod import Pod
+from berth.cluster.groups import Group
 from berth.explain.document import VERSION, Explanation, Overview, SharedCause
 from berth.explain.words import natural
 from berth.scheduling.questions import Questions
@@ -13,15 +14,33 @@ def overview(questions: Questions, pods: Iterable[Pod], explain_one: Callable[[P
     known: dict[Hashable, list[str]] = {}
     by_cause: dict[str, tuple[Explanation, list[str]]] = {}
     for pod in sorted(pods, key=lambda pod: natural(pod.key)):
-        if (key := _inputs(questions, pod)) not in known:
+        key, group, entry = (
+            explanation_inputs(questions, pod),
+            questions.cluster.group_of(pod),
+            questions.queue.get(pod.key),
+        )
+        group_key = group.key if group and entry and not entry.gated else key
+        keys = known.get(key) or known.get(group_key)
+        if keys is None:
             found = explain_one(pod)
-            known[key] = by_cause.setdefault(found.cause if found.state != "fits" else "", (found, []))[1]
-        known[key].append(pod.key)
+            keys = by_cause.setdefault(found.cause if found.state != "fits" else "", (found, []))[1]
+            if group and _holds_for_all_members(found, group):
+                known[group_key] = keys
+            elif not group or found.state != "fits":  # a further member may find no room
+                known[key] = keys
+        keys.append(pod.key)
     causes = (SharedCause(tuple(keys), example) for example, keys in by_cause.values())
     return Overview(VERSION, tuple(sorted(causes, key=lambda cause: -len(cause.pods))))
 
 
-def _inputs(questions: Questions, pod: Pod) -> Hashable:
+def _holds_for_all_members(found: Explanation, group: Group) -> bool:
+    """Each further explanation would repeat the search for the whole group."""
+    if found.because.kind in ("fits", "preemption"):
+        return len(group.pending) <= group.missing
+    return found.because.kind.startswith("group-")
+
+
+def explanation_inputs(questions: Questions, pod: Pod) -> Hashable:
     """The members of a gang differ in labels such as their index, but one attempt decides about all of them."""
     cluster, info, group = questions.cluster, questions.info(pod), questions.cluster.group_of(pod)
     is_special = cluster.placed(pod.uid) or cluster.nominations.node_of(pod.uid) or pod.metadata.deletion_timestamp

@@ -75,7 +75,8 @@ def _repairs(found: Explanation, wide: bool) -> list[str]:
     lines = [head] if rows else []
     for text, repair in zip(texts, found.repairs, strict=True):
         lines += [text, *(f"       {command}" for command in repair.commands if wide)]
-    return [*lines, found.searched] if found.searched else lines
+    hint = " For the commands, add -o wide." if not wide and any(each.commands for each in found.repairs) else ""
+    return [*lines, found.searched + hint] if found.searched else lines
 
 
 def _names(names: Sequence[str]) -> str:

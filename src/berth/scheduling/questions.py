@@ -157,10 +157,10 @@ class Questions:
         entry = self.queue.get(pod.key)
         return entry.info if entry and entry.pod is pod else self.cluster.info(pod)
 
-    def attempt(self, pod: Pod, *, preempt: bool = True, changed: Sequence[Pod] = ()) -> Attempt:
+    def attempt(self, pod: Pod, *, preempt: bool = True) -> Attempt:
         """Try a pod without a node. It need not exist, and may differ from the queued pod.
 
-        If the queue has the pod as a member, its whole group is tried. *changed* then replaces other members.
+        If the queue has the pod as a member, its whole group is tried.
         """
         profile, info = self.profiles.get(pod.spec.scheduler_name), self.info(pod)
         if profile is None:
@@ -170,7 +170,7 @@ class Questions:
                 if not (status := guarded(plugin.pre_enqueue, info)).ok:
                     return Attempt(status, gated_by=plugin.name)
             try:
-                return self._try_group(info, changed, preempt) or self._try_alone(info, preempt)
+                return self._try_group(info, preempt) or self._try_alone(info, preempt)
             except CycleError as fault:
                 return Attempt(error(str(fault)))
             except QuantityError as fault:
@@ -197,7 +197,7 @@ class Questions:
             )
         return attempt
 
-    def _try_group(self, pod: PodInfo, changed: Sequence[Pod], preempt: bool) -> Attempt | None:
+    def _try_group(self, pod: PodInfo, preempt: bool) -> Attempt | None:
         """None if the pod is in no group."""
         groups, queue, group = self.cluster.groups, self.queue.groups, self.cluster.group_of(pod.pod)
         if groups is None or queue is None or group is None:
@@ -208,7 +208,7 @@ class Questions:
                 return Attempt(unschedulable(entry.message), cause=cause)
             if entry is None:
                 return _LATER
-            new = {each.uid: each for each in (*map(self.info, changed), pod)}
+            new = {pod.uid: pod}
             entry.members = tuple(new.get(it.uid, it) for it in entry.members)
             entry.by_leaf = {key: tuple(new.get(it.uid, it) for it in pods) for key, pods in entry.by_leaf.items()}
             return _attempt_of_member(pod, *self._decide(entry, preempt))
