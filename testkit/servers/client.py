@@ -189,8 +189,15 @@ class ApiClient:
             while found := self.items(path, {"limit": "500"}):
                 for item in found:
                     if item["metadata"].get("finalizers"):
-                        self.patch(f"{path}/{item['metadata']['name']}", {"metadata": {"finalizers": None}})
+                        self._remove_finalizers(f"{path}/{item['metadata']['name']}")
                 self.delete(path)
+
+    def _remove_finalizers(self, path: str) -> None:
+        try:
+            self.patch(path, {"metadata": {"finalizers": None}})
+        except ApiError as error:
+            if error.status != HTTPStatus.NOT_FOUND:  # a controller may have been faster
+                raise
 
     def _connection(self) -> http.client.HTTPConnection:
         host, port = self._url.hostname or "", self._url.port
