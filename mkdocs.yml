@@ -131,6 +131,7 @@ nav:
       - explanation/group-binding.md
       - explanation/group-preemption.md
       - explanation/group-results.md
+      - explanation/repairs.md
       - explanation/reliability.md
       - explanation/conformance.md
   - Contributing:

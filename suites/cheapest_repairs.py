@@ -30,12 +30,17 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--clusters", type=int, default=500)
     parser.add_argument("--first-seed", type=int, default=0)
+    parser.add_argument("--depth", type=int, action="append", choices=(1, 2), help="default: both")
     args, differences = parser.parse_args(), 0
-    for depth in (1, 2):
-        results = [compare(args.first_seed + each, depth) for each in range(args.clusters)]
-        kinds, faults = Counter(kind for kind, _ in results if kind), [text for _, text in results if text]
-        print(*faults, f"depth {depth}: {kinds.total() - len(faults)} of {kinds.total()} equal", dict(kinds), sep="\n")
-        differences += len(faults)
+    for depth in args.depth or (1, 2):
+        kinds, equal = Counter[str](), 0
+        for number in range(1, args.clusters + 1):
+            kind, fault = compare(args.first_seed + number - 1, depth)
+            kinds.update([kind] if kind else [])
+            equal += bool(kind and not fault)
+            if fault or number % 20 == 0 or number == args.clusters:
+                print(f"depth {depth}: {equal} of {kinds.total()} equal", fault or dict(kinds), flush=True)
+        differences += kinds.total() - equal
     return int(differences > 0)
 
 

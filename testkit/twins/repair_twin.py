@@ -85,11 +85,13 @@ def world_from(facts: Facts) -> ClusterWorld:
 
 def _steps_of_pod(pod: Mapping[str, Any], prices: Mapping[str, float]) -> Iterator[Step]:
     for resource in _RESOURCES:
-        for less in range(pod[resource]):
+        for less in range(1, pod[resource]):
             yield Step(prices["request"] * 10 * (1 - less / pod[resource]), resource, {"p": {resource: less}})
+    for more in range(1, 7) if "skew" in pod else ():
+        yield Step(prices["spread"] * more, "skew", {"p": {"skew": pod["skew"] + more}})
     values: list[tuple[str, str, Any]] = [("toleration", each, True) for each in _TAINTS]
     values += [("priority", "priority", each) for each in (1, 6) if each > pod.get("priority", 0)]
-    rules: list[tuple[str, str, Any]] = [("port", "port", 81), ("spread", "skew", 2)]
+    rules: list[tuple[str, str, Any]] = [("port", "port", 81)]
     rules += [("selector", "disk", each) for each in _DISKS]
     rules += [("drop", each, 0) for each in ("port", "skew", "disk", "avoids")]
     for kind, fact, value in (*values, *(each for each in rules if each[1] in pod)):

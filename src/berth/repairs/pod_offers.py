@@ -35,6 +35,7 @@ from berth.worlds.node_copies import PASSING_TAINTS
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 _SPREAD: Final = "topologySpreadConstraints"
 _PORTS: Final = 2**16
+_MOST_SKEW_STEPS: Final = 16
 
 
 def offers_before_filters(questions: Questions, pod: Pod) -> Iterator[Offer]:
@@ -77,9 +78,11 @@ def _difference(one: str, other: str) -> float:
 
 
 def _requests(no: Rejection) -> Iterator[Offer]:
+    """A request keeps one unit at least. Without a request, the filter would only stop looking."""
     for resource in no.short:
-        if (asked := no.pod.asked[resource] - amount_in(no.pod.pod.spec.overhead, resource)) > 0:
-            yield Offer("request", resource, partial(_less, resource, asked, no.is_group), units_in(resource, asked))
+        asked = no.pod.asked[resource] - amount_in(no.pod.pod.spec.overhead, resource)
+        if (most := units_in(resource, asked) - 1) > 0:
+            yield Offer("request", resource, partial(_less, resource, asked, no.is_group), most)
 
 
 def _less(resource: str, asked: int, is_group: bool, size: int) -> Change:
@@ -174,9 +177,20 @@ def _spread(no: Rejection) -> Iterator[Offer]:
         if constraint.when_unsatisfiable == HARD:
             key, skew = constraint.topology_key, constraint.max_skew
             subject, data = f"spread over {key}", {"rule": _SPREAD, "key": key, "from": skew}
-            text = f"let the {subject} differ by {skew + 1} instead of {skew}"
-            yield pod_offer("spread", subject, text, partial(_with_skew, key, skew + 1), {**data, "to": skew + 1})
+            yield Offer("spread", subject, partial(_more_skew, key, skew), _MOST_SKEW_STEPS)
             yield pod_offer("drop", subject, f"drop the {subject}", partial(_with_skew, key, 0), data)
+
+
+def _more_skew(key: str, skew: int, size: int) -> Change:
+    new = skew + size
+    return Change(
+        f"let the spread over {key} differ by {new} instead of {skew}",
+        YOU,
+        {"spread": size},
+        {"rule": _SPREAD, "key": key, "from": skew, "to": new},
+        partial(_with_skew, key, new),
+        fails=new - 1,
+    )
 
 
 def _with_skew(key: str, skew: int, obj: JsonObject) -> JsonObject:

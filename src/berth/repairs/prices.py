@@ -16,7 +16,7 @@ DEFAULT_PRICES: Final[Prices] = {
     "priority": 2,
     "toleration": 3,
     "selector": 3,
-    "spread": 3,
+    "spread": 3,  # for each step of maxSkew
     "port": 3,
     "claim": 3,
     "gate": 3,

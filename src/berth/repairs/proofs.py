@@ -166,12 +166,12 @@ class Prover:
         with self.changed(changes, with_rivals=True):
             start = len(world.history)
             world.run()
-            victims = {each.pod for each in world.history[start:] if each.what == "preempted"}
+            victims = [each.pod for each in world.history[start:] if each.what == "preempted"]
             replaced = {each.replaces for each in world.history[start:]}
             waits = self._has_new_waiting() or not world.cluster.unscheduled.keys().isdisjoint(
                 [self._keys[0], *nominated]
             )
-            return victims <= replaced and len(victims) <= len(outcome.displaced) and not waits
+            return replaced.issuperset(victims) and len(victims) <= len(outcome.displaced) and not waits
 
 
 def _changes_cluster(changes: Sequence[Change]) -> bool:

@@ -98,7 +98,7 @@ class _Search:
                     self._try(offers)
                     tried += 1
             except OutOfTimeError:
-                covered.append(f"{100 * tried // len(sets)} % of the {name}")
+                covered.append(f"{100 * tried // max(1, len(sets))} % of the {name}")
                 return f"Tried within {self._options.time_s:.3g} s: {', '.join(covered)}."
             covered.append(f"all {name}")
         where = ", on the nearest nodes of each kind" if self._left_out_nodes else ""
@@ -123,7 +123,7 @@ class _Search:
             is_slow = not all(each.of_pod for each in changes)
             return MOVE_OFFER in offers, is_slow, self._price(changes), sum(each.rank for each in offers)
 
-        return sorted(longer.values(), key=order)
+        return sorted(filter(self._may_win, longer.values()), key=order)
 
     def _offers_after(self, offers: Offers) -> list[Offer]:
         prover, world = self._prover, self._prover.world
