@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from io import StringIO
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 import pytest
 import trustme
@@ -15,6 +16,7 @@ import yaml
 from deploy.render import CHART
 from e2e import helm
 from msgspec.structs import replace
+from testkit.browser import berth_ui
 from testkit.fakes.http_api import FakeServer
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene
@@ -43,7 +45,7 @@ CLIENTS = trustme.CA()
 OWN_PODS = {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
 LISTS = {"apiGroups": [""], "resources": ["pods", "nodes"], "verbs": ["list"]}
 RIGHTS: dict[str, dict[str, list[JsonObject]]] = {  # by user and namespace, beside those from the chart
-    "developer": {"default": [OWN_PODS], "": [{"nonResourceURLs": ["/dump"], "verbs": ["get"]}]},
+    "developer": {"default": [OWN_PODS], "": [{"nonResourceURLs": ["/dump", "/ui/*"], "verbs": ["get"]}]},
     "neighbour": {"default": [OWN_PODS], "secret-team": [LISTS]},
     "lister": {"": [OWN_PODS, LISTS, {"nonResourceURLs": ["/dump", "/configz"], "verbs": ["get"]}]},
     "outsider": {"": [OWN_PODS, LISTS, {"apiGroups": ["*"], "resources": ["leases"], "verbs": ["list"]}]},
@@ -110,6 +112,7 @@ def installed(envtest_assets: Path, tmp_path_factory: pytest.TempPathFactory) ->
         scene.api.patch("/api/v1/nodes/secret-node", {"metadata": {"labels": {"kubernetes.io/os": "x"}}})
         election = {"resourceNamespace": "berth", "leaseDuration": "5m", "renewDeadline": "4m"}
         scene.start_scheduler(
+            "--ui",
             "--bind-address=127.0.0.1",
             f"--secure-port={free_ports(1)[0]}",
             *(f"--{each}-kubeconfig={plane.admin_kubeconfig}" for each in ("authentication", "authorization")),
@@ -128,6 +131,32 @@ def test_a_token_gets_the_queue_from_the_leader_and_repairs_from_a_copy(installe
     assert found["source"].startswith(f"the leader berth/{HOST}; ")
     assert found["queue"]["place"] == "unschedulable"
     assert {"request", "node"} <= {each["kind"] for each in found["repairs"]}
+
+
+def read_json(url: str) -> Any:
+    with urlopen(url) as answer:  # noqa: S310 - loopback
+        return json.load(answer)
+
+
+def test_berth_ui_shows_the_leaders_state_and_repairs_from_a_copy(installed: Installed) -> None:
+    with berth_ui(f"--kubeconfig={installed.plane.admin_kubeconfig}", "--leader-namespace=berth") as url:
+        assert "default/indexer" in {each["pod"] for each in read_json(f"{url}state")["decisions"]}
+        assert [each["pod"] for each in read_json(f"{url}node?name=secret-node")] == ["secret-team/secret-pod"]
+        found = read_json(f"{url}repairs?key=default/indexer")["explanation"]
+    assert found["queue"]["place"] == "unschedulable"
+    assert "node" in {each["kind"] for each in found["repairs"]}
+
+
+def test_without_the_right_to_the_page_berth_ui_reads_the_lists(installed: Installed) -> None:
+    with berth_ui(f"--kubeconfig={installed.plane.kubeconfig_for('lister')}", "--leader-namespace=berth") as url:
+        state = read_json(f"{url}state")
+    assert "cannot get path" in state["source"]
+    assert (state["isLive"], state["waiting"]) == (True, 3)
+
+
+async def test_the_page_needs_the_rights_to_its_content(installed: Installed) -> None:
+    with pytest.raises(NoLeaderError, match="cannot list nodes, pods"):
+        await installed.get("developer", "/ui/state")
 
 
 def test_a_client_certificate_works(installed: Installed, tmp_path: Path) -> None:

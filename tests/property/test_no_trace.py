@@ -18,6 +18,7 @@ from berth.runtime.serving.question_pages import dump_steps, explanation_steps
 from berth.scheduling.core_events import CoreEvent
 from berth.scheduling.instructions import DeletePod, Instruction
 from berth.scheduling.scheduler import Scheduler
+from berth.ui.waiting_list import WaitingList
 
 HANDLE = Scheduler.handle
 
@@ -42,13 +43,15 @@ def walk_with_volumes_and_devices(seed: int) -> None:
 
 
 def ask(scheduler: Scheduler, chance: random.Random) -> bool:
-    """Asks about a pending or a placed pod, if there is one. Now and then, also for a dump."""
+    """Asks about a pending or a placed pod, if there is one. Now and then, also for a dump or the page."""
     cluster = scheduler.parts.cluster
     if pods := [*cluster.unscheduled.values(), *(each.info.pod for each in cluster.placed_pods())]:
         pod, viewer = chance.choice(pods), Viewer(sees_nodes=chance.random() < 0.5)
         list(explanation_steps(scheduler, lambda: pod, viewer, with_repairs=chance.random() < 0.3))
     if chance.random() < 0.05:
         list(dump_steps(scheduler, "1.37"))
+    if chance.random() < 0.2:
+        list(WaitingList().update(scheduler.questions(), 0))
     return bool(pods)
 
 

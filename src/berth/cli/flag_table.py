@@ -109,6 +109,7 @@ GROUPS: dict[str, tuple[Flag, ...]] = {
         Flag("record", kinds.STRING, "folder in which the leader records its decisions, for berth replay"),
         Flag("record-size", kinds.QUANTITY, "limit for that folder; the oldest files are deleted"),
         Flag("self-audit-period", kinds.DURATION, "time between comparisons of cache and informers; 0 for none"),
+        Flag("ui", kinds.BOOL, "serve a web page at /ui/ on the HTTPS port, for berth ui"),
         Flag("victim-patience", kinds.DURATION, "time that evicted pods may take beyond their grace period"),
     ),
     "Global": (Flag("version", kinds.VERSION, "print the version and exit; raw prints all of it"),),

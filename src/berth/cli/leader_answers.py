@@ -18,7 +18,7 @@ from berth.kube.errors import ApiError, KubeError, TransportError
 from berth.sources.leader import NoLeaderError
 from berth.worlds.snapshot import InputError, Snapshot
 
-_WHAT_IFS: Final = ("filename", "config", "emulated_version", "feature_gates", "seed", "at")
+_WHAT_IFS: Final = ("config", "emulated_version", "feature_gates", "seed", "at")
 
 
 def is_what_if(args: Namespace) -> bool:
@@ -27,12 +27,13 @@ def is_what_if(args: Namespace) -> bool:
 
 
 def is_for_leader(args: Namespace, names: list[Named], sources: list[str]) -> bool:
-    """The leader knows only existing pods, and only its own rules."""
-    return (
-        [each.kind for each in names] == ["Pod"]
-        and sources in ([], [LIVE])
-        and not (is_what_if(args) or args.no_leader)
-    )
+    """The leader knows only existing pods."""
+    return [each.kind for each in names] == ["Pod"] and not args.filename and suits_leader(args, sources)
+
+
+def suits_leader(args: Namespace, sources: list[str]) -> bool:
+    """The leader knows only the live cluster, and only its own rules."""
+    return sources in ([], [LIVE]) and not (is_what_if(args) or args.no_leader)
 
 
 def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Explanation]) -> Explanation:

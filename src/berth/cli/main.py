@@ -21,6 +21,7 @@ COMMANDS = {
     "explain": "say why a pod waits and what would help, or why it has its node",
     "simulate": "play other pods, nodes or configurations on a copy of a cluster",
     "move": "carry out a plan that makes room for a pod: hold nodes, and evict other pods",
+    "ui": "show waiting pods, nodes and decisions in a browser",
     "config": "check, show or compare configuration files",
     "dump": "write all that scheduling depends on to one file, without secrets",
     "replay": "repeat recorded decisions, or judge another configuration on them",

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from berth.cli.invocation import called
 from berth.cli.make_room import check_room_options, make_room
+from berth.cli.saved_pages import simulation_html
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
     add_world_options,
@@ -27,7 +28,7 @@ from berth.worlds.loading import gates_in_use
 from berth.worlds.snapshot import InputError
 from berth.worlds.world import Timing
 
-_OUTPUTS: Final = ("text", "wide", "json", "yaml")
+_OUTPUTS: Final = ("text", "wide", "json", "yaml", "html")
 _WAITS: Final = 3
 _MAX_COUNT: Final = 150_000  # the pods of the largest cluster that Kubernetes supports
 
@@ -125,10 +126,9 @@ def _simulate(options: Namespace) -> int:
         snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})
     unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"
     configs = [(file or unnamed, config_for(options, snapshot, file)) for file in options.config or [""]]
-    simulation, _worlds = run_simulation(
-        snapshot, configs, scenario, Measures(options.runs, template, options.max_pods)
-    )
-    print(_render(options, simulation))
+    simulation, worlds = run_simulation(snapshot, configs, scenario, Measures(options.runs, template, options.max_pods))
+    text = _render(options, simulation)
+    print(simulation_html(simulation, worlds, text) if options.output == "html" else text)
     waits = any(run.waiting or (run.repeats and run.repeats.waits) for run in simulation.runs)
     return _WAITS if waits and options.fail_if_waiting else 0
 

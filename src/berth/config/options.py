@@ -114,6 +114,7 @@ class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
     record: str = ""
     record_size: str = "256Mi"
     self_audit_period: Duration = _ONE_MINUTE
+    ui: bool = False
     victim_patience: Duration = _ONE_MINUTE
 
     version: str = ""
@@ -193,6 +194,8 @@ def validate_options(options: RunOptions, row: VersionRow, gates: FeatureGates) 
         faults.append(invalid("--plugin-memory", options.plugin_memory, "must not be negative"))
     if nano_value(options.record_size) < nano_value("1Mi"):
         faults.append(invalid("--record-size", options.record_size, "must be at least 1Mi"))
+    if options.ui and not options.secure_port:
+        faults.append(invalid("--secure-port", options.secure_port, "must not be 0 with --ui"))
     oldest = options.min_compatibility_version
     if oldest is not None and _order(oldest) > _order(row.minor):
         faults.append(invalid("--min-compatibility-version", oldest, f"is above the emulated version {row.minor}"))

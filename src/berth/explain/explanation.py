@@ -78,7 +78,7 @@ def _waits(pod: Pod, obstacle: Obstacle, repairs: Sequence[Repair]) -> Explanati
     return Explanation(VERSION, pod.key, "waiting", summary, sentence(obstacle.clause), obstacle.because, remedy)
 
 
-def _last_message(pod: Pod) -> str:
+def last_message(pod: Pod) -> str:
     """The message of the last failed attempt."""
     failed = (it for it in pod.status.conditions if (it.type, it.status) == ("PodScheduled", "False"))
     return next((it.message or it.reason for it in failed if it.reason != "SchedulingGated"), "")
@@ -92,7 +92,7 @@ def _limits(questions: Questions, pod: Pod, found: Explanation) -> list[str]:
         limits.append("Its group is ignored, because the feature gate GenericWorkload is off.")
     if found.because.kind == "no-scheduler":
         limits.append("A scheduler with another configuration may exist. None has reported on this pod.")
-    if found.state in ("waiting", "fits") and " " in (last := _last_message(pod)) and last != found.message:
+    if found.state in ("waiting", "fits") and " " in (last := last_message(pod)) and last != found.message:
         limits.append(f"The last real attempt ended with: {last}")
     return limits
 
@@ -180,7 +180,7 @@ def _pending(questions: Questions, pod: Pod, repairs: Sequence[Repair], viewer: 
 
 def _without_profile(pod: Pod, known: Sequence[str]) -> Obstacle:
     name = pod.spec.scheduler_name
-    if _last_message(pod):
+    if last_message(pod):
         clause = f'the scheduler "{name}" has found no node for it, by rules that are not known here'
         return Obstacle(
             Because("other-scheduler", subject=name), clause, "name that scheduler's configuration with --config"

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime, time, timedelta
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -20,8 +20,8 @@ from berth.records import lines
 from berth.records.lines import DecisionLine, Header, Line
 from berth.records.segments import IncompleteStateError, RecordingError, Segment, segments_of
 from berth.scheduling import audit
+from berth.worlds.snapshot import LAST_DECISIONS
 
-_LAST_DECISIONS: Final = 200
 _Key = tuple[str, str, str]  # kind, namespace, name
 
 
@@ -105,7 +105,7 @@ def _parse_at(text: str, segments: Sequence[Segment]) -> float:
 
 
 def moment_after(header: Header, recorded: Iterable[Line]) -> Moment:
-    state, now_s, decisions = _State(), header.t, deque[DecisionLine](maxlen=_LAST_DECISIONS)
+    state, now_s, decisions = _State(), header.t, deque[DecisionLine](maxlen=LAST_DECISIONS)
     for line in recorded:
         now_s = max(now_s, getattr(line, "t", 0.0))
         if isinstance(line, DecisionLine):

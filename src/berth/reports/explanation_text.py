@@ -39,7 +39,7 @@ _WAKES: Final = {
 
 def explanation_text(found: Explanation, *, wide: bool = False) -> str:
     """With *wide*, each node has a row, and raw scores, commands and the event's text are shown."""
-    facts = [f"{label:12}{text}" for label, text in _facts(found, wide)]
+    facts = [f"{label:12}{text}" for label, text in labelled_facts(found, wide)]
     blocks = [[found.summary, *_scores(found, wide)], _repairs(found, wide), [*_nodes(found, wide), *facts]]
     return "\n\n".join("\n".join(map(safe, block)) for block in blocks if block)
 
@@ -136,7 +136,7 @@ def _scores(found: Explanation, wide: bool) -> list[str]:
     return table(rows, range(1, 2 + len(plugins))) + [f"  {left} more: see -o wide"] * bool(left)
 
 
-def _facts(found: Explanation, wide: bool) -> Iterator[tuple[str, str]]:
+def labelled_facts(found: Explanation, wide: bool) -> Iterator[tuple[str, str]]:
     sections = {
         "Preemption": [found.preemption.text] if found.preemption else [],
         "Promise": [f"{found.nomination.name}; {found.nomination.text}"] if found.nomination else [],

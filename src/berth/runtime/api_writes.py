@@ -39,6 +39,7 @@ class ApiWrites:
 
     def __init__(self, dispatcher: Dispatcher, recorder: EventRecorder, is_leader: Callable[[], bool]) -> None:
         self._dispatcher, self._recorder, self._is_leader = dispatcher, recorder, is_leader
+        self.on_event: Callable[[RecordEvent], None] | None = None
 
     async def send(self, write: Write, on_slow: Callable[[], None]) -> Answered:
         request = write.request
@@ -65,6 +66,8 @@ class ApiWrites:
         return self._is_leader()
 
     def record_event(self, event: RecordEvent) -> None:
+        if self.on_event is not None:
+            self.on_event(event)
         regarding = event.regarding
         if not isinstance(regarding, ObjectReference):
             meta = regarding.metadata

@@ -8,7 +8,7 @@ import contextlib
 import logging
 import socket
 from collections.abc import Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from berth.config.effective import EffectiveConfig
 from berth.config.options import RunOptions
@@ -33,6 +33,9 @@ from berth.runtime.left_out import LeftOut
 from berth.runtime.scheduler_loop import SchedulerLoop
 from berth.scheduling.assembly import SchedulerSettings
 from berth.scheduling.scheduler import Scheduler
+
+if TYPE_CHECKING:
+    from berth.runtime.recent_decisions import RecentDecisions
 
 _LOG = logging.getLogger(__name__)
 
@@ -77,6 +80,7 @@ class Process:
         )
         self.leadership = Leadership(config, election_session, self._recorder, client_metrics, clock, self._schedule)
         writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
+        self.decisions = _recent_decisions(writes, clock) if options.ui else None
         self._loop = SchedulerLoop(self.scheduler, writes, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, left_out, clock)
@@ -163,6 +167,14 @@ class Process:
 
     def _is_busy(self) -> bool:
         return self._dispatcher.backlog >= _BUSY
+
+
+def _recent_decisions(writes: ApiWrites, clock: Clock) -> "RecentDecisions":
+    from berth.runtime.recent_decisions import RecentDecisions  # noqa: PLC0415 - most processes serve no web page
+
+    decisions = RecentDecisions(clock)
+    writes.on_event = decisions.take
+    return decisions
 
 
 def _settings(options: RunOptions, clock: Clock) -> SchedulerSettings:

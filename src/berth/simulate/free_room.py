@@ -1,12 +1,13 @@
 """The use of a world's nodes: free resources, their fragmentation, and the pods that one node's failure takes."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from zlib import crc32
 
 import numpy as np
 from msgspec.structs import replace
 
+from berth.api.pod import Pod
 from berth.api.requests import PODS
 from berth.cluster.nodes import NodeTable
 from berth.cluster.pods import PodInfo
@@ -20,7 +21,8 @@ from berth.worlds.world import ClusterWorld
 
 def cluster_use(world: ClusterWorld) -> ClusterUse:
     owners, table = Owners(world), world.cluster.table
-    nodes = [_node_use(table, row, owners) for row in sorted(table.live_rows().tolist(), key=table.name)]
+    rows = sorted(table.live_rows().tolist(), key=table.name)
+    nodes = [node_use(table, row, pods_on(table, row, owners.workload)) for row in rows]
     usable, resources = [each for each in nodes if not each.cordoned], []
     for name in (*table.resources(), PODS):
         if allocatable := sum(each.allocatable.get(name, 0) for each in usable):
@@ -44,7 +46,11 @@ def node_losses(world: ClusterWorld) -> list[NodeLoss]:
     return sorted(losses, key=lambda each: (-each.loses / each.pods, each.workload))
 
 
-def _node_use(table: NodeTable, row: int, owners: Owners) -> NodeUse:
+def pods_on(table: NodeTable, row: int, workload: Callable[[Pod], str]) -> list[PodUse]:
+    return [PodUse(each.key, workload(each.pod), each.taken) for each in table.pods(row).values()]
+
+
+def node_use(table: NodeTable, row: int, pods: list[PodUse]) -> NodeUse:
     allocatable, free = {}, {}
     for index, name in enumerate(table.resources()):
         offered, requested = table.allocatable.item(index, row), table.requested.item(index, row)
@@ -52,7 +58,6 @@ def _node_use(table: NodeTable, row: int, owners: Owners) -> NodeUse:
             allocatable[name], free[name] = offered, offered - requested
     allocatable[PODS] = table.allowed_pods.item(row)
     free[PODS] = allocatable[PODS] - table.pod_count.item(row)
-    pods = [PodUse(each.key, owners.workload(each.pod), each.taken) for each in table.pods(row).values()]
     return NodeUse(table.name(row), table.unschedulable.item(row), allocatable, free, pods)
 
 

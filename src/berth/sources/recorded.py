@@ -1,12 +1,13 @@
 """Dumps and recordings as sources."""
 
+from collections.abc import Iterator
 from typing import Final
 
 from msgspec.structs import replace
 
-from berth.records.lines import Header
+from berth.records.lines import DecisionLine, Header
 from berth.records.moments import Moment, time_text
-from berth.worlds.snapshot import Snapshot
+from berth.worlds.snapshot import Decided, PastDecision, Snapshot
 
 _NO_LOCAL_DATA: Final = "Dumps and recordings do not show which pods have emptyDir or hostPath volumes."
 
@@ -14,7 +15,15 @@ _NO_LOCAL_DATA: Final = "Dumps and recordings do not show which pods have emptyD
 def snapshot_of(moment: Moment, place: str) -> Snapshot:
     origin = f"{place} at {time_text(moment.now_s)}"
     facts = scheduler_facts(moment.header, origin)
-    return replace(facts, objects=moment.manifests, now_s=moment.now_s, notes=(_NO_LOCAL_DATA,))
+    decisions = [each for line in moment.decisions for each in _by_pod(line)]
+    return replace(facts, decisions=decisions, objects=moment.manifests, now_s=moment.now_s, notes=(_NO_LOCAL_DATA,))
+
+
+def _by_pod(line: DecisionLine) -> Iterator[PastDecision]:
+    with_node: Decided = "bound" if line.out == "bind" else "nominated"
+    for pod in line.group.members if line.group else (line.pod,):
+        node = line.nodes.get(pod, line.node)
+        yield PastDecision(line.t, with_node if node else "unschedulable", pod, node)
 
 
 def scheduler_facts(header: Header, origin: str) -> Snapshot:

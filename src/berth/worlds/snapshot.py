@@ -1,17 +1,29 @@
 """`Snapshot`: the content of all sources, from which a world starts."""
 
 from collections.abc import Mapping, Sequence
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
 from berth.api.json_objects import JsonObject
 
 DEFAULT_NOW_S: Final = 1_767_225_600.0  # 2026-01-01, for sources without any time
+LAST_DECISIONS: Final = 100
+
+Decided = Literal["bound", "unschedulable", "nominated", "preempted"]
 
 
 class InputError(Exception):
     """A file, an object or a flag cannot be used. The text names place, rule and value."""
+
+
+class PastDecision(msgspec.Struct, frozen=True, rename="camel"):
+    """A decision about the pod ``namespace/name``, as the web page lists it."""
+
+    at_s: float
+    what: Decided
+    pod: str
+    node: str
 
 
 class Snapshot(msgspec.Struct, frozen=True):
@@ -28,6 +40,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         origin: the sources in words.
         notes: sentences about the limits of the sources.
         places: file and line, by `title_of` an object.
+        decisions: the last ones of a recording.
     """
 
     objects: Sequence[JsonObject] = ()
@@ -39,6 +52,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     origin: str = ""
     notes: tuple[str, ...] = ()
     places: Mapping[str, str] = {}
+    decisions: Sequence[PastDecision] = ()
 
 
 def title_of(obj: JsonObject) -> str:

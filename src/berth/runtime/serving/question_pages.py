@@ -1,4 +1,4 @@
-"""The pages that ask the core: ``/explain/NAMESPACE/NAME`` and ``/dump``. The first request imports this module."""
+"""The pages that ask the core: ``/explain/``, ``/dump`` and ``/ui/``. The first request imports this module."""
 
 from collections.abc import Callable, Generator
 from functools import partial
@@ -11,7 +11,7 @@ from berth.api.pod import Pod
 from berth.cluster.kinds import NODE, POD
 from berth.explain.document import Explanation
 from berth.explain.explanation import explain
-from berth.explain.words import Viewer
+from berth.explain.words import SEES_ALL, Viewer
 from berth.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.records.capture import capture, header_of, recorded_kinds
 from berth.records.encoding import LineEncoder
@@ -24,6 +24,7 @@ from berth.runtime.serving.delegation import ReviewError
 from berth.runtime.serving.messages import JSON, Request, Response
 from berth.runtime.serving.server import NO_SNIFFING, status_response
 from berth.runtime.serving.time_budget import OverBudgetError, TimeBudget
+from berth.runtime.serving.ui_pages import UiPages
 from berth.scheduling.scheduler import Scheduler
 
 _DUMP_PATIENCE_S: Final = 50.0  # the connection ends after a minute
@@ -38,13 +39,14 @@ class QuestionPages:
     def __init__(self, process: Process, authorizer: Authorizer, minor: str) -> None:
         self._process, self._scheduler, self._authorizer, self._minor = process, process.scheduler, authorizer, minor
         self._budget = TimeBudget(lambda: self._scheduler.has_work or bool(self._scheduler.parts.tasks.binding_writes))
+        self._ui_pages = process.decisions and UiPages(process, process.decisions, minor, self._budget, self._for_ui)
 
     async def answer(self, request: Request) -> Response:
         if request.method != "GET":
             return status_response(405, f"want GET, got {request.method}")
         if not (self._process.leadership.is_leader() and self._process.informers.synced):
             return status_response(503, "this replica does not lead, or has not read the cluster yet")
-        page = {"explain": self._explain, "dump": self._dump}[request.path.split("/")[1]]
+        page = {"explain": self._explain, "dump": self._dump, "ui": self._ui}[request.path.split("/")[1]]
         try:
             return await page(request, Caller(self._authorizer, request.user))
         except MissingRightError as error:
@@ -72,6 +74,15 @@ class QuestionPages:
             return status_response(404, f'no pending or running pod "{name}" in the namespace "{namespace}"')
         found = msgspec.structs.replace(found, source=f"rules of {self._minor}, its own configuration")
         return Response(msgspec.json.encode(found), content_type=JSON, headers=NO_SNIFFING)
+
+    async def _ui(self, request: Request, caller: Caller) -> Response:
+        if self._ui_pages is None:
+            return status_response(404, "the web page is off; start Berth with --ui")
+        await caller.require("list", (POD, NODE))
+        return await self._ui_pages.answer(request)
+
+    def _for_ui(self, find_pod: Callable[[], Pod | None], repairs: bool) -> Generator[None, None, Explanation | None]:
+        return explanation_steps(self._scheduler, find_pod, SEES_ALL, with_repairs=repairs)
 
     async def _dump(self, request: Request, caller: Caller) -> Response:
         await caller.require_path("/configz")

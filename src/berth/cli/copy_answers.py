@@ -1,0 +1,69 @@
+"""`CopyAnswers`: explanations with repairs, for the commands that work on a copy of the cluster."""
+
+import time
+from argparse import Namespace
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.cli.named_pods import Named, one_pod
+from berth.cli.repair_options import search_options
+from berth.cli.source_options import config_for
+from berth.explain import explanation
+from berth.explain.document import Explanation, Overview, Repair, SharedCause
+from berth.explain.overview import overview
+from berth.repairs.search import SearchOptions, find_repairs
+from berth.worlds.snapshot import PastDecision, Snapshot
+from berth.worlds.world import ClusterWorld
+
+_ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
+
+
+class CopyAnswers:
+    """Explains pods on a copy of the cluster."""
+
+    def __init__(
+        self, world: ClusterWorld, source: str, search: SearchOptions, decisions: Sequence[PastDecision] = ()
+    ) -> None:
+        self.world, self.source, self._search, self.decisions = world, source, search, decisions
+        self.now_s, self._notes = world.now_s, world.notes  # as before any trial
+
+    def about_one(self, named: Named) -> Explanation:
+        pod = one_pod(self.world, named)
+        return replace(self._completed(self.explained(pod), self._search.time_s), source=self.source)
+
+    def about_many(self, pods: Sequence[Pod]) -> Overview:
+        found = overview(self.world.scheduler.questions(), pods, self.explained)
+        causes, end_s = list[SharedCause](), time.monotonic() + self._search.time_s
+        for cause in found.causes:
+            example = self._completed(cause.example, (end_s - time.monotonic()) / (len(found.causes) - len(causes)))
+            if example.state == "fits" and len(cause.pods) > 1:
+                example = replace(example, limits=(*example.limits, _ONE_BY_ONE))
+            causes.append(replace(cause, example=example))
+        return replace(found, causes=tuple(causes), source=self.source)
+
+    def explained(self, pod: Pod, repairs: Sequence[Repair] = (), searched: str = "") -> Explanation:
+        return explanation.explain(
+            self.world.scheduler.questions(),
+            pod,
+            repairs=repairs,
+            searched=searched,
+            with_queue=False,
+            now_s=self.now_s,
+        )
+
+    def _completed(self, found: Explanation, time_s: float) -> Explanation:
+        pod = self.world.pod(found.pod)
+        if pod and time_s > 0 and found.state == "waiting" and found.because.kind != "other-scheduler":
+            options = replace(self._search, time_s=time_s)
+            found = self.explained(pod, *find_repairs(self.world, pod, options, time.monotonic))
+        return replace(found, limits=(*found.limits, *self._notes))
+
+
+def answers_on(args: Namespace, snapshot: Snapshot) -> CopyAnswers:
+    search, world = search_options(args), ClusterWorld(snapshot, config_for(args, snapshot))
+    config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
+    source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"
+    return CopyAnswers(world, source, search, snapshot.decisions)

@@ -1,0 +1,53 @@
+"""``-o html``: asks in advance what a user of the page may ask."""
+
+from collections.abc import Iterable, Sequence
+from itertools import islice, zip_longest
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.cli.copy_answers import CopyAnswers
+from berth.explain.document import Explanation, Overview
+from berth.repairs.search import SearchOptions
+from berth.simulate.results import RunResult, Simulation
+from berth.ui.copy_state import last_bindings, state_of
+from berth.ui.documents import PageState, SavedPage, SavedRun, pod_answer, pod_use
+from berth.ui.page_files import page_html
+from berth.worlds.snapshot import PastDecision
+from berth.worlds.world import ClusterWorld
+
+_MOST_PODS: Final = 500
+_MOST_VERDICTS: Final = 100_000  # pods times nodes: each explanation names all nodes
+
+
+def explanation_html(answers: CopyAnswers, found: Explanation | Overview) -> str:
+    examples = [found] if isinstance(found, Explanation) else [each.example for each in found.causes]
+    state = state_of(answers.world, answers.source, answers.now_s, answers.decisions or last_bindings(answers.world))
+    return page_html(SavedPage([_saved(answers, state, examples)], examples[0].pod if len(examples) == 1 else ""))
+
+
+def simulation_html(simulation: Simulation, worlds: Sequence[ClusterWorld], summary: str) -> str:
+    source = f"a simulation; rules of {simulation.kubernetes}, seed {simulation.seed}"
+    answers = (CopyAnswers(world, source, SearchOptions()) for world in worlds)
+    return page_html(SavedPage(list(map(_simulated, answers, simulation.runs)), summary=summary))
+
+
+def _simulated(answers: CopyAnswers, run: RunResult) -> SavedRun:
+    decisions = [PastDecision(each.at_s, "preempted", each.pod, each.node) for each in run.preempted]
+    decisions += (PastDecision(each.at_s, "bound", each.pod, each.node) for each in run.bound)
+    state = state_of(answers.world, answers.source, answers.now_s, sorted(decisions, key=lambda each: each.at_s))
+    found = answers.about_many([pod for each in state.causes if (pod := answers.world.pod(each.pods[0]))])
+    saved = _saved(answers, replace(state, notes=()), (each.example for each in found.causes))  # the summary has them
+    return replace(saved, name=run.config, before=run.before.nodes, timeline=run.timeline)
+
+
+def _saved(answers: CopyAnswers, state: PageState, examples: Iterable[Explanation]) -> SavedRun:
+    """Besides the *examples*, it explains the waiting pods, those of the last decisions, and then the others."""
+    world, known = answers.world, {each.pod: each for each in examples}
+    keys = [key for turn in zip_longest(*(each.pods for each in state.causes)) for key in turn if key]
+    keys += (each.pod for each in reversed(state.decisions))
+    keys += (each.info.key for each in world.cluster.placed_pods())
+    most = len(known) + min(_MOST_PODS, _MOST_VERDICTS // max(1, len(state.rows)))
+    pods = islice(filter(None, map(world.pod, dict.fromkeys([*known, *keys]))), most)
+    found = ((pod, known.get(pod.key) or answers.explained(pod)) for pod in pods)
+    return SavedRun(state, {pod.key: pod_answer(each, pod_use(world.cluster, pod)) for pod, each in found})

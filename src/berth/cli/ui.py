@@ -1,0 +1,125 @@
+"""`berth ui`: serves the web page on loopback. Nothing is written to the cluster.
+
+Other users of the computer and other web sites can reach that port. So each path begins with a random token, and
+the Host header must name loopback.
+"""
+
+import re
+import secrets
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Final
+from urllib.parse import parse_qsl
+
+import msgspec
+
+from berth.cli.invocation import called
+from berth.cli.leader_answers import suits_leader
+from berth.cli.leader_options import without_leader
+from berth.cli.repair_options import add_repair_options, search_options
+from berth.cli.source_options import LIVE, add_world_options, exit_code_of
+from berth.cli.ui_sites import CopySite, LeaderSite
+from berth.config.faults import ConfigError
+from berth.kube.errors import KubeError, TransportError
+from berth.sources.leader import NoLeaderError
+from berth.ui.page_files import FILES, HEADERS
+from berth.worlds.snapshot import InputError
+
+_LOOPBACK: Final = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?")  # any port, for tunnels
+_QUESTIONS: Final = ("state", "pod", "repairs", "node", "find")
+_JSON: Final = "application/json"
+
+
+def ui_parser() -> ArgumentParser:
+    parser = ArgumentParser(
+        prog=called("ui"),
+        usage="%(prog)s [SOURCE ...] [flags]",
+        description="Show waiting pods, nodes and decisions in a browser. Nothing is written to the cluster.",
+        allow_abbrev=False,
+    )
+    add = parser.add_argument
+    add("sources", nargs="*", metavar="SOURCE", help="files, folders, dumps, recordings, - or live; default: live")
+    add("--port", type=int, default=0, metavar="NUMBER", help="on 127.0.0.1; default: a free one")
+    add_repair_options(parser)
+    add_world_options(parser)
+    return parser
+
+
+def ui(arguments: Sequence[str]) -> int:
+    args = ui_parser().parse_intermixed_args(arguments)
+    return exit_code_of(lambda: _serve(args))
+
+
+def _serve(args: Namespace) -> int:
+    with UiServer(args) as server:
+        print(f"Open {server.url}\nThe address is a secret. Ctrl-C ends the server.", flush=True)
+        server.serve_forever()
+    return 0
+
+
+def _site(args: Namespace) -> CopySite | LeaderSite:
+    args.sources = args.sources or [LIVE]
+    if len(args.config) > 1:
+        raise InputError(f"--config: want one, got {len(args.config)}; berth simulate compares configurations")
+    search_options(args)  # a bad flag must fail now, not at the first search
+    try:
+        return LeaderSite(args) if suits_leader(args, args.sources) else CopySite(args)
+    except NoLeaderError as error:
+        return CopySite(args, without_leader(args, error))
+    except TransportError as error:
+        raise InputError(f"API server: {error}") from error
+
+
+class UiServer(ThreadingHTTPServer):
+    """Reads the sources, and takes the port."""
+
+    request_queue_size = 64  # a browser asks for all modules at once
+
+    def __init__(self, args: Namespace) -> None:
+        self._site, self._token = _site(args), secrets.token_urlsafe(24)
+        try:
+            super().__init__(("127.0.0.1", args.port), _Handler)
+        except (OSError, OverflowError) as error:
+            raise InputError(f"--port {args.port}: {error}") from error
+        self.url = f"http://127.0.0.1:{self.server_port}/{self._token}/"
+
+    def answer(self, host: str, target: str) -> tuple[int, bytes, str]:
+        """Status, body and content type."""
+        token, slash, rest = target.removeprefix("/").partition("/")
+        path, _, query = rest.partition("?")
+        if not (_LOOPBACK.fullmatch(host) and slash and secrets.compare_digest(token.encode(), self._token.encode())):
+            return _refusal(403, "open the whole address that berth ui has printed")
+        if path in FILES:
+            return 200, FILES[path][0].encode(), FILES[path][1]
+        if path not in _QUESTIONS:
+            return _refusal(404, f"no page {path}")
+        try:
+            return 200, msgspec.json.encode(self._site.answer(path, dict(parse_qsl(query)))), _JSON
+        except (InputError, ConfigError, KubeError) as error:
+            return _refusal(502, str(error))
+
+
+def _refusal(status: int, message: str) -> tuple[int, bytes, str]:
+    return status, msgspec.json.encode({"message": message}), _JSON
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: UiServer
+    timeout = 60
+
+    def handle(self) -> None:
+        with suppress(ConnectionError):  # the user has closed the tab
+            super().handle()
+
+    def do_GET(self) -> None:
+        status, body, content_type = self.server.answer(self.headers.get("Host", ""), self.path)
+        self.send_response(status)
+        for name, value in {**HEADERS, "Content-Type": content_type, "Content-Length": str(len(body))}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_: object, **__: object) -> None:
+        """A line each second would hide the address."""

@@ -1,0 +1,99 @@
+"""The answers of `berth ui`: from a copy of the cluster, or from the leader. Each request has its own thread."""
+
+import asyncio
+import time
+from argparse import Namespace
+from collections.abc import Mapping
+from copy import copy
+from functools import cache
+from threading import Lock
+from typing import Final, TypeVar
+from urllib.parse import urlencode
+
+import msgspec
+from msgspec.structs import replace
+
+from berth.cli.copy_answers import answers_on
+from berth.cli.leader_answers import explain_live
+from berth.cli.leader_options import leader_of
+from berth.cli.named_pods import Named, one_pod
+from berth.cli.source_options import LIVE, open_session, read_sources
+from berth.sources.leader import Leader, NoLeaderError
+from berth.ui.copy_state import last_bindings, state_of
+from berth.ui.documents import PageState, PodAnswer, pod_answer, pod_use
+from berth.ui.pod_search import best_matches
+
+T = TypeVar("T")
+
+_SHORTEST_PAUSE_S: Final = 10.0
+_PAUSE_PER_READ: Final = 20  # lists are costly for the API server too
+
+
+class CopySite:
+    """Files are read once. The lists of a live cluster are read again while a browser asks."""
+
+    def __init__(self, args: Namespace, remark: str = "") -> None:
+        self._args, self._remark, self._lock = args, remark, Lock()
+        self._read()
+
+    def _read(self) -> None:
+        began_s = time.monotonic()
+        answers = answers_on(self._args, read_sources(self._args, self._args.sources))
+        source = answers.source if "without the leader" in answers.source else answers.source + self._remark
+        state = state_of(answers.world, source, answers.now_s, answers.decisions or last_bindings(answers.world))
+        self._state = replace(state, is_live=self._args.sources == [LIVE])
+        self._answers, self._with_repairs = answers, cache(answers.about_one)
+        self._keys = ["{namespace}/{name}".format_map(each["metadata"]) for each in answers.world.all("Pod")]
+        self._due_s = began_s + _SHORTEST_PAUSE_S + _PAUSE_PER_READ * (time.monotonic() - began_s)
+
+    def answer(self, path: str, query: Mapping[str, str]) -> object:
+        """Raises `InputError`, `ConfigError` and `KubeError`."""
+        if path == "find":
+            return best_matches(query.get("text", ""), self._keys)
+        with self._lock:
+            if path == "state":
+                return self._state_since(query.get("since", ""))
+            world, named = self._answers.world, _named(query)
+            pod = one_pod(world, named)
+            found = self._with_repairs(named) if path == "repairs" else self._answers.explained(pod)
+            return pod_answer(found, pod_use(world.cluster, pod))
+
+    def _state_since(self, frame: str) -> PageState:
+        if self._state.is_live and time.monotonic() >= self._due_s:
+            self._read()
+        return replace(self._state, is_whole=False, rows={}) if frame == str(self._state.frame) else self._state
+
+
+class LeaderSite:
+    """Passes requests to the leader with the caller's credentials. Repairs are searched here, on a copy.
+
+    Raises:
+        NoLeaderError: the leader does not show its page to the caller.
+    """
+
+    def __init__(self, args: Namespace) -> None:
+        self._args, self._one_copy = args, Lock()
+        self._leader: Leader | None = None
+        asyncio.run(self._read("node", list[object]))
+
+    def answer(self, path: str, query: Mapping[str, str]) -> object:
+        """As for `CopySite`. The leader supplies only JSON: its scripts would run with the token of the address."""
+        if path != "repairs":
+            return asyncio.run(self._read(f"{path}?{urlencode(query)}", msgspec.Raw))
+        args, named = copy(self._args), _named(query)
+        with self._one_copy:
+            told = asyncio.run(self._read(f"pod?{urlencode(query)}", PodAnswer))
+            return pod_answer(explain_live(args, named, lambda each: answers_on(args, each).about_one(named)), told.use)
+
+    async def _read(self, path: str, document: type[T]) -> T:
+        async with open_session(self._args) as session:
+            leader = self._leader = self._leader or await leader_of(self._args, session)
+            try:
+                return await replace(leader, session=session).read(f"/ui/{path}", document)
+            except NoLeaderError:
+                self._leader = None  # another replica may lead now
+                raise
+
+
+def _named(query: Mapping[str, str]) -> Named:
+    return Named("Pod", *query.get("key", "").partition("/")[::2])

@@ -1,0 +1,29 @@
+"""`RecentDecisions`: with ``--ui``, the last decisions for the web page."""
+
+from collections import deque
+from typing import Final
+
+from berth.api.pod import Pod
+from berth.kube.clock import Clock
+from berth.scheduling.instructions import RecordEvent
+from berth.worlds.snapshot import LAST_DECISIONS, Decided, PastDecision
+
+_BY_REASON: Final[dict[str, Decided]] = {
+    "Scheduled": "bound",
+    "FailedScheduling": "unschedulable",
+    "Preempted": "preempted",
+}
+
+
+class RecentDecisions:
+    """It reads the Kubernetes events that the core emits anyway."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock, self.count, self.last = clock, 0, deque[PastDecision](maxlen=LAST_DECISIONS)
+
+    def take(self, event: RecordEvent) -> None:
+        pod, what = event.regarding, _BY_REASON.get(event.reason)
+        if what and isinstance(pod, Pod):
+            node = event.note.rpartition(" ")[2] if what == "bound" else pod.spec.node_name
+            self.last.append(PastDecision(self._clock.wall_ns() / 1e9, what, pod.key, node))
+            self.count += 1

@@ -1,0 +1,102 @@
+"""The JSON that the page draws. Only the page of the same release reads it, so it has no version."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import msgspec
+
+from berth.api.pod import Pod
+from berth.api.quantity import QuantityError
+from berth.cluster.cache import Cluster
+from berth.explain.document import Explanation
+from berth.explain.words import workload_of
+from berth.reports.explanation_text import labelled_facts
+from berth.simulate.results import Moment, NodeUse, PodUse
+from berth.worlds.snapshot import PastDecision
+
+MOST_BARS: Final = 200
+
+
+class _Document(msgspec.Struct, frozen=True, rename="camel"):
+    pass
+
+
+class WaitingCause(_Document, frozen=True):
+    """*count* pods wait for one cause. *pods* are the first of them, and *since* is the creation of the oldest."""
+
+    kind: str
+    text: str
+    count: int
+    pods: list[str]
+    since: str
+
+
+class PageState(_Document, frozen=True, kw_only=True):
+    """The answer to ``state?since=FRAME``.
+
+    Attributes:
+        frame: grows with each look at the cluster.
+        is_whole: if false, *rows* has only the changes after the frame in the request.
+        has_pods: if false, the rows lack their pods, and the page asks ``node?name=``.
+        rows: an encoded `NodeUse` by row, or null for a deleted node.
+        waiting: the number of pods without a node. *causes* may cover fewer.
+        decisions: the last ones, the oldest first.
+        decided: the number of all decisions so far.
+    """
+
+    source: str
+    now_s: float
+    frame: int = 0
+    is_live: bool = False
+    is_whole: bool = True
+    is_map: bool
+    has_pods: bool = True
+    rows: Mapping[int, msgspec.Raw]
+    waiting: int
+    causes: Sequence[WaitingCause]
+    decisions: Sequence[PastDecision]
+    decided: int = 0
+    notes: Sequence[str] = ()
+
+
+class PodAnswer(_Document, frozen=True):
+    """The answer to ``pod?key=`` and ``repairs?key=``. *facts* are the labelled lines of the text output."""
+
+    explanation: Explanation
+    use: PodUse
+    facts: list[tuple[str, str]]
+
+
+class SavedRun(_Document, frozen=True):
+    """A cluster in a saved page. Only a simulation has the fields from *name* on."""
+
+    state: PageState
+    answers: Mapping[str, PodAnswer]
+    name: str = ""
+    before: Sequence[NodeUse] = ()
+    timeline: Sequence[Moment] = ()
+
+
+class SavedPage(_Document, frozen=True):
+    """The data of ``-o html``. The pod *opened* is shown at first. *summary* is the text of a simulation."""
+
+    runs: Sequence[SavedRun]
+    opened: str = ""
+    summary: str = ""
+
+
+def workload_key(pod: Pod) -> str:
+    """The running scheduler does not know all controllers, so this reads only the pod."""
+    return f"{pod.metadata.namespace}/{workload_of(pod)}"
+
+
+def pod_answer(found: Explanation, use: PodUse) -> PodAnswer:
+    return PodAnswer(found, use, list(labelled_facts(found, wide=True)))
+
+
+def pod_use(cluster: Cluster, pod: Pod) -> PodUse:
+    try:
+        requests = cluster.info(pod).asked
+    except QuantityError:  # the explanation names it
+        requests = {}
+    return PodUse(pod.key, workload_key(pod), requests)

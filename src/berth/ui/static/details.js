@@ -1,0 +1,92 @@
+// The panel about the chosen pod or node.
+import { byId, fill, grid, make } from "./dom.js";
+import { amountText, byName, clockText, counted, nodeLink, podLink, requestsText, resourceText, short, someLinks } from "./words.js";
+
+const MOST_SCORED = 3;
+
+export function drawDetails(view) {
+  const { pod, node } = view.chosen;
+  const state = view.answer?.explanation.state;
+  byId("details").hidden = !pod && !node;
+  if (!pod && !node) return;
+  const head = make(
+    "div.head",
+    {},
+    make("h2", {}, pod ? short(pod) : node),
+    state && make(state === "waiting" ? "span.tag.warm" : "span.tag", {}, state),
+    view.state.isLive && make("button", { name: "again", title: `Asked at ${clockText(view.askedS)}` }, "Refresh"),
+    make("button", { name: "close" }, "Close"),
+  );
+  fill(byId("details"), head, pod ? aboutPod(view) : aboutNode(view));
+}
+
+function aboutNode({ nodes, chosen, podsByNode, progress }) {
+  const node = nodes.find((each) => each.name === chosen.node);
+  if (!node) return make("p", {}, "The cluster has no such node.");
+  const pods = podsByNode.get(node.name)?.toSorted((a, b) => byName(a.pod, b.pod));
+  const row = ([name, size]) => [resourceText(name), amountText(name, size), amountText(name, node.free[name])];
+  return [
+    node.cordoned && make("p", {}, "It is cordoned."),
+    grid(["Resource", "Allocatable", "Free"], Object.entries(node.allocatable).map(row)),
+    pods ? make("h3", {}, counted(pods.length, "pod")) : make("p.quiet", {}, progress),
+    pods?.length > 0 && grid(["Pod", "Requests"], pods.map((each) => [podLink(each.pod), requestsText(each.requests)])),
+  ];
+}
+
+function aboutPod(view) {
+  const progress = [make("p.quiet", { role: "status" }, view.progress), sameCause(view)];
+  if (!view.answer) return progress;
+  const { explanation: found, use, facts } = view.answer;
+  return [
+    make("p.quiet", {}, requestsText(use.requests)),
+    make("p.cause", {}, found.cause),
+    found.repairs
+      ? [make("h3", {}, "What would help"), make("ol.repairs", {}, found.repairs.map((each, index) => repairItem(each, index, view)))]
+      : make("p", {}, found.remedy),
+    make("p.quiet", {}, found.searched),
+    progress,
+    found.scores && [make("h3", {}, "Scores"), scoreGrid(found)],
+    found.nodes && [make("h3", {}, "Every verdict"), make("ul.verdicts", {}, found.nodes.map(verdictItem))],
+    make("dl", {}, facts.map(([label, text]) => [label && make("dt", {}, label), make("dd", {}, text)])),
+  ];
+}
+
+/** A file has repairs for one pod of each cause. */
+function sameCause({ run, state, chosen, answer }) {
+  const pods = state.causes.find((cause) => cause.pods.includes(chosen.pod))?.pods ?? [];
+  const other = !answer?.explanation.searched && pods.find((key) => run?.answers[key]?.explanation.searched);
+  return other && make("p", {}, "For repairs, see ", podLink(other), ". It has the same cause.");
+}
+
+function repairItem(repair, index, view) {
+  const isShown = repair === view.repair;
+  return make(
+    "li",
+    {},
+    make("div", {}, repair.text, make("small", {}, `price ${repair.price.toFixed(1)} · ${repair.who}`)),
+    make("button", { name: "repair", value: index, "aria-pressed": isShown, "aria-label": `Show: ${repair.text}` }, "Show"),
+    isShown && repair.commands && make("details", {}, make("summary", {}, "Commands"), repair.commands.map((line) => make("pre", {}, line))),
+  );
+}
+
+function verdictItem(kind) {
+  const line = (no) => make("p", {}, make("b", {}, no.plugin || "PreFilter"), `: ${no.detail || no.reasons.join(", ")}`);
+  return make(
+    kind.no.length ? "li.refused" : "li",
+    {},
+    make("p", {}, someLinks(nodeLink, kind.names, kind.count)),
+    kind.no.length ? kind.no.map(line) : make("p", {}, "No filter refuses."),
+  );
+}
+
+function scoreGrid({ scores, weights = {} }) {
+  const shown = scores.slice(0, MOST_SCORED);
+  const others = scores.slice(MOST_SCORED).reduce((sum, each) => sum + each.count, 0);
+  const breakable = (name) => name.split(/(?=[A-Z][a-z])/).flatMap((word) => [make("wbr"), word]);
+  const rows = Object.entries(weights).map(([name, weight]) => [[breakable(name), ` ×${weight}`], ...shown.map((each) => each.weighted[name])]);
+  rows.push(["Total", ...shown.map((each) => each.total)].map((text) => make("b", {}, text)));
+  return [
+    grid(["Plugin", ...shown.map((each) => someLinks(nodeLink, each.names, each.count, 1))], rows),
+    others > 0 && make("p.quiet", {}, `For ${counted(others, "more node")}, use berth explain -o wide.`),
+  ];
+}

@@ -1,0 +1,51 @@
+// Draws a proven repair into copies of the nodes. It decides nothing: the proof has named pods and nodes.
+import { short } from "./words.js";
+
+const movesOf = (repair) => (repair.changes ?? []).flatMap((change) => change.moves ?? []);
+
+export const nodesOfRepair = (repair) => [...new Set([repair.node, ...movesOf(repair).flatMap((move) => [move.from, move.to])])];
+
+/** Changed nodes get `events` in words. Changed pods get a `mark`. */
+export function withRepair(nodes, use, repair) {
+  const copies = new Map(nodes.map((node) => [node.name, { ...node, events: [] }]));
+  const requests = { ...use.requests };
+  const arrive = (name, pod, mark) => {
+    const node = copies.get(name);
+    if (!node) return;
+    node.pods = [...node.pods.filter((each) => each.pod !== pod.pod), { ...pod, mark }];
+    node.events.push(`${short(pod.pod)} comes`);
+  };
+  for (const change of repair.changes ?? []) {
+    if (change.like) addNodes(copies, change);
+    else if (change.resource && change.pods) resize(copies, change);
+    else if (change.resource) requests[change.resource] = change.to;
+  }
+  const leaving = new Map([...(repair.displaced ?? []).map((key) => [key]), ...movesOf(repair).map((move) => [move.pod, move.to])]);
+  for (const { name, pods } of nodes) {
+    for (const pod of pods.filter((each) => leaving.has(each.pod))) {
+      const node = copies.get(name);
+      node.pods = node.pods.filter((each) => each.pod !== pod.pod);
+      node.events.push(`${short(pod.pod)} leaves`);
+      arrive(leaving.get(pod.pod), pod, "changed");
+    }
+  }
+  arrive(repair.node, { ...use, requests }, "placed");
+  return [...copies.values()];
+}
+
+function addNodes(copies, change) {
+  const allocatable = { ...copies.get(change.like)?.allocatable, ...change.allocatable };
+  for (const name of change.nodes) {
+    copies.set(name, { name, allocatable, free: allocatable, pods: [], events: ["new node, drawn without DaemonSets"] });
+  }
+}
+
+function resize(copies, change) {
+  for (const node of copies.values()) {
+    node.pods = node.pods.map((pod) => {
+      if (!change.pods.includes(pod.pod)) return pod;
+      node.events.push(`${short(pod.pod)} shrinks`);
+      return { ...pod, requests: { ...pod.requests, [change.resource]: change.to }, mark: "changed" };
+    });
+  }
+}

@@ -1,0 +1,105 @@
+"""Groups the waiting pods by cause, with a limit on the work."""
+
+from collections.abc import Generator, Hashable, Iterable
+from itertools import islice
+from typing import Final, NamedTuple
+
+from berth.api.pod import Pod
+from berth.explain.explanation import explain, last_message
+from berth.explain.overview import explanation_inputs
+from berth.explain.words import natural
+from berth.framework.unfinished import Progress, Unfinished
+from berth.scheduling.questions import Questions
+from berth.ui.documents import WaitingCause
+
+_MOST_CAUSES: Final = 200
+_MOST_NAMES: Final = 1000
+_MOST_WATCHED: Final = 500
+_NEW_PER_UPDATE: Final = 5
+_FRESH_S: Final = 10.0
+
+
+class _Reason(NamedTuple):
+    kind: str
+    text: str
+
+
+_FITS: Final = _Reason("fits", "It fits now.")
+_IN_TURN: Final = _Reason("queued", "It waits for its first attempt, or is being bound.")
+_UNASKED: Final = _Reason("not asked", "Open the pod to see why it waits.")
+
+
+def causes_in_copy(questions: Questions) -> list[WaitingCause]:
+    known, found = dict[Hashable, _Reason](), []
+    for pod in questions.waiting():
+        if (key := explanation_inputs(questions, pod)) not in known and len(known) < _MOST_CAUSES:
+            known[key] = _reason(questions, pod)
+        found.append((known.get(key, _UNASKED), pod))
+    return _grouped(found)
+
+
+class WaitingList:
+    """For a running scheduler. It looks at the oldest pods only, and explains few of them in each update.
+
+    An open page must not stop the scheduler again and again. So groups, huge pods and long searches for devices show
+    the message of their last attempt.
+    """
+
+    def __init__(self) -> None:
+        self._known: dict[Hashable, tuple[float, _Reason]] = {}  # with the time of the explanation
+
+    def update(self, questions: Questions, now_s: float) -> Generator[None, None, list[WaitingCause]]:
+        """The cluster may change at each yield."""
+        questions.progress = Progress((), {})
+        found, equal = list[tuple[_Reason, Pod]](), dict[Hashable, list[Pod]]()
+        for pod in list(islice(questions.cluster.unscheduled.values(), _MOST_WATCHED)):
+            if reason := _without_question(questions, pod):
+                found.append((reason, pod))
+            else:
+                equal.setdefault((explanation_inputs(questions, pod), last_message(pod)), []).append(pod)
+            yield
+        known = self._known = {key: each for key, each in self._known.items() if key in equal}
+        stale = sorted((key for key in known if known[key][0] + _FRESH_S <= now_s), key=lambda key: known[key][0])
+        for key in (*islice((key for key in equal if key not in known), _NEW_PER_UPDATE), *stale[:1]):
+            if (pending := questions.cluster.pending(equal[key][0])) and not _without_question(questions, pending):
+                known[key] = now_s, _reason(questions, pending)
+                yield
+        found += ((known[key][1] if key in known else _UNASKED, pod) for key, pods in equal.items() for pod in pods)
+        return _grouped(found)
+
+
+def _without_question(questions: Questions, pod: Pod) -> _Reason | None:
+    if questions.cluster.placed(pod.uid):
+        return _IN_TURN
+    if group := questions.cluster.group_of(pod):
+        return _Reason("group", f"Its group {group.name} waits. {_last_attempt(pod).text}")
+    if (entry := questions.queue.get(pod.key)) and not (entry.attempts or entry.gating_plugin):
+        return _IN_TURN
+    return _last_attempt(pod) if questions.info(pod).is_large else None
+
+
+def _last_attempt(pod: Pod) -> _Reason:
+    return _Reason("unschedulable", f"Last attempt: {message}") if (message := last_message(pod)) else _UNASKED
+
+
+def _reason(questions: Questions, pod: Pod) -> _Reason:
+    try:
+        found = explain(questions, pod, with_queue=False)
+    except Unfinished:
+        return _last_attempt(pod)
+    return _FITS if found.state == "fits" else _Reason(found.because.kind, found.cause)
+
+
+def _grouped(found: Iterable[tuple[_Reason, Pod]]) -> list[WaitingCause]:
+    by_reason: dict[_Reason, list[Pod]] = {}
+    for reason, pod in found:
+        by_reason.setdefault(reason, []).append(pod)
+    return [
+        WaitingCause(
+            *reason,
+            len(pods),
+            sorted((each.key for each in pods), key=natural)[:_MOST_NAMES],
+            min(each.metadata.creation_timestamp or "" for each in pods),
+        )
+        for reason, pods in sorted(by_reason.items(), key=lambda each: (-len(each[1]), each[0]))
+    ]

@@ -1,0 +1,139 @@
+"""The page in Chromium. Each test also fails on a line in the console, or on a request elsewhere."""
+
+import json
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+from playwright.async_api import Browser, expect
+from testkit.browser import berth_ui, chromium, opened, saved_page, scheduler_with_ui
+from testkit.drivers.recordings import taped_world
+from testkit.live import manifests
+from testkit.worlds import SIX_NODES, a_workload
+
+from berth.testing import a_node, a_pod, a_pod_group
+from berth.testing.world_api import AnyObject, manifest_of
+
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+
+EXAMPLE = SIX_NODES / "now.yaml", SIX_NODES / "indexer.yaml"
+CAUSE = "No node has 2 CPU free in one piece."
+UNHURRIED = "--time=100s"
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def browser() -> AsyncIterator[Browser]:
+    async with chromium() as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def example(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return saved_page(tmp_path_factory.mktemp("page"), "explain", "indexer", *EXAMPLE, UNHURRIED)
+
+
+def a_file(folder: Path, *objects: AnyObject) -> Path:
+    content = {"apiVersion": "v1", "kind": "List", "items": list(map(manifest_of, objects))}
+    (folder / "cluster.json").write_text(json.dumps(content, ensure_ascii=False), encoding="utf-8")
+    return folder / "cluster.json"
+
+
+async def test_each_repair_is_drawn_so_that_the_pod_fits(browser: Browser, example: str) -> None:
+    overhang = "bar => bar.lastChild.getBoundingClientRect().right - bar.firstChild.getBoundingClientRect().right"
+    events = {"ask for 1750m": "indexer comes", "priority": "leaves", "516m": "shrinks", "one more node": "new node"}
+    async with opened(browser, example) as page:
+        await expect(page.locator(".track .wanted")).to_have_text(["250m short"] * 6)
+        assert await page.locator(".track").first.evaluate(overhang) > 10
+        for repair, event in events.items():
+            await page.get_by_role("button", name=repair).click()
+            await expect(page.locator("#drawn")).to_contain_text(repair)
+            await expect(page.locator(".bar:has(.placed)")).to_contain_text(event)
+            assert await page.locator(".track:has(.placed)").evaluate(overhang) < 1
+        await page.get_by_role("button", name="Show", pressed=True).click()
+        await expect(page.locator(".touched")).to_have_count(0)
+
+
+async def test_the_keyboard_is_enough(browser: Browser, example: str) -> None:
+    async with opened(browser, example) as page:
+        for key in ("Escape", *["Tab"] * 5, "ArrowDown", "ArrowRight", "ArrowRight", "Enter"):
+            await page.keyboard.press(key)
+        await expect(page.locator("#details")).to_contain_text("It went to node-02")
+        await expect(page.locator("#details")).to_be_focused()
+        await page.keyboard.press("Escape")
+        await expect(page.get_by_role("link", name="web-2: 600m CPU")).to_be_focused()
+        await page.keyboard.type("/web-1")
+        await expect(page.locator("#found a")).to_have_count(10)
+        await page.keyboard.press("Enter")
+        await expect(page.locator("#details h2")).to_have_text("web-1")
+
+
+async def test_hostile_names_stay_text_and_fit_on_a_dark_phone(browser: Browser, tmp_path: Path) -> None:
+    name = "<img src=x onerror=alert(1)></script><!--\\1 ü&%" + "x" * 200
+    source = a_file(tmp_path, a_node(name, cpu="1"), a_pod("<b>" + "y" * 200, cpu="2"))
+    url = saved_page(tmp_path, "explain", "-A", source)
+    async with opened(browser, url, viewport={"width": 400, "height": 800}, color_scheme="dark") as page:
+        await expect(page.locator(".verdicts a")).to_have_text(name)
+        assert await page.evaluate("() => [document.documentElement.scrollWidth, document.images.length]") == [400, 0]
+        await page.click(".name a")
+        await expect(page.locator("#details h2")).to_have_text(name)
+        await expect(page.locator("#details h2")).to_be_in_viewport()
+        await expect(page.locator("body")).to_have_css("background-color", "rgb(14, 19, 27)")
+
+
+async def test_a_simulation_shows_each_configuration_before_and_after(browser: Browser, tmp_path: Path) -> None:
+    url = saved_page(tmp_path, "simulate", *EXAMPLE, "--anew", "--config=default", f"--config={SIX_NODES}/pack.yaml")
+    async with opened(browser, url) as page:
+        await expect(page.get_by_role("img", name="At most 19, and 1 at the end.")).to_be_visible()
+        await page.click("#causes a")
+        await expect(page.locator(".cause")).to_contain_text(CAUSE)
+        await page.get_by_role("button", name="pack.yaml").click()
+        await expect(page.locator(".cause")).to_contain_text("It went to node-")
+        await expect(page.locator("#before .free")).to_have_text(["1750m free"] * 6)
+        await expect(page.locator("#board .free").last).to_have_text("3550m free")
+
+
+async def test_many_nodes_are_a_map_and_a_gang_is_one_cause(browser: Browser, tmp_path: Path) -> None:
+    gang = a_workload("Job", "job", parallelism=2, pod={"schedulingGroup": {"podGroupName": "job"}})
+    nodes = (a_node(f"n{number}", cpu="4") for number in range(201))
+    with berth_ui(a_file(tmp_path, *nodes, a_pod(cpu="3", on="n77"), a_pod_group(min_count=3), gang)) as url:
+        async with opened(browser, url) as page:
+            await expect(page.locator("#causes li")).to_contain_text("Its group job is not complete")
+            await expect(page.locator(".map a")).to_have_count(201)
+            await expect(page.locator(".map a").first).to_have_accessible_name("n77: 75 % requested, 1 free")
+            await page.locator(".map a").first.click()
+            await expect(page.locator(".piece")).to_have_text("web")
+
+
+async def test_two_clicks_in_a_recording_show_cause_and_repair(browser: Browser, tmp_path: Path) -> None:
+    world, tape = taped_world()
+    for name in ("n1", "n2"):
+        world.set_node(a_node(name, cpu="3"))
+        world.placed(a_pod(f"web-{name}", cpu="1600m"))
+    world.add(a_pod("indexer", cpu="2")).reported()
+    with berth_ui(tape.save(tmp_path), UNHURRIED) as url:
+        async with opened(browser, url) as page:
+            await expect(page.locator("#log span")).to_have_text(["no node", "→ n2", "→ n1"])
+            await page.click("#causes a")
+            await expect(page.locator(".cause")).to_contain_text(CAUSE)
+            await page.get_by_role("button", name="ask for 1400m").click()
+            await expect(page.locator(".placed")).to_have_text("indexer")
+
+
+async def test_the_schedulers_page_follows_the_cluster_until_it_ends(browser: Browser, tmp_path: Path) -> None:
+    with scheduler_with_ui(tmp_path, manifests.a_node("small", cpu="1")) as (scene, url, options):
+        scene.create(manifests.a_pod("indexer", cpu="2"))
+        scene.unschedulable("indexer", "0/1")
+        async with opened(browser, url, tolerated="net::ERR_", **options) as page:
+            await expect(page.locator("#causes")).to_contain_text("It can never fit here")
+            await page.fill("#find", "dex")
+            await page.click("#found a")
+            await expect(page.locator(".repairs")).to_contain_text("ask for 1 CPU")
+            await expect(page.locator("#details dl")).to_contain_text("waits for an event")
+            scene.api.delete("/api/v1/nodes/small")
+            scene.create(manifests.a_node("large"))
+            await expect(page.locator("#log span").first).to_have_text("→ large")
+            await expect(page.locator(".cause")).to_contain_text("to large")
+            await expect(page.locator(".name")).to_have_text(["large"])
+            scene.close()
+            await expect(page.get_by_role("alert")).to_contain_text("the server does not answer")
