@@ -48,6 +48,7 @@ nav:
       - groups.md
       - how-to/waiting-pods.md
       - how-to/make-room.md
+      - how-to/web-page.md
       - how-to/monitor.md
       - how-to/ask-the-leader.md
       - how-to/capacity.md

@@ -50,6 +50,9 @@ async def test_each_repair_is_drawn_so_that_the_pod_fits(browser: Browser, examp
             await expect(page.locator("#drawn")).to_contain_text(repair)
             await expect(page.locator(".bar:has(.placed)")).to_contain_text(event)
             assert await page.locator(".track:has(.placed)").evaluate(overhang) < 1
+        await page.get_by_role("button", name="move 1 pod").click()
+        await expect(page.locator(".touched")).to_have_count(2)
+        await expect(page.locator(".bar:not(:has(.placed)) .changed")).to_contain_text("web-")
         await page.get_by_role("button", name="Show", pressed=True).click()
         await expect(page.locator(".touched")).to_have_count(0)
 

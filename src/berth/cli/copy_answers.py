@@ -15,7 +15,7 @@ from berth.explain import explanation
 from berth.explain.document import Explanation, Overview, Repair, SharedCause
 from berth.explain.overview import overview
 from berth.repairs.search import SearchOptions, find_repairs
-from berth.worlds.snapshot import PastDecision, Snapshot
+from berth.worlds.snapshot import InputError, PastDecision, Snapshot
 from berth.worlds.world import ClusterWorld
 
 _ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
@@ -63,6 +63,8 @@ class CopyAnswers:
 
 
 def answers_on(args: Namespace, snapshot: Snapshot) -> CopyAnswers:
+    if len(args.config) > 1:
+        raise InputError(f"--config: want one, got {len(args.config)}; berth simulate compares configurations")
     search, world = search_options(args), ClusterWorld(snapshot, config_for(args, snapshot))
     config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
     source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"

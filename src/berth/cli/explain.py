@@ -16,7 +16,6 @@ from berth.explain.document import Explanation, Overview
 from berth.reports.explanation_text import explanation_text, overview_text
 from berth.reports.terminal import encoded
 from berth.sources.files import joined, read_files
-from berth.worlds.snapshot import InputError
 
 OUTPUTS: Final = ("text", "wide", "json", "yaml", "html")
 
@@ -78,8 +77,6 @@ def _run(args: Namespace) -> int:
 def _names_and_sources(args: Namespace, namespace: str) -> tuple[list[Named], list[str]]:
     """The first word names pods, unless a flag does, or the word can only be a path."""
     words: list[str] = args.words
-    if len(args.config) > 1:
-        raise InputError(f"--config: want one, got {len(args.config)}; berth simulate compares configurations")
     if not words or args.all_namespaces or args.selector or args.filename:
         return [], words
     first, *rest = words

@@ -44,7 +44,8 @@ def _simulated(answers: CopyAnswers, run: RunResult) -> SavedRun:
 def _saved(answers: CopyAnswers, state: PageState, examples: Iterable[Explanation]) -> SavedRun:
     """Besides the *examples*, it explains the waiting pods, those of the last decisions, and then the others."""
     world, known = answers.world, {each.pod: each for each in examples}
-    keys = [key for turn in zip_longest(*(each.pods for each in state.causes)) for key in turn if key]
+    waiting = (each.pods[: 1 if each.kind.startswith("group-") else None] for each in state.causes)  # a search each
+    keys = [key for turn in zip_longest(*waiting) for key in turn if key]
     keys += (each.pod for each in reversed(state.decisions))
     keys += (each.info.key for each in world.cluster.placed_pods())
     most = len(known) + min(_MOST_PODS, _MOST_VERDICTS // max(1, len(state.rows)))

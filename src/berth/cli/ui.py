@@ -61,8 +61,6 @@ def _serve(args: Namespace) -> int:
 
 def _site(args: Namespace) -> CopySite | LeaderSite:
     args.sources = args.sources or [LIVE]
-    if len(args.config) > 1:
-        raise InputError(f"--config: want one, got {len(args.config)}; berth simulate compares configurations")
     search_options(args)  # a bad flag must fail now, not at the first search
     try:
         return LeaderSite(args) if suits_leader(args, args.sources) else CopySite(args)

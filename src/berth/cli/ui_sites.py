@@ -77,7 +77,7 @@ class LeaderSite:
         asyncio.run(self._read("node", list[object]))
 
     def answer(self, path: str, query: Mapping[str, str]) -> object:
-        """As for `CopySite`. The leader supplies only JSON: its scripts would run with the token of the address."""
+        """As for `CopySite`. The leader supplies only JSON: the page's files are always our own."""
         if path != "repairs":
             return asyncio.run(self._read(f"{path}?{urlencode(query)}", msgspec.Raw))
         args, named = copy(self._args), _named(query)

@@ -1,12 +1,18 @@
 """Groups pods by the first sentences of their explanations."""
 
 from collections.abc import Callable, Hashable, Iterable
+from typing import Final
+
+from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.cluster.groups import Group
-from berth.explain.document import VERSION, Explanation, Overview, SharedCause
+from berth.explain.document import VERSION, Because, Explanation, Overview, SharedCause
+from berth.explain.explanation import explain
 from berth.explain.words import natural
 from berth.scheduling.questions import Questions
+
+_MAX_EXPLAINED: Final = 200  # pods that differ; each takes tens of milliseconds in a large cluster
 
 
 def overview(questions: Questions, pods: Iterable[Pod], explain_one: Callable[[Pod], Explanation]) -> Overview:
@@ -31,6 +37,20 @@ def overview(questions: Questions, pods: Iterable[Pod], explain_one: Callable[[P
         keys.append(pod.key)
     causes = (SharedCause(tuple(keys), example) for example, keys in by_cause.values())
     return Overview(VERSION, tuple(sorted(causes, key=lambda cause: -len(cause.pods))))
+
+
+def limited_overview(questions: Questions, pods: Iterable[Pod]) -> Overview:
+    """Without repairs, and with a limit on the work."""
+    answers = list[Explanation]()
+
+    def explain_one(pod: Pod) -> Explanation:
+        if len(answers) == _MAX_EXPLAINED:
+            cause = f"Only the first {_MAX_EXPLAINED} different pods are explained."
+            return replace(answers[0], state="waiting", cause=cause, because=Because("not-asked"), message="")
+        answers.append(explain(questions, pod))
+        return answers[-1]
+
+    return overview(questions, pods, explain_one)
 
 
 def _holds_for_all_members(found: Explanation, group: Group) -> bool:

@@ -8,9 +8,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.config.effective import EffectiveConfig
-from berth.explain.document import Explanation
-from berth.explain.explanation import explain
-from berth.explain.overview import overview
+from berth.explain.overview import limited_overview
 from berth.explain.words import counted
 from berth.simulate.choices import ChoiceLog, first_difference
 from berth.simulate.filling import fill
@@ -23,7 +21,6 @@ from berth.worlds.snapshot import Snapshot
 from berth.worlds.world import ClusterWorld
 
 MAX_COPIES: Final = 10_000
-_MAX_EXPLAINED: Final = 200  # pods that differ; each takes tens of milliseconds in a large cluster
 
 
 class Measures(msgspec.Struct, frozen=True):
@@ -78,18 +75,11 @@ def _result(config: str, play: Play) -> RunResult:
 
 
 def _waiting(world: ClusterWorld) -> list[WaitingPods]:
-    questions, owners, answers = world.scheduler.questions(), Owners(world), list[Explanation]()
+    questions, owners = world.scheduler.questions(), Owners(world)
     pods: dict[str, Pod] = {each.key: each for each in world.waiting()}
 
-    def explain_one(pod: Pod) -> Explanation:
-        if len(answers) == _MAX_EXPLAINED:
-            cause = f"Only the first {_MAX_EXPLAINED} different pods are explained."
-            return replace(answers[0], state="waiting", cause=cause, message="")
-        answers.append(explain(questions, pod))
-        return answers[-1]
-
     found: dict[tuple[str, str], WaitingPods] = {}
-    for shared in overview(questions, pods.values(), explain_one).causes:
+    for shared in limited_overview(questions, pods.values()).causes:
         for key in shared.pods:
             workload, cause = owners.workload(pods[key]), shared.example.cause
             found.setdefault((workload, cause), WaitingPods(workload, [], cause, shared.example.message)).pods.append(

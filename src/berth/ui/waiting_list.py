@@ -5,14 +5,14 @@ from itertools import islice
 from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
+from berth.explain.document import Explanation
 from berth.explain.explanation import explain, last_message
-from berth.explain.overview import explanation_inputs
+from berth.explain.overview import explanation_inputs, limited_overview
 from berth.explain.words import natural
 from berth.framework.unfinished import Progress, Unfinished
 from berth.scheduling.questions import Questions
 from berth.ui.documents import WaitingCause
 
-_MOST_CAUSES: Final = 200
 _MOST_NAMES: Final = 1000
 _MOST_WATCHED: Final = 500
 _NEW_PER_UPDATE: Final = 5
@@ -30,12 +30,9 @@ _UNASKED: Final = _Reason("not asked", "Open the pod to see why it waits.")
 
 
 def causes_in_copy(questions: Questions) -> list[WaitingCause]:
-    known, found = dict[Hashable, _Reason](), []
-    for pod in questions.waiting():
-        if (key := explanation_inputs(questions, pod)) not in known and len(known) < _MOST_CAUSES:
-            known[key] = _reason(questions, pod)
-        found.append((known.get(key, _UNASKED), pod))
-    return _grouped(found)
+    pods: dict[str, Pod] = {each.key: each for each in questions.waiting()}
+    causes = limited_overview(questions, pods.values()).causes
+    return _grouped((_reason_in(each.example), pods[key]) for each in causes for key in each.pods)
 
 
 class WaitingList:
@@ -84,9 +81,12 @@ def _last_attempt(pod: Pod) -> _Reason:
 
 def _reason(questions: Questions, pod: Pod) -> _Reason:
     try:
-        found = explain(questions, pod, with_queue=False)
+        return _reason_in(explain(questions, pod, with_queue=False))
     except Unfinished:
         return _last_attempt(pod)
+
+
+def _reason_in(found: Explanation) -> _Reason:
     return _FITS if found.state == "fits" else _Reason(found.because.kind, found.cause)
 
 

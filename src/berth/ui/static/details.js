@@ -55,7 +55,7 @@ function aboutPod(view) {
 function sameCause({ run, state, chosen, answer }) {
   const pods = state.causes.find((cause) => cause.pods.includes(chosen.pod))?.pods ?? [];
   const other = !answer?.explanation.searched && pods.find((key) => run?.answers[key]?.explanation.searched);
-  return other && make("p", {}, "For repairs, see ", podLink(other), ". It has the same cause.");
+  return other && make("p", {}, "See ", podLink(other), ": it has the same cause, and repairs were searched for it.");
 }
 
 function repairItem(repair, index, view) {
