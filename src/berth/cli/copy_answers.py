@@ -29,6 +29,7 @@ class CopyAnswers:
     ) -> None:
         self.world, self.source, self._search, self.decisions = world, source, search, decisions
         self.now_s, self._notes = world.now_s, world.notes  # as before any trial
+        self.just_bound = ""  # the key of a pod, if the copy shows the moment and the rules of its decision
 
     def about_one(self, named: Named) -> Explanation:
         pod = one_pod(self.world, named)
@@ -52,6 +53,7 @@ class CopyAnswers:
             searched=searched,
             with_queue=False,
             now_s=self.now_s,
+            is_just_bound=pod.key == self.just_bound,
         )
 
     def _completed(self, found: Explanation, time_s: float) -> Explanation:
@@ -68,4 +70,8 @@ def answers_on(args: Namespace, snapshot: Snapshot) -> CopyAnswers:
     search, world = search_options(args), ClusterWorld(snapshot, config_for(args, snapshot))
     config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
     source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"
-    return CopyAnswers(world, source, search, snapshot.decisions)
+    answers = CopyAnswers(world, source, search, snapshot.decisions)
+    has_other_rules = args.config or args.emulated_version or args.feature_gates
+    if snapshot.decisions and snapshot.decisions[-1].at_s == snapshot.now_s and not has_other_rules:
+        answers.just_bound = snapshot.decisions[-1].pod
+    return answers

@@ -18,7 +18,6 @@ from berth.scheduling.filters import CycleError
 from berth.scheduling.groups.decision import Cause
 from berth.scheduling.questions import Attempt, Questions
 
-_JUST_NOW_S: Final = 1.0  # the time of a binding is known in whole seconds
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
 _GROUP_ADVICE: Final = {
     "no_object": "create the group",
@@ -40,11 +39,12 @@ def explain(
     viewer: Viewer = SEES_ALL,
     with_queue: bool = True,
     now_s: float | None = None,
+    is_just_bound: bool = False,
 ) -> Explanation:
     """The first of the *repairs* gives the remedy, and its node gives the cause.
 
     The queue of a copy says nothing about the real one. Clear *with_queue* then. If trials have moved its clock on,
-    give the real *now_s*.
+    give the real *now_s*. Set *is_just_bound* only if nothing has changed since the decision about this pod.
     """
     cluster, placed = questions.cluster, questions.cluster.placed(pod.uid)
     if pod.status.phase in ("Succeeded", "Failed"):
@@ -52,7 +52,9 @@ def explain(
     if pod.metadata.deletion_timestamp and not placed:
         return _about(pod, "ended", "is being deleted, and needs no node.")
     with questions.asking():
-        found = _placed(questions, placed, viewer) if placed else _pending(questions, pod, repairs, viewer)
+        found = (
+            _placed(questions, placed, viewer, is_just_bound) if placed else _pending(questions, pod, repairs, viewer)
+        )
     claims = *pod_facts.volume_claims(cluster, pod), *pod_facts.device_claims(cluster, pod)
     return replace(
         found,
@@ -100,7 +102,7 @@ def _limits(questions: Questions, pod: Pod, found: Explanation) -> list[str]:
 # -- pods that have a node, or would get one ------------------------------------------------------------------------
 
 
-def _placed(questions: Questions, placed: PlacedPod, viewer: Viewer) -> Explanation:
+def _placed(questions: Questions, placed: PlacedPod, viewer: Viewer, is_just_bound: bool) -> Explanation:
     pod, node = placed.info.pod, placed.node_name
     state: State = "binding" if placed.assumed else "bound"
     if pod.spec.scheduler_name not in questions.profiles or questions.cluster.node(node) is None:
@@ -112,12 +114,12 @@ def _placed(questions: Questions, placed: PlacedPod, viewer: Viewer) -> Explanat
     finally:
         questions.cluster.show(placed.info)
     is_best = bool(found.scores) and all(each.total <= found.scores[0].total for each in found.scores)
-    is_past = is_best and abs(questions.now_s - placed.info.scheduled_at_s) <= _JUST_NOW_S
+    is_past = is_best and is_just_bound and not (questions.cluster.group_of(pod) or questions.limits(pod))
     text = choice_text(found.scores, is_past=is_past) if found.scores else ", but would not be placed there now."
     text = f"{'is being bound' if placed.assumed else 'went'} to {node}{text}"
     if waiting := questions.in_permit.get(pod.uid):
         text += f" It waits in Permit for {listed(waiting.pending)}."
-    elif pod.status.phase == "Pending" and not (placed.assumed or is_past):
+    elif pod.status.phase == "Pending" and not (placed.assumed or is_just_bound):
         text += " Its kubelet has not started it yet: see its events."
     limit = "Nodes are judged as they are now, without this pod. They may have changed since the decision."
     return _worded(replace(found, limits=found.limits if is_past else (*found.limits, limit)), _about(pod, state, text))

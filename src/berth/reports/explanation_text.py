@@ -143,7 +143,7 @@ def labelled_facts(found: Explanation, wide: bool) -> Iterator[tuple[str, str]]:
         "Gates": [f"{each.name}, {each.text}" for each in found.gates],
         "Claims": [f"{each.name}: {each.text}" for each in found.claims],
         "Group": [f"{found.group.name}: {found.group.text}"] if found.group else [],
-        "Queue": queue_lines(found.queue) if found.queue else [],
+        "Queue": _queue_lines(found.queue) if found.queue else [],
         "Event": [found.message] if wide else [],
         "Note": list(found.limits),
         "Source": [found.source],
@@ -152,7 +152,7 @@ def labelled_facts(found: Explanation, wide: bool) -> Iterator[tuple[str, str]]:
         yield from (("" if index else label, line) for index, line in enumerate(lines) if line)
 
 
-def queue_lines(queue: QueuePlace) -> list[str]:
+def _queue_lines(queue: QueuePlace) -> list[str]:
     text = _PLACES.get(queue.place, queue.place)
     if queue.since:
         text += f" since {_clock(queue.since)}" + f", after {counted(queue.attempts, 'attempt')}" * bool(queue.attempts)
