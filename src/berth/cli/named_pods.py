@@ -4,23 +4,16 @@ from collections.abc import Callable, Sequence
 from difflib import get_close_matches
 from typing import Final, NamedTuple
 
-from berth.api.json_objects import JsonObject, items, section
+from berth.api.json_objects import JsonObject, items, section, without
 from berth.api.pod import Pod
 from berth.apiserver.kinds.errors import StatusError
 from berth.explain.words import listed
+from berth.repairs.settings import SHORT_NAMES
 from berth.sandbox.serving.query_selectors import label_tests
 from berth.worlds.snapshot import InputError, Snapshot
 from berth.worlds.world import ClusterWorld
 
-_SHORT_NAMES: Final = {
-    "Pod": "po",
-    "Deployment": "deploy",
-    "ReplicaSet": "rs",
-    "StatefulSet": "sts",
-    "DaemonSet": "ds",
-    "Job": "job",
-    "PodGroup": "pg",
-}
+_SHORT_NAMES: Final = {**without(SHORT_NAMES, "Node", "CronJob"), "PodGroup": "pg"}
 KINDS: Final = {
     word: kind for kind, short in _SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
 }

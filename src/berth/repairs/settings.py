@@ -19,7 +19,7 @@ from berth.repairs import edits
 from berth.repairs.edits import Edit
 
 _FORM: Final = re.compile(r"[A-Za-z]+/([^:]+):([^=]+)=(.+)")
-_SHORT_NAMES: Final = {
+SHORT_NAMES: Final = {
     "Node": "no",
     "Pod": "po",
     "Deployment": "deploy",
@@ -30,7 +30,7 @@ _SHORT_NAMES: Final = {
     "CronJob": "cj",
 }
 _KINDS: Final = {
-    word: kind for kind, short in _SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
+    word: kind for kind, short in SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
 }
 _SCALED: Final = ("Deployment", "ReplicaSet", "StatefulSet")
 _EFFECTS: Final = (NO_SCHEDULE, PREFER_NO_SCHEDULE, NO_EXECUTE)
@@ -68,7 +68,7 @@ def parse_selection(flag: str, text: str) -> Selection:
     if not pattern:
         raise SettingError(f"{flag}: want KIND/NAME, such as daemonset/shipper, got {text!r}")
     if (kind := _KINDS.get(word.lower())) is None:
-        raise SettingError(f"{flag} {text}: want one of the kinds {', '.join(_SHORT_NAMES).lower()}, got {word!r}")
+        raise SettingError(f"{flag} {text}: want one of the kinds {', '.join(SHORT_NAMES).lower()}, got {word!r}")
     return Selection(text, kind, pattern)
 
 
