@@ -25,7 +25,7 @@ from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane, free_ports
 from testkit.servers.kubelet import forwarding_kubelet
 
-from berth.api.json_objects import JsonObject, merge_patch
+from berth.api.json_objects import JsonObject, replaced
 from berth.cli.dump import dump
 from berth.cli.explain import explain
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
@@ -79,7 +79,7 @@ class Installed:
 
 
 def moved(obj: JsonObject, namespace: str) -> JsonObject:
-    return merge_patch(obj, {"metadata": {"namespace": namespace}})
+    return replaced(obj, ("metadata", "namespace"), namespace)
 
 
 def roles() -> Iterator[JsonObject]:
