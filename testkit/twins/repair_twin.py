@@ -25,7 +25,7 @@ _RESOURCES = ("cpu", "memory")
 
 
 class Step(NamedTuple):
-    """Sets facts. A step on a *node* counts only if the pod can then run on this node."""
+    """Sets facts. Steps on different nodes are not combined, unless one moves pods."""
 
     price: float
     subject: str
@@ -125,6 +125,15 @@ def _steps(facts: Facts, prices: Mapping[str, float]) -> Iterator[Step]:
     yield from _steps_of_pod(facts["p"], prices)
 
 
+def _fits_without(world: ClusterWorld, pod: Mapping[str, Any], moved: Sequence[str]) -> bool:
+    """Saves playing hopeless moves. The spread is left out, because the replacements may even it out."""
+    with world.trial():
+        for obj in filter(None, (world.get("Pod", "default", name) for name in moved)):
+            world.remove(obj)
+        world.put(_manifest("p", {**pod, "skew": 0}))
+        return bool(world.scheduler.questions().attempt(world.waiting()[0], preempt=False).node_name)
+
+
 def _victims(world: ClusterWorld, facts: Facts, steps: Sequence[Step]) -> float:
     """Infinite if a pod waits at the end, or if a victim has preempted another pod in its turn."""
     changed, nodes = Facts(), {each.node for each in steps if each.node}
@@ -138,13 +147,20 @@ def _victims(world: ClusterWorld, facts: Facts, steps: Sequence[Step]) -> float:
     with world.trial():
         for name, each in ({**changed, "p": changed.get("p", facts["p"])}).items():
             world.put(_manifest(name, each))
+        if moved and not _fits_without(world, changed["p"], moved):
+            return inf
         world.run()
         for name in sorted(moved, key=lambda it: -sum(facts[it][r] / facts[facts[it]["on"]][r] for r in _RESOURCES)):
             if world.waiting() and (obj := world.get("Pod", "default", name)):
                 world.delete(obj)
                 world.run()
         pod, victims = world.pod("default/p"), [each.node for each in world.history if each.what == "preempted"]
-        if pod is None or world.waiting() or (moved and victims) or {*victims, *nodes} - {pod.spec.node_name}:
+        if (
+            pod is None
+            or world.waiting()
+            or (moved and (victims or pod.spec.node_name not in nodes))
+            or set(victims) - {pod.spec.node_name}
+        ):
             return inf
         return len(victims)
 

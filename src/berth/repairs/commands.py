@@ -159,10 +159,9 @@ def _differences(path: str, old: Any, new: Any) -> Iterator[JsonObject]:
             below = f"{path}/{name.replace('~', '~0').replace('/', '~1')}"
             yield from _differences(below, old.get(name), new.get(name))
     elif isinstance(old, list) and isinstance(new, list) and 0 < len(old) <= len(new):
-        for index, each in enumerate(new):
-            yield from _differences(
-                *((f"{path}/{index}", old[index]) if index < len(old) else (f"{path}/-", None)), each
-            )
+        for index, each in enumerate(old):
+            yield from _differences(f"{path}/{index}", each, new[index])
+        yield from ({"op": "add", "path": f"{path}/-", "value": each} for each in new[len(old) :])
     elif new is None:
         yield {"op": "remove", "path": path}
     else:

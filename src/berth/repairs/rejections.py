@@ -102,4 +102,5 @@ def _distances(verdicts: Verdicts) -> NDArray[np.float64]:
         if (index := table.resource_index(name)) is not None
     ]
     missing = np.array(parts or [np.zeros(len(table.live))])
-    return np.where(missing.max(axis=0) > 0, missing.clip(0).sum(axis=0), missing.max(axis=0))
+    distances: NDArray[np.float64] = missing.clip(0).sum(axis=0) + missing.max(axis=0).clip(max=0)
+    return distances
