@@ -22,7 +22,7 @@ from berth.worlds.world import ClusterWorld
 
 NODES = 5000
 PODS_PER_FRAME = 700
-WATCHED_S = 12
+WATCHED_S = 30
 PAINTED = "() => new Promise(done => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))"
 
 
@@ -32,7 +32,7 @@ def watch(world: ClusterWorld, chance: random.Random) -> None:
     for second in range(1 + WATCHED_S):
         end_s = time.monotonic() + 1
         for number in range(PODS_PER_FRAME):
-            world.put(manifest_of(a_pod(f"web-{second}-{number}", cpu="600m", on=f"node-{chance.randrange(NODES)}")))
+            world.put(manifest_of(a_pod(f"web-{second}-{number}", cpu="250m", on=f"node-{chance.randrange(NODES)}")))
         began_s = time.thread_time()
         list(frames.since(""))
         costs_s.append(time.thread_time() - began_s)

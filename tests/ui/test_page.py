@@ -94,6 +94,8 @@ async def test_a_simulation_shows_each_configuration_before_and_after(browser: B
         await expect(page.locator(".cause")).to_contain_text("It went to node-")
         await expect(page.locator("#before .free")).to_have_text(["1750m free"] * 6)
         await expect(page.locator("#board .free").last).to_have_text("3550m free")
+        await page.locator("#board").get_by_role("link", name="web-2:").click()
+        await expect(page.locator("#details")).to_contain_text("may have changed since the decision")
 
 
 async def test_many_nodes_are_a_map_and_a_gang_is_one_cause(browser: Browser, tmp_path: Path) -> None:
@@ -103,7 +105,7 @@ async def test_many_nodes_are_a_map_and_a_gang_is_one_cause(browser: Browser, tm
         async with opened(browser, url) as page:
             await expect(page.locator("#causes li")).to_contain_text("Its group job is not complete")
             await expect(page.locator(".map a")).to_have_count(201)
-            await expect(page.locator(".map a").first).to_have_accessible_name("n77: 75 % requested, 1 free")
+            await expect(page.locator(".map a").first).to_have_accessible_name("n77: 75 % requested, 1 CPU free")
             await page.locator(".map a").first.click()
             await expect(page.locator(".piece")).to_have_text("web")
 

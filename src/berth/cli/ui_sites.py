@@ -72,12 +72,15 @@ class LeaderSite:
     """
 
     def __init__(self, args: Namespace) -> None:
-        self._args, self._one_copy = args, Lock()
+        self._args, self._one_copy, self._server = args, Lock(), ""
         self._leader: Leader | None = None
         asyncio.run(self._read("node", list[object]))
 
     def answer(self, path: str, query: Mapping[str, str]) -> object:
         """As for `CopySite`. The leader supplies only JSON: the page's files are always our own."""
+        if path == "state":
+            state = asyncio.run(self._read(f"state?{urlencode(query)}", PageState))
+            return replace(state, source=f"{self._server}; {state.source}")
         if path != "repairs":
             return asyncio.run(self._read(f"{path}?{urlencode(query)}", msgspec.Raw))
         args, named = copy(self._args), _named(query)
@@ -87,6 +90,7 @@ class LeaderSite:
 
     async def _read(self, path: str, document: type[T]) -> T:
         async with open_session(self._args) as session:
+            self._server = session.server
             leader = self._leader = self._leader or await leader_of(self._args, session)
             try:
                 return await replace(leader, session=session).read(f"/ui/{path}", document)

@@ -27,7 +27,7 @@ class WaitingCause(_Document, frozen=True):
     kind: str
     text: str
     count: int
-    pods: list[str]
+    pods: Sequence[str]
     since: str
 
 

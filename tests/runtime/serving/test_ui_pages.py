@@ -61,8 +61,8 @@ async def test_causes_are_explained_a_few_at_a_time_and_renewed() -> None:
 
 @in_virtual_time
 async def test_an_open_page_starts_no_search_for_a_group(monkeypatch: pytest.MonkeyPatch) -> None:
-    gang = a_pod_group(min_count=2), *members_of("job", 2, cpu="1")
-    world = ended(a_node(cpu="1"), *gang, gates={"GenericWorkload": True})
+    members = members_of("job", 2, cpu="1")
+    world = ended(a_node(cpu="1"), a_pod_group(min_count=2), *members, gates={"GenericWorkload": True})
     monkeypatch.delattr(Questions, "attempt")
     causes = (await look(frames_of(world.scheduler)))["causes"]
     assert sum(each["count"] for each in causes if each["text"].startswith("Its group job waits. Last attempt:")) == 2

@@ -39,7 +39,8 @@ class QuestionPages:
     def __init__(self, process: Process, authorizer: Authorizer, minor: str) -> None:
         self._process, self._scheduler, self._authorizer, self._minor = process, process.scheduler, authorizer, minor
         self._budget = TimeBudget(lambda: self._scheduler.has_work or bool(self._scheduler.parts.tasks.binding_writes))
-        self._ui_pages = process.decisions and UiPages(process, process.decisions, minor, self._budget, self._for_ui)
+        decisions = process.decisions
+        self._ui_pages = UiPages(process, decisions, minor, self._budget, self._for_ui) if decisions else None
 
     async def answer(self, request: Request) -> Response:
         if request.method != "GET":

@@ -104,7 +104,7 @@ class UiPages:
     ) -> None:
         self._cluster, self._pods = process.scheduler.parts.cluster, process.informers.pods
         self._budget, self._explainer, self._turn = budget, explainer, asyncio.Lock()
-        self._frames = Frames(process.scheduler, decisions, f"live; rules of {minor}", SYSTEM_CLOCK)
+        self._frames = Frames(process.scheduler, decisions, f"the leader; rules of {minor}", SYSTEM_CLOCK)
 
     async def answer(self, request: Request) -> Response:
         """Raises `OverBudgetError`."""

@@ -83,7 +83,8 @@ function scoreGrid({ scores, weights = {} }) {
   const shown = scores.slice(0, MOST_SCORED);
   const others = scores.slice(MOST_SCORED).reduce((sum, each) => sum + each.count, 0);
   const breakable = (name) => name.split(/(?=[A-Z][a-z])/).flatMap((word) => [make("wbr"), word]);
-  const rows = Object.entries(weights).map(([name, weight]) => [[breakable(name), ` ×${weight}`], ...shown.map((each) => each.weighted[name])]);
+  const plugins = Object.entries(weights).filter(([name]) => shown.some((each) => each.weighted[name]));
+  const rows = plugins.map(([name, weight]) => [[breakable(name), ` ×${weight}`], ...shown.map((each) => each.weighted[name])]);
   rows.push(["Total", ...shown.map((each) => each.total)].map((text) => make("b", {}, text)));
   return [
     grid(["Plugin", ...shown.map((each) => someLinks(nodeLink, each.names, each.count, 1))], rows),

@@ -4,7 +4,7 @@ import { withRepair } from "./repairs.js";
 import { amountText, byName, counted, nodeLink, requestsText, resourceText, short } from "./words.js";
 
 const COLOURS = 8;
-const LEVELS = ["below 25 %", "from 25 %", "from 50 %", "from 75 %", "from 95 %"];
+const LEVELS = ["below 25 % requested", "from 25 %", "from 50 %", "from 75 %", "from 95 %"];
 const MOST_OVERHANG = 1.4; // a huge waiting pod must not squeeze the bars
 const colours = new Map(); // by workload; it keeps its colour while it is shown
 
@@ -13,6 +13,7 @@ const freeOf = (node, resource) => node.free[resource] ?? 0;
 const usedOf = (node, resource) => sizeOf(node, resource) - freeOf(node, resource);
 const shareOf = (node, resource) => usedOf(node, resource) / (sizeOf(node, resource) || 1);
 const requestOf = (pod, resource) => (resource === "pods" ? 1 : (pod.requests[resource] ?? 0));
+const besideBar = (resource, amount) => amountText(resource, amount).replace(/\d$/, resource === "cpu" ? "$& CPU" : "$&");
 const largest = (numbers) => numbers.reduce((a, b) => Math.max(a, b), 0);
 
 export function drawNodes(view) {
@@ -41,7 +42,7 @@ function roomText(nodes, resource) {
   if (!nodes.length) return "The cluster has no nodes.";
   const free = nodes.filter((node) => !node.cordoned).map((node) => Math.max(0, freeOf(node, resource)));
   const [total, most] = [free.reduce((a, b) => a + b, 0), largest(free)].map((each) => amountText(resource, each));
-  return `${total} ${resourceText(resource)} free on ${counted(free.length, "schedulable node")}, at most ${most} on one.`;
+  return `${total} ${resourceText(resource)} free on ${counted(free.length, free.length < nodes.length ? "uncordoned node" : "node")}, at most ${most} on one.`;
 }
 
 function assignColours(nodes, resource) {
@@ -66,12 +67,12 @@ function board(nodes, barred, look) {
 
 function freeText(node, resource) {
   const free = freeOf(node, resource);
-  return free || sizeOf(node, resource) ? `${amountText(resource, Math.abs(free))} ${free < 0 ? "over" : "free"}` : "has none";
+  return free || sizeOf(node, resource) ? `${besideBar(resource, Math.abs(free))} ${free < 0 ? "over" : "free"}` : "has none";
 }
 
 /** The outline of a request may fit although a filter refuses the node. */
 function refusalText(verdicts, resource, lack) {
-  const text = (no) => (lack > 0 && no.reasons.includes(`Insufficient ${resource}`) ? `${amountText(resource, lack)} short` : no.plugin);
+  const text = (no) => (lack > 0 && no.reasons.includes(`Insufficient ${resource}`) ? `${besideBar(resource, lack)} short` : no.plugin);
   return verdicts.filter((no) => no.code !== "Skip").map(text).join(", ");
 }
 
@@ -79,7 +80,7 @@ function refusalText(verdicts, resource, lack) {
 function bar(node, { resource, asked, scale, chosen, verdicts }) {
   const width = (amount) => `${(100 * amount) / scale}%`;
   const pods = node.pods.filter((pod) => requestOf(pod, resource) > 0);
-  pods.sort((a, b) => (a.mark === "placed") - (b.mark === "placed") || byName(a.workload, b.workload) || byName(a.pod, b.pod));
+  pods.sort((a, b) => byName(a.mark ?? "", b.mark ?? "") || byName(a.workload, b.workload) || byName(a.pod, b.pod));
   const pieces = pods.map((pod) => {
     const label = `${short(pod.pod)}: ${requestsText(pod.requests)}`;
     const attributes = { href: address("pod", pod.pod), title: label, "aria-label": label, "aria-current": pod.pod === chosen.pod };
@@ -92,7 +93,7 @@ function bar(node, { resource, asked, scale, chosen, verdicts }) {
   return make(
     events ? "li.bar.touched" : "li.bar",
     { "aria-current": node.name === chosen.node },
-    make("span.name", { title: node.name }, nodeLink(node.name), node.cordoned && make("small", {}, "cordoned")),
+    make("span.name", {}, nodeLink(node.name), node.cordoned && make("small", {}, "cordoned")),
     make("div.track", {}, make("span.size", { style: { width: width(sizeOf(node, resource)) } }), pieces, outline),
     make("span.free", {}, events ? "changed" : freeText(node, resource)),
     events && make("small.events", {}, events),

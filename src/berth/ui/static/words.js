@@ -6,7 +6,8 @@ export const short = (key) => key.replace(/^default\//, "");
 export const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 export const resourceText = (resource) => (resource === "cpu" ? "CPU" : resource);
 export const podLink = (key) => make("a", { href: address("pod", key) }, short(key));
-export const nodeLink = (name) => make("a", { href: address("node", name) }, name);
+const hostText = (name) => name.replace(/\..+\.internal$/, ""); // the long domains of clouds
+export const nodeLink = (name) => make("a", { href: address("node", name), title: name }, hostText(name));
 export const clockText = (seconds) => new Date(seconds * 1000).toLocaleTimeString("en-GB");
 
 /** Large amounts are rounded down to one decimal, to fit beside a bar. */
