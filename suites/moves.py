@@ -78,7 +78,7 @@ def _use_budget(scene: ScatteredPods, chance: random.Random, stop: threading.Eve
                     raise
 
 
-def _faults(
+def faults_of(
     scene: ScatteredPods, names: Sequence[str], planned: set[str], versions: Sequence[history.Written]
 ) -> Iterator[str]:
     yield from (f"{name} still waits" for name in names if not scene.node_of(name))
@@ -110,7 +110,7 @@ def _run(stage: _Stage, seed: int) -> Counter[str]:
             stop.set()
     rival.result()
     planned = {each["uid"] for each in yaml.safe_load(plan.read_bytes())["moves"]} if plan.exists() else set()
-    faults = list(_faults(scene, names, planned, history.written(stage.etcd_url, "pods", since)))
+    faults = list(faults_of(scene, names, planned, history.written(stage.etcd_url, "pods", since)))
     scene.remove()
     if code or faults:
         print(f"seed {seed}: exit code {code}", *faults, output.getvalue(), sep="\n", flush=True)
