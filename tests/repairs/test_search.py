@@ -134,6 +134,12 @@ def test_no_request_is_lowered_below_a_limit_range(rule: dict[str, Any], kinds: 
     assert [each.kind for each in _search(world_of(a_node("a"), limits, pod), depth=1)[0]] == kinds
 
 
+def test_a_taint_that_the_pod_tolerates_is_removed_for_a_moved_pod() -> None:
+    nodes, web = (a_node("a"), a_node("b", cpu="3", taints=[a_taint("x")])), owned(a_pod("web", cpu="3", nodeName="a"))
+    world = world_of(*nodes, web, a_pod("p", cpu="4", tolerations=[a_taint("x")]))
+    assert "move+untaint" in [each.kind for each in _search(world)[0]]
+
+
 def test_the_state_of_a_node_is_not_tolerated() -> None:
     world = world_of(a_node("a", taints=[a_taint("node.kubernetes.io/not-ready")]), a_pod("p"))
     assert _texts(world) == ["one more node like a"]

@@ -28,7 +28,7 @@ from berth.repairs.edits import (
     with_request,
     without_taint,
 )
-from berth.repairs.pod_offers import taint_text, unmet_labels, unmet_requirements, untolerated_taints
+from berth.repairs.pod_offers import lasting_taints, taint_text, unmet_labels, unmet_requirements
 from berth.repairs.rejections import Rejection, waiting_members
 from berth.worlds.world import ClusterWorld
 
@@ -60,7 +60,7 @@ def _cordons(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
 
 
 def _taints(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
-    for taint in untolerated_taints(no):
+    for taint in lasting_taints(no):
         words, data = f"take the taint {taint_text(taint)} off", {"taint": msgspec.to_builtins(taint)}
         yield _node_offer(world, no, "untaint", words, partial(without_taint, taint=taint), data)
 
@@ -183,14 +183,14 @@ _BY_FILTER: Final[Mapping[str, Callable[[ClusterWorld, Rejection], Iterator[Offe
     "DynamicResources": _devices,
     "NodeAffinity": _labels,
     "NodeResourcesFit": _resizes,
-    "NodeUnschedulable": _cordons,
-    "TaintToleration": _taints,
     "VolumeBinding": _claims,
 }
 
 
 def offers_of_cluster(world: ClusterWorld, no: Rejection) -> list[Offer]:
-    return [offer for plugin in no.plugins if plugin in _BY_FILTER for offer in _BY_FILTER[plugin](world, no)]
+    """Even if the pod tolerates a cordon or a taint, its removal may give an evicted pod a node."""
+    sources = _cordons, _taints, *(_BY_FILTER[plugin] for plugin in no.plugins if plugin in _BY_FILTER)
+    return [offer for source in sources for offer in source(world, no)]
 
 
 def priority_offers(world: ClusterWorld, members: Sequence[Pod]) -> Iterator[Offer]:

@@ -12,10 +12,10 @@ from berth.api.node import Taint
 from berth.api.pod import Pod
 from berth.api.requests import quantity_text
 from berth.api.selectors import IN, Requirement
+from berth.api.tolerations import DO_NOT_SCHEDULE
 from berth.explain.words import amount_text
 from berth.plugins.node_ports import WantedPorts
 from berth.plugins.pod_topology_spread.constraints import HARD
-from berth.plugins.taint_toleration import has_untolerated_taint
 from berth.repairs.changes import YOU, Change, Offer, lowered, pod_offer, tenths_less, units_in
 from berth.repairs.edits import (
     CONTAINER_LISTS,
@@ -50,11 +50,9 @@ def offers_before_filters(questions: Questions, pod: Pod) -> Iterator[Offer]:
         yield pod_offer("scheduler", "scheduler", text, edit, {"from": old, "to": name}, _difference(old, name))
 
 
-def untolerated_taints(no: Rejection) -> list[Taint]:
+def lasting_taints(no: Rejection) -> list[Taint]:
     """Without the taints for a node's state: the pod would not run there, and a controller would set them again."""
-    operators = no.questions.features.enabled("TaintTolerationComparisonOperators")
-    lasting = (each for each in no.node.spec.taints if not each.key.startswith(PASSING_TAINTS))
-    return [each for each in lasting if has_untolerated_taint(no.pod.tolerations, (each,), operators)]
+    return [it for it in no.node.spec.taints if it.effect in DO_NOT_SCHEDULE and not it.key.startswith(PASSING_TAINTS)]
 
 
 def taint_text(taint: Taint) -> str:
@@ -100,7 +98,10 @@ def _less(resource: str, asked: int, is_group: bool, size: int) -> Change:
 
 
 def _tolerations(no: Rejection) -> Iterator[Offer]:
-    for taint in untolerated_taints(no):
+    operators = no.questions.features.enabled("TaintTolerationComparisonOperators")
+    for taint in lasting_taints(no):
+        if no.pod.tolerations.cover(taint, comparison_operators=operators):
+            continue
         text, edit = f"tolerate the taint {taint_text(taint)}", partial(with_toleration, taint=taint)
         yield pod_offer("toleration", str(taint), text, edit, {"taint": msgspec.to_builtins(taint)})
 
