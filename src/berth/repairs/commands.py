@@ -22,6 +22,7 @@ _Pair = tuple[JsonObject, JsonObject]  # an object before and after
 _MUTABLE: Final = ("tolerations", "schedulingGates")
 _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _OWNERS: Final = {"Pod": ("ReplicaSet", "StatefulSet", "DaemonSet", "Job"), "ReplicaSet": ("Deployment",)}
+_REPLACE: Final = "kubectl replace --force -f -  # deletes first; keep a copy, in case the new object is refused"
 _NEW_NODE: Final = "# add a real node with these properties; the next lines are for test clusters without kubelets"
 
 
@@ -132,7 +133,7 @@ def _replacement(pairs: Sequence[_Pair]) -> str:
         f"kubectl get {_named(*objects)} -o json | kubectl patch --local -f - {patch} -o json"
         for patch, objects in by_patch.items()
     ]
-    return f"{reads[0] if len(reads) == 1 else '(' + '; '.join(reads) + ')'} | kubectl replace --force -f -"
+    return f"{reads[0] if len(reads) == 1 else '(' + '; '.join(reads) + ')'} | {_REPLACE}"
 
 
 def _named(*objects: JsonObject) -> str:

@@ -218,6 +218,8 @@ class Questions:
         if refusal := refusal_of(self._parts, entry, leaves):
             return refusal, None
         finder, attempt = self.finder(entry.pod), entry.consecutive_errors_count
+        if self.progress is not None:  # other pods wait, so the time limit of a real attempt holds
+            finder.steps.now = self._parts.observer.stopwatch
         with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
             return GroupCycle(search, entry.root, leaves, last_round, self.progress).decide(preempt=preempt)
 
