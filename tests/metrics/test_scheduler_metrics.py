@@ -359,3 +359,10 @@ async def test_placements_are_counted_by_profile_and_result() -> None:
     assert scraped.value("scheduler_generated_placements_total", profile="mine") == 5
     assert scraped.value("scheduler_placement_evaluations_total", **labels) == 1
     assert scraped.value("scheduler_placement_evaluation_duration_seconds_sum", **labels) == 0.25
+
+
+async def test_the_search_for_victims_has_its_own_histogram() -> None:
+    metrics, registry = scheduler_metrics()
+    metrics.preemption_evaluated("podgroup", "Success", 0.25)
+    scraped, labels = await scrape(registry), {"preemptor": "podgroup", "result": "Success"}
+    assert scraped.value("scheduler_preemption_evaluation_duration_seconds_sum", **labels) == 0.25

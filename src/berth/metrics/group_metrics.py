@@ -62,7 +62,7 @@ class GroupFamilies:
         self.violations = registry.counter(
             "scheduler_preemption_pdb_violations_total", "Victims that exceed a disruption budget.", ("preemptor",)
         )
-        self.evaluation_duration = registry.histogram(
+        self.victim_search_duration = registry.histogram(
             "scheduler_preemption_evaluation_duration_seconds",
             "Time in seconds of the search for victims.",
             buckets.PREEMPTION,

@@ -373,7 +373,7 @@ class SchedulerMetrics(Observer):
         else:
             self._groups.preemption_attempts[result,].inc()
         if self._has_groups():
-            self._groups.evaluation_duration[preemptor, result].observe(seconds)
+            self._groups.victim_search_duration[preemptor, result].observe(seconds)
 
     def victims_chosen(self, preemptor: str, victims: int, violations: int, disruptions: int) -> None:
         (self._cycle if preemptor == "pod" else self._groups).preemption_victims[()].observe(victims)
