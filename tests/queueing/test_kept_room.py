@@ -70,6 +70,16 @@ def test_no_room_is_kept_above_the_minimum_or_for_a_victim() -> None:
     assert not world.cluster.nominations
 
 
+def test_a_gang_with_a_raised_minimum_cannot_collect_room_pod_by_pod() -> None:
+    world = QueuedGroups(6)
+    world.gang("g", 1, 1, on="n1")
+    world.put(POD_GROUP, a_group("g", 1000))
+    for number in range(5):
+        member = a_member(f"brief-{number}", on="n1", cpu="1")
+        world.add(member).delete(member)
+    assert world.add(a_pod("other", cpu="4")).run() == {"other"}
+
+
 def test_if_room_for_one_returns_the_oldest_gang_takes_it() -> None:
     world = QueuedGroups(6)
     for name in "cab":

@@ -24,6 +24,7 @@ class _Room(msgspec.Struct):
     group: Group
     until_s: float
     stand_ins: list[PodInfo]
+    size: int  # the most members that the group had at a loss; members and stand-ins together stay within it
 
 
 class KeptRoom:
@@ -54,7 +55,8 @@ class KeptRoom:
             status=PodStatus(nominated_node_name=lost.node_name),
         )
         before = self._rooms.pop(group.key, None)
-        room = self._rooms[group.key] = _Room(group, now_s + KEPT_S, before.stand_ins if before else [])
+        size = max(len(group.placed) + 1, before.size if before else 0)
+        room = self._rooms[group.key] = _Room(group, now_s + KEPT_S, before.stand_ins if before else [], size)
         room.stand_ins.append(PodInfo(copy, lost.info.rules))
         self._nominations.add(room.stand_ins[-1])
         return True
@@ -68,7 +70,7 @@ class KeptRoom:
 
     def group_changed(self, key: GroupKey) -> None:
         if room := self._rooms.get(key):
-            self._shrink(room, _wanted(room.group))
+            self._shrink(room, min(_wanted(room.group), max(0, room.size - room.group.scheduled)))
 
     def expire(self, now_s: float) -> None:
         while self.next_end_s <= now_s:
