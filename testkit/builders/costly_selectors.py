@@ -39,6 +39,11 @@ COSTLY: Mapping[str, Callable[[int], str]] = {
     "Unicode classes": lambda n: rf"!device.driver.matches(r'\pL{{{n}}}')",
     "repeated groups": lambda n: f"'{'a' * 64}'.find('(a?|.){{{5 * n}}}') != ''",
     "computed patterns": lambda n: rf"!device.driver.matches('\\' + 'pL{{' + '{n}' + '}}')",
+    "a function with a leading dot": lambda n: rf"!.matches(device.driver, r'\pL{{{n}}}')",
+    "loops over a largest item": lambda n: f"[{ones(n)}].max().all(a, !device.driver.matches('a{{200}}'))",
+    "loops over a first item": lambda n: f"[{ones(n)}].first().value().all(a, !device.driver.matches('a{{200}}'))",
+    "a nested result": lambda n: grown(n, "[1]", "[x, x, x]", "[x, 1][0]"),
+    "messages": lambda n: grown(n, "[1]", "[x, x, x]", "size(google.protobuf.ListValue{values: x}) > 0"),
     "many terms": lambda n: "||".join(["1==2"] * 10 * n),
     "many macros": lambda n: "&&".join(["[1].all(x,true)"] * 5 * n),
 }

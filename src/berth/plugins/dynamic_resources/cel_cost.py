@@ -117,11 +117,12 @@ def _read_term(message: bytes, allowed: Iterator[int]) -> Term:
         case 5:
             function, children = "_._", [named[1]]
         case 6:
-            function, children = named[2].decode(), _among(fields, 1, 3)
+            function, children = named[2].decode().lstrip("."), _among(fields, 1, 3)
         case 7:
             function, children = "[]", _among(fields, 1)
         case _:
-            function, children = "{}", [each for entry in _among(fields, 2) for each in _among(_fields(entry), 3, 4)]
+            function = "@message" if 1 in named else "{}"
+            children = [each for entry in _among(fields, 2) for each in _among(_fields(entry), 3, 4)]
     return _Call(function, [_read_term(each, allowed) for each in children])
 
 
@@ -170,7 +171,8 @@ def estimate_ns(tree: Term, device_widths: tuple[int, int, int]) -> float:
     *device_widths* are the device's largest numbers of domains, of names in a domain, and of values in a list.
     """
     device = ValueSize((4.0, *map(float, device_widths)), _ATTRIBUTE_CHARS)
-    time_ns = _estimate(tree, {"device": device, ".device": device})[0]
+    time_ns, result = _estimate(tree, {"device": device, ".device": device})
+    time_ns += result.items * _ITEM_NS  # the evaluator goes through the whole result
     return math.inf if math.isnan(time_ns) else time_ns
 
 
@@ -244,7 +246,11 @@ def _function(name: str, arguments: Sequence[ValueSize]) -> tuple[float, ValueSi
     first, last, largest = arguments[0], arguments[-1], _largest(arguments)
     items, text, time_ns = sum(each.items for each in arguments), largest.with_widths(), 0.0
     result = _computed(largest, max(largest.chars + 1, _NUMBER_CHARS))
+    if name in {"min", "max", "first", "last"}:  # the item may be a longer list than the argument
+        result = result.inner()
     match name, arguments:
+        case "@message", _:  # an `Any` can unpack to a value of any shape
+            time_ns = math.inf
         case "matches" | "find" | "findAll", [_, pattern, *_]:
             searches = first.chars + 1 if name == "findAll" else 1
             once_ns = max(pattern.pattern_ns, _pattern_ns(pattern.chars))
