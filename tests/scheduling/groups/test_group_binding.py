@@ -4,12 +4,13 @@ from collections.abc import Callable
 
 import pytest
 from testkit.builders.groups import a_composite, a_member, members_of
-from testkit.builders.storage import a_claim, a_class, claim
+from testkit.builders.storage import a_claim, a_class, a_volume, claim
 from testkit.drivers.group_bindings import BindingWorld
 from testkit.fakes.plugins import Binder, Permit, PreBind
 
+from berth.api.storage import SELECTED_NODE
 from berth.cluster.group_kinds import COMPOSITE_POD_GROUP
-from berth.cluster.kinds import PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
+from berth.cluster.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
 from berth.cluster.pods import PodInfo
 from berth.framework.cycle_state import CycleState
 from berth.framework.handle import Handle
@@ -17,7 +18,7 @@ from berth.framework.interface import Plugin
 from berth.framework.status import SUCCESS, Code, Status, error, unschedulable
 from berth.scheduling.core_events import Stopping, WriteResult
 from berth.scheduling.groups.group_binding import BINDINGS_AT_ONCE
-from berth.scheduling.instructions import DeletePod
+from berth.scheduling.instructions import DeletePod, PatchObject
 from berth.scheduling.scheduler import MAX_BINDINGS
 from berth.testing.builders import a_node, a_pod
 
@@ -69,6 +70,33 @@ def test_members_that_share_an_unbound_claim_do_not_fail_each_other() -> None:
     world.answer(second, WriteResult.CONFLICT)
     world.put(PERSISTENT_VOLUME_CLAIM, world.cluster.assumed_claims.get("data", "default"))
     assert (world.run(2).held, len(world.unanswered), world.notes()) == (["g-0", "g-1"], 1, [])
+
+
+def with_new_claim(mode: str, selected_node: str = "") -> BindingWorld:
+    """Three members share the claim, and each needs a node of its own."""
+    world = BindingWorld("VolumeBinding")
+    world.put(STORAGE_CLASS, a_class("late"))
+    world.put(PERSISTENT_VOLUME_CLAIM, a_claim("data", class_name="late", modes=[mode], selected_node=selected_node))
+    return world.gang(3, 0).add(*members_of("g", 3, cpu="1", spec={"volumes": (claim("data"),)})).run()
+
+
+@pytest.mark.parametrize(("volume_on", "bound"), [(None, ALL), ("elsewhere", [])])
+def test_members_on_several_nodes_wait_for_one_new_volume(volume_on: str | None, bound: list[str]) -> None:
+    world = with_new_claim("ReadWriteMany")
+    assert (world.held, world.sent) == (ALL, [])
+    node = node_of(world, "g-0")
+    for write_id, write in list(world.unanswered.items()):
+        assert isinstance(write, PatchObject)
+        assert write.patch["metadata"]["annotations"] == {SELECTED_NODE: node}
+        world.answer(write_id, WriteResult.CONFLICT)
+    world.put(PERSISTENT_VOLUME, a_volume("pv", on=volume_on))
+    world.put(PERSISTENT_VOLUME_CLAIM, a_claim("data", volume="pv", selected_node=node, version="2"))
+    assert world.run(2).held == sorted(world.sent) == bound
+
+
+@pytest.mark.parametrize(("mode", "selected_node"), [("ReadWriteOnce", ""), ("ReadWriteMany", "gone")])
+def test_a_new_volume_for_one_node_or_for_a_missing_node_places_no_member(mode: str, selected_node: str) -> None:
+    assert not with_new_claim(mode, selected_node).held
 
 
 LOSSES: dict[str, Callable[[BindingWorld, str], object]] = {

@@ -117,7 +117,7 @@ class VolumeBinding:
             fault = self._fault_of(use, pod)
             if fault:
                 return PreFilterResult(unresolvable(fault))
-        claims = self._claims_by_state(dict.fromkeys(use.name for use in uses), pod.pod.metadata.namespace)
+        claims = self._claims_by_state(dict.fromkeys(use.name for use in uses), pod)
         if claims is None:
             return PreFilterResult(unresolvable(REASON_UNBOUND))
         state.write(_CLAIMS, claims)
@@ -213,8 +213,9 @@ class VolumeBinding:
             return f'persistentvolumeclaim "{use.name}" is being deleted'
         return not_owner(pod.pod, claim) if use.is_ephemeral and not owns(pod.pod, claim) else ""
 
-    def _claims_by_state(self, names: Iterable[str], namespace: str) -> VolumeClaims | None:
+    def _claims_by_state(self, names: Iterable[str], pod: PodInfo) -> VolumeClaims | None:
         """None if a claim with immediate binding is unbound."""
+        namespace = pod.pod.metadata.namespace
         bound: list[PersistentVolumeClaim] = []
         waiting: list[UnboundClaim] = []
         for name in names:
@@ -228,7 +229,7 @@ class VolumeBinding:
             if storage_class is None or claim.spec.volume_name:
                 return None
             waiting.append(self._search.with_candidates(claim, storage_class))
-        return VolumeClaims(tuple(bound), tuple(waiting))
+        return VolumeClaims(tuple(bound), tuple(waiting), self._cluster.group_of(pod.pod) is not None)
 
     def _delayed_binding_class(self, claim: PersistentVolumeClaim) -> StorageClass | None:
         name = claim.class_name

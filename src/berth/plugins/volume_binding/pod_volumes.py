@@ -40,6 +40,7 @@ class _Provisioning(msgspec.Struct):
     before: PersistentVolumeClaim
     claim: PersistentVolumeClaim
     is_ours: bool
+    selected_node: str  # the member of a group may be on another node
 
 
 class PodVolumes:
@@ -85,7 +86,7 @@ class PodVolumes:
         for each in self.provisionings:
             meta = each.claim.metadata
             claim = objects.get(PERSISTENT_VOLUME_CLAIM, meta.name, meta.namespace)
-            if claim is not None and claim.metadata.annotations.get(SELECTED_NODE) == self.node_name:
+            if claim is not None and claim.metadata.annotations.get(SELECTED_NODE) == each.selected_node:
                 each.claim = claim
             else:
                 each.claim = await writer.update_persistent_volume_claim(each.before, each.claim)
@@ -123,13 +124,13 @@ class PodVolumes:
     def _provision(self, claim: PersistentVolumeClaim) -> None:
         meta = claim.metadata
         changed = claim
-        is_ours = meta.annotations.get(SELECTED_NODE) != self.node_name
+        is_ours, node = SELECTED_NODE not in meta.annotations, meta.annotations.get(SELECTED_NODE, self.node_name)
         if is_ours:
             annotations = {**meta.annotations, SELECTED_NODE: self.node_name}
             changed = msgspec.structs.replace(claim, metadata=msgspec.structs.replace(meta, annotations=annotations))
             self._cluster.assumed_claims.assume(changed)
         shown = self._cluster.objects.get(PERSISTENT_VOLUME_CLAIM, meta.name, meta.namespace)
-        self.provisionings.append(_Provisioning(claim if shown is None else shown, changed, is_ours))
+        self.provisionings.append(_Provisioning(claim if shown is None else shown, changed, is_ours, node))
 
     def _binding_is_pending(self, binding: _Binding) -> bool:
         name = binding.volume.metadata.name
@@ -151,7 +152,7 @@ class PodVolumes:
             return True
         if not claim.metadata.annotations:
             raise PluginError(f'selectedNode annotation reset for PVC "{claim.metadata.name}"')
-        if claim.metadata.annotations.get(SELECTED_NODE) != self.node_name:
+        if claim.metadata.annotations.get(SELECTED_NODE) != provisioning.selected_node:
             raise PluginError(f'provisioning failed for PVC "{claim.metadata.name}"')
         if claim.spec.volume_name:
             volume = self._cluster.objects.get(PERSISTENT_VOLUME, claim.spec.volume_name)

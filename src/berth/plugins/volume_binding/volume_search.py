@@ -56,16 +56,21 @@ class UnboundClaim(msgspec.Struct, frozen=True, eq=False):
         return whole(self.size_nano)
 
     @property
+    def serves_many_nodes(self) -> bool:
+        return not {"ReadWriteMany", "ReadOnlyMany"}.isdisjoint(self.claim.spec.access_modes)
+
+    @property
     def selected_node(self) -> str | None:
         """Set if provisioning has begun."""
         return self.claim.metadata.annotations.get(SELECTED_NODE)
 
 
 class VolumeClaims(msgspec.Struct, frozen=True, eq=False):
-    """The PersistentVolumeClaims of a pod."""
+    """The PersistentVolumeClaims of a pod. *is_member* is True if the pod is in a group."""
 
     bound: tuple[PersistentVolumeClaim, ...]
     waiting: tuple[UnboundClaim, ...]
+    is_member: bool
 
 
 class VolumeMatch(msgspec.Struct, frozen=True, eq=False, dict=True):
@@ -135,7 +140,7 @@ class VolumeSearch:
         results = VolumeResults(np.zeros(len(rows), dtype=np.int16))
         self._check_bound(claims.bound, rows, results.codes)
         if claims.waiting:
-            self._find_waiting(claims.waiting, rows, results)
+            self._find_waiting(claims, rows, results)
         return results
 
     def matches_node(self, volume: PersistentVolume, node_name: str) -> bool:
@@ -179,11 +184,15 @@ class VolumeSearch:
         )
         return np.fromiter(migrated, dtype=np.bool_, count=len(rows))
 
-    def _find_waiting(self, waiting: Sequence[UnboundClaim], rows: Rows, results: VolumeResults) -> None:
+    def _find_waiting(self, claims: VolumeClaims, rows: Rows, results: VolumeResults) -> None:
+        waiting = claims.waiting
         needs: Mask = np.ones(len(rows), dtype=np.bool_)
         for unbound in waiting:
             if unbound.selected_node is not None:
-                needs &= rows == self._row_of(unbound.selected_node)
+                row = self._row_of(unbound.selected_node)
+                # A single pod can come back when the volume exists. For a gang, it is created only if the gang fits.
+                if row == NOTHING or not (claims.is_member and unbound.serves_many_nodes):
+                    needs &= rows == row
         results.codes[~needs] |= BIND_CONFLICT
         selected = [unbound for unbound in waiting if unbound.selected_node is not None]
         matched = [unbound for unbound in waiting if unbound.selected_node is None]
