@@ -134,3 +134,9 @@ def test_completion(
     complete_berth()
 
     assert capsys.readouterr().out.split() == offered.split()
+
+
+@pytest.mark.parametrize("flag", ["-f", "-A"])
+def test_a_workload_that_cannot_create_its_pods_gets_the_reason(ask: Ask, flag: str) -> None:
+    Path("web.yaml").write_text(json.dumps(replaced(WEB, ("spec", "template", "spec", "priorityClassName"), "high")))
+    assert "no PriorityClass with name high" in ask(f"{flag} web.yaml node.yaml")

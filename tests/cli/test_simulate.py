@@ -6,6 +6,7 @@ from testkit.simulations import ANEW, printed
 from testkit.worlds import SIX_NODES, a_workload
 
 from berth.api.json_objects import replaced
+from berth.testing import an_object
 
 PAGE = (SIX_NODES.parent.parent / "docs" / "how-to" / "capacity.md").read_text("utf-8")
 EXAMPLES = dict(re.findall(r"^\$ berth simulate ([^\n]*)\n(.*?)```", PAGE, re.DOTALL | re.MULTILINE))
@@ -50,3 +51,16 @@ def test_the_exit_code_tells_if_a_pod_waits_with_any_configuration() -> None:
 
 def test_yaml_has_the_versioned_document() -> None:
     assert yaml.safe_load(printed("indexer.yaml -o yaml"))["version"] == 1
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet", "Job"])
+def test_a_workload_that_cannot_create_its_pods_fails_the_check(kind: str) -> None:
+    app = a_workload(kind, "app", pod={"priorityClassName": "absent"})
+    assert printed("now.yaml --fail-if-waiting", app, code=3).startswith("Some pods cannot be created")
+    assert printed(f"now.yaml --fail-if-waiting --remove {kind}/app", app).startswith("No pod waits.")
+
+
+@pytest.mark.parametrize(("version", "kind"), [("v1", "ResourceQuota"), ("autoscaling/v2", "HorizontalPodAutoscaler")])
+def test_a_manifest_that_would_change_the_number_of_pods_gets_a_note(version: str, kind: str) -> None:
+    manifest = an_object(version, kind, "app", namespace="default")
+    assert f"Note: {kind} default/app has no effect here." in printed("now.yaml", manifest)

@@ -43,7 +43,7 @@ class CopyAnswers:
             if example.state == "fits" and len(cause.pods) > 1:
                 example = replace(example, limits=(*example.limits, _ONE_BY_ONE))
             causes.append(replace(cause, example=example))
-        return replace(found, causes=tuple(causes), source=self.source)
+        return replace(found, causes=tuple(causes), source=self.source, limits=tuple(self._notes))
 
     def explained(self, pod: Pod, repairs: Sequence[Repair] = (), searched: str = "") -> Explanation:
         return explanation.explain(

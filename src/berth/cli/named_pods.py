@@ -79,7 +79,8 @@ def waiting_pods_of(world: ClusterWorld, names: Sequence[Named]) -> list[Pod]:
             keys.update((pod.key for pod in group.pending.values()), (it.info.key for it in group.placed.values()))
     if not keys:
         kind, namespace, name = names[0]
-        hint = "; its events say why its controller creates none" if world.get(kind, namespace, name) else ""
+        why = "\n".join(world.not_created) or "If it should have pods, its events say why it has none."
+        hint = f"\n{why}" if world.get(kind, namespace, name) else ""
         raise InputError(f'no pod belongs to a {kind} "{name}" in the namespace "{namespace}"{hint}')
     return [pod for pod in world.waiting() if pod.key in keys]
 

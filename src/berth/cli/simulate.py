@@ -69,7 +69,11 @@ def simulate_parser() -> ArgumentParser:
     copies = "count how many more pods fit: like that of FILE, or like those of the cluster"
     add("--until-full", nargs="?", const="", metavar="FILE", help=copies)
     add("--max-pods", type=_count, default=MAX_COPIES, metavar="COUNT", help=f"for --until-full; default: {MAX_COPIES}")
-    add("--fail-if-waiting", action="store_true", help=f"exit with {_WAITS} if a pod waits at the end of any run")
+    add(
+        "--fail-if-waiting",
+        action="store_true",
+        help=f"exit with {_WAITS} if any run leaves a pod waiting or not created",
+    )
     add("-o", "--output", default="", metavar="FORMAT", help=", ".join(_OUTPUTS))
     add = parser.add_argument_group("making room").add_argument
     room = "find the moves that let this pod or its gang in, or COUNT pods like it; -o plan.yaml writes the plan"
@@ -129,7 +133,7 @@ def _simulate(options: Namespace) -> int:
     simulation, worlds = run_simulation(snapshot, configs, scenario, Measures(options.runs, template, options.max_pods))
     text = _render(options, simulation)
     print(simulation_html(simulation, worlds, text) if options.output == "html" else text)
-    waits = any(run.waiting or (run.repeats and run.repeats.waits) for run in simulation.runs)
+    waits = any(run.waiting or run.not_created or (run.repeats and run.repeats.waits) for run in simulation.runs)
     return _WAITS if waits and options.fail_if_waiting else 0
 
 

@@ -170,3 +170,4 @@ class Overview(Part, frozen=True):
     version: int
     causes: tuple[SharedCause, ...]
     source: str = ""
+    limits: tuple[str, ...] = ()

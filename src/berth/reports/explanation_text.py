@@ -63,6 +63,7 @@ def overview_text(found: Overview, *, wide: bool = False, in_full: bool = False)
         names = cause.pods if wide else [listed(cause.pods)]
         lines += [indent + each for each in (example.remedy, *names) if each]
     notes = dict.fromkeys(it for cause in found.causes for it in cause.example.limits if wide or "last real" not in it)
+    notes |= dict.fromkeys(found.limits)
     lines += ["", *(f"Note        {note}" for note in notes), f"Source      {found.source}" if found.source else ""]
     return "\n".join(map(safe, lines)).rstrip()
 

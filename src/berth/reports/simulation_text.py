@@ -32,12 +32,12 @@ def simulation_text(simulation: Simulation, *, wide: bool = False, with_shapes: 
     if len(runs) > 1:
         lines = [*_indented(_comparison(simulation)), rules.format("")]
     else:
-        head, *causes = _waiting(runs[0].waiting, wide)
+        head, *causes = _waiting(runs[0], wide)
         config = "default configuration" if runs[0].config == "default" else runs[0].config
         lines = [f"{head:72}    {rules.format(f'{config}, ')}", *causes, *_free(runs[0]), "", *table(_facts(runs[0]))]
     for run in runs if wide or with_shapes else ():
         if len(runs) > 1:
-            lines += ["", f"With {run.config}:", *_waiting(run.waiting, wide)]
+            lines += ["", f"With {run.config}:", *_waiting(run, wide)]
         lines += ["", *_shapes(run)] if with_shapes else []
         lines += ["", *_nodes(run)] if wide else []
     return "\n".join(map(safe, (*lines, *(f"Note: {each}" for each in simulation.notes)))).rstrip()
@@ -62,10 +62,11 @@ def _names(waiting: Iterable[WaitingPods]) -> str:
     )
 
 
-def _waiting(waiting: Sequence[WaitingPods], wide: bool) -> list[str]:
+def _waiting(run: RunResult, wide: bool) -> list[str]:
+    waiting = run.waiting
     total, by_cause = sum(len(each.pods) for each in waiting), dict[str, list[WaitingPods]]()
     if not total:
-        return ["No pod waits."]
+        return ["Some pods cannot be created: see the notes." if run.not_created else "No pod waits."]
     for each in waiting:
         by_cause.setdefault(each.sentence, []).append(each)
     head = f"{counted(total, 'pod')} wait{'s' * (total == 1)}:"

@@ -136,6 +136,7 @@ class RunResult(_Result, frozen=True, kw_only=True):
     before: ClusterUse
     after: ClusterUse
     waiting: list[WaitingPods]
+    not_created: list[str]
     timeline: list[Moment]
     bound: list[PodStep]
     preempted: list[PodStep]

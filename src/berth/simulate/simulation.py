@@ -66,6 +66,7 @@ def _result(config: str, play: Play) -> RunResult:
         before=before,
         after=cluster_use(world),
         waiting=_waiting(world),
+        not_created=world.not_created,
         timeline=play.timeline,
         bound=play.steps("bound"),
         preempted=play.steps("preempted"),
@@ -82,9 +83,8 @@ def _waiting(world: ClusterWorld) -> list[WaitingPods]:
     for shared in limited_overview(questions, pods.values()).causes:
         for key in shared.pods:
             workload, cause = owners.workload(pods[key]), shared.example.cause
-            found.setdefault((workload, cause), WaitingPods(workload, [], cause, shared.example.message)).pods.append(
-                key
-            )
+            alike = found.setdefault((workload, cause), WaitingPods(workload, [], cause, shared.example.message))
+            alike.pods.append(key)
     return list(found.values())
 
 

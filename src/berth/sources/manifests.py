@@ -84,6 +84,8 @@ class ManifestReader:
             raise InputError(f"{place}: {head.api_version} has no kind {head.kind}{_meant(head.kind)}")
         if not head.metadata.uid and _has_unplayed_pods(obj, is_custom=resource is None):
             self.notes.append(f"{title_of(obj)} creates no pods here: its controller is not played.")
+        if not head.metadata.uid and head.kind in ("ResourceQuota", "HorizontalPodAutoscaler"):
+            self.notes.append(f"{title_of(obj)} has no effect here.")
         self.objects.append(obj)
         self.places[title_of(obj)] = place
 

@@ -71,7 +71,7 @@ class WorldControllers(Controllers):
         if kind in ("CronJob", "Namespace") or (kind in PLAYED and self._is_idle(kind, obj)):
             return Plan(kind, obj, self.state, now)
         if kind in PLAYED and (fault := _endless(obj)):
-            self._server.note(f"{title_of(obj)} is not played: {fault}.")
+            self._server.note(f"{title_of(obj)} is not played: {fault}.", obj)
             return Plan(kind, obj, self.state, now)
         loaded = self._loaded.get(obj["metadata"]["uid"])
         if loaded and kind in _ONE_AT_A_TIME and loaded["spec"]["template"] == obj["spec"]["template"]:
@@ -157,7 +157,8 @@ class WorldControllers(Controllers):
             except StatusError as error:
                 if error.reason not in ("NotFound", "AlreadyExists"):
                     rule = error.message.partition(": ")[2] or error.message
-                    server.note(f"{title_of(plan.obj)} cannot {step.verb} a {step.kind}: {rule}.")
+                    lacks_pods = plan.obj if step.verb == "create" and plan.obj["kind"] in PLAYED else None
+                    server.note(f"{title_of(plan.obj)} cannot {step.verb} a {step.kind}: {rule}.", lacks_pods)
                     return
 
 

@@ -114,6 +114,11 @@ class ClusterWorld:
         """The limits of all answers from this world, as sentences."""
         return list(dict.fromkeys((*self._origin.notes, *limits_of(self.effective), *self._server.notes)))
 
+    @property
+    def not_created(self) -> list[str]:
+        """The notes about workloads that cannot create their pods."""
+        return [text for text, uid in self._server.notes.items() if uid and self._controllers.state.find(uid)]
+
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         """A custom *kind* has its group, as in ``PodGroup.scheduling.x-k8s.io``."""
         return self._server.get(kind, namespace, name)

@@ -79,7 +79,7 @@ class WorldServer:
         changes: the writes that the world has not passed on yet.
         ranks: the position of each uid that the server has ever had, in the order of arrival.
         absent_owners: the uids of owners that are in no source.
-        notes: the limits of the world's answers, as the keys.
+        notes: the limits of the world's answers, each with the uid of the workload that lacks pods for it, if any.
     """
 
     def __init__(self, minor: str, now_s: float) -> None:
@@ -87,7 +87,7 @@ class WorldServer:
         self.changes: deque[tuple[ServedResource, Change]] = deque()
         self.ranks: dict[str, int] = {}
         self.absent_owners: dict[Id, str] = {}
-        self.notes: dict[str, None] = {}
+        self.notes: dict[str, str] = {}
         self.store, table = _TypedStore(history=1), built_in(minor, pod_groups=True)
         self.store.observe(self._changed)
         admission = _WhatIfAdmission(self.store, table, lambda: rfc3339(self.clock()), minor)
@@ -101,8 +101,8 @@ class WorldServer:
     def clock(self) -> datetime:
         return datetime.fromtimestamp(self.now_s, UTC)
 
-    def note(self, text: str) -> None:
-        self.notes[text] = None
+    def note(self, text: str, lacks_pods: JsonObject | None = None) -> None:
+        self.notes[text] = lacks_pods["metadata"]["uid"] if lacks_pods else ""
 
     def resource_of(self, obj: JsonObject) -> ServedResource:
         group, _, version = obj["apiVersion"].rpartition("/")
