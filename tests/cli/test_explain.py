@@ -140,3 +140,9 @@ def test_completion(
 def test_a_workload_that_cannot_create_its_pods_gets_the_reason(ask: Ask, flag: str) -> None:
     Path("web.yaml").write_text(json.dumps(replaced(WEB, ("spec", "template", "spec", "priorityClassName"), "high")))
     assert "no PriorityClass with name high" in ask(f"{flag} web.yaml node.yaml")
+
+
+def test_a_resource_that_no_node_has_needs_a_new_node(ask: Ask) -> None:
+    container = {"name": "c", "image": "c", "resources": {"limits": {"example.com/gpu": "1"}}}
+    Path("p.yaml").write_text(json.dumps(replaced(a_pod("p"), ("spec", "containers"), [container])))
+    assert "Next step: add a node with example.com/gpu." in ask("-f p.yaml node.yaml")

@@ -62,6 +62,7 @@ CORDONED = replaced(a_node("n", taints=[a_taint("node.kubernetes.io/unschedulabl
 CONTROL_PLANE = a_node("boss", taints=[a_taint("node-role.kubernetes.io/control-plane")])
 FURTHER = {
     "The cluster has no nodes.": [a_pod("stuck")],
+    "1 node has room for it, but is cordoned.": [CORDONED, a_node("small", cpu="1"), a_pod("stuck", cpu="2")],
     "The only node has room for it, but is cordoned.": [CORDONED, a_pod("stuck")],
     "No suitable node has 2 CPU free. The most is 1, on node-01.": [
         *nodes(1),

@@ -20,6 +20,11 @@ def test_a_drain_goes_as_fast_as_the_budget_recovers() -> None:
     assert ([each.at_s for each in run.bound], run.drained[0].evicted, run.drained[0].kept) == ([0, 60, 120], 3, [])
 
 
+def test_the_cause_after_a_drain_is_about_the_remaining_nodes() -> None:
+    (waiting,) = run_of("now.yaml indexer.yaml --drain node-03").waiting
+    assert waiting.sentence.startswith("No suitable node has 2 CPU free in one piece.")
+
+
 def test_a_drain_stops_if_a_replacement_finds_no_node() -> None:
     run = run_of("now.yaml --drain node-0[1-3]")
     assert (waits(run), sum(len(each.kept) for each in run.drained)) == ({"web": 1}, 2)

@@ -114,7 +114,8 @@ def volume_claims(cluster: Cluster, pod: Pod) -> Iterator[tuple[Fact, str]]:
             text = f'is not bound, and its StorageClass "{claim.class_name}" {_MISSING}'
             yield Fact(name, text), "create the StorageClass, or replace the claim"
         elif volume or storage_class is None or storage_class.volume_binding_mode != WAIT_FOR_FIRST_CONSUMER:
-            yield Fact(name, "is not bound to a volume"), "provide a volume; the claim's events say what is missing"
+            more = "; the claim's events say what is missing" if volume or storage_class else ", or name a StorageClass"
+            yield Fact(name, "is not bound to a volume"), f"provide a volume{more}"
         else:
             awaited = "its volume" if SELECTED_NODE in claim.metadata.annotations else "its pod"
             yield Fact(name, f"not bound, waits for {awaited}"), ""

@@ -113,7 +113,9 @@ class Room:
             return None
         offer = f"the largest {node} has {quantity_text(resource, largest)}" if largest else f"no {node} has any"
         clause = f"it can never fit here: it asks for {amount_text(resource, asked)}, and {offer}{beside}"
-        advice = f"ask for less, or add a node with more {resource_text(resource)}"
+        advice = (
+            f"{'ask for less, or add a node with more' if largest else 'add a node with'} {resource_text(resource)}"
+        )
         return Obstacle(Because("too-large", resource, asked, largest), clause, advice)
 
     def _has_nominated(self, rows: Rows) -> bool:

@@ -19,6 +19,7 @@ from berth.scheduling.questions import Questions
 from berth.scheduling.verdicts import Verdicts, equal_columns
 
 _TAINTS: Final = "TaintToleration"
+_CORDONS: Final = "NodeUnschedulable"
 _CONTROL_PLANE: Final = "node-role.kubernetes.io/control-plane"
 _FIXED: Final = ("pinned", "volume")  # these confine a pod so firmly that the other nodes do not matter
 
@@ -29,13 +30,12 @@ class _Alike(msgspec.Struct, eq=False):
     rows: Rows
     statuses: dict[str, Status]
     obstacles: dict[str, Obstacle]
-    distance: tuple[bool, int, bool, float, int]
+    distance: tuple[bool, int, bool, bool, float, int]
 
     @property
     def plugins(self) -> list[str]:
-        """The rejecting plugins. A cordoned node also gets a taint, which is no obstacle of its own."""
-        taint = self.obstacles.get(_TAINTS)
-        is_cordon = "NodeUnschedulable" in self.statuses and taint and taint.detail == CORDON.key
+        """The rejecting plugins."""
+        is_cordon = _has_only_cordon_taint(self.obstacles)
         return [name for name, it in self.statuses.items() if it.rejected and not (is_cordon and name == _TAINTS)]
 
 
@@ -71,7 +71,9 @@ class Survey:
         )
         is_ruled_out = is_control_plane or any(it.because.kind in _FIXED for it in obstacles.values())
         is_too_small = fit.code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE
-        distance = is_ruled_out, len(statuses), is_too_small, float(lack.min()), -len(rows)
+        count = len(statuses) - _has_only_cordon_taint(obstacles)
+        is_cordoned = _CORDONS in statuses  # a drained node always has room, so that says little
+        distance = is_ruled_out, count, is_too_small, is_cordoned, float(lack.min()), -len(rows)
         return _Alike(rows[np.argsort(lack, kind="stable")], statuses, obstacles, distance)
 
     def node_kinds(self) -> tuple[NodeKind, ...]:
@@ -157,6 +159,11 @@ class Survey:
             found = self._obstacles.of(status, _rows(kinds) if is_everywhere else first.rows, total)
         also = listed(f"{name} ({self._detail(first, name) or first.statuses[name].message})" for name in others)
         return replace(found, clause=f"{found.clause}. Also in the way: {also}") if others else found
+
+
+def _has_only_cordon_taint(obstacles: dict[str, Obstacle]) -> bool:
+    """A cordoned node also gets a taint, which is no obstacle of its own."""
+    return _CORDONS in obstacles and _TAINTS in obstacles and obstacles[_TAINTS].detail == CORDON.key
 
 
 def _rows(kinds: Sequence[_Alike]) -> Rows:
