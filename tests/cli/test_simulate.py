@@ -64,3 +64,7 @@ def test_a_workload_that_cannot_create_its_pods_fails_the_check(kind: str) -> No
 def test_a_manifest_that_would_change_the_number_of_pods_gets_a_note(version: str, kind: str) -> None:
     manifest = an_object(version, kind, "app", namespace="default")
     assert f"Note: {kind} default/app has no effect here." in printed("now.yaml", manifest)
+
+
+def test_a_kind_may_have_its_group_as_kubectl_prints_it() -> None:
+    assert printed("now.yaml --set replicaset.apps/web:replicas=31").startswith("1 pod waits")

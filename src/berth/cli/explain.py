@@ -8,7 +8,7 @@ from typing import Final
 from berth.cli.copy_answers import answers_on
 from berth.cli.invocation import called
 from berth.cli.leader_answers import explain_live, is_for_leader
-from berth.cli.named_pods import KINDS, Named, names_in, parse_name, parse_selector, waiting_pods_of
+from berth.cli.named_pods import Named, is_kind, names_in, parse_name, parse_selector, waiting_pods_of
 from berth.cli.repair_options import add_repair_options, search_options
 from berth.cli.saved_pages import explanation_html
 from berth.cli.source_options import add_world_options, exit_code_of, namespace_of, read_sources
@@ -82,7 +82,7 @@ def _names_and_sources(args: Namespace, namespace: str) -> tuple[list[Named], li
     first, *rest = words
     if first.startswith(("/", ".", "-")) or (("." in first or "/" in first) and os.path.isfile(first)):  # noqa: PTH113 - never raises
         return [], words
-    if first in KINDS and rest and rest[0] not in ("-", "live") and not os.path.exists(rest[0]):  # noqa: PTH110 - the same
+    if is_kind(first) and rest and rest[0] not in ("-", "live") and not os.path.exists(rest[0]):  # noqa: PTH110 - the same
         first += f"/{rest.pop(0)}"
     return [parse_name(first, namespace)], rest
 

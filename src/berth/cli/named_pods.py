@@ -8,15 +8,12 @@ from berth.api.json_objects import JsonObject, items, section, without
 from berth.api.pod import Pod
 from berth.apiserver.kinds.errors import StatusError
 from berth.explain.words import listed
-from berth.repairs.settings import SHORT_NAMES
+from berth.repairs.settings import SHORT_NAMES, kind_of
 from berth.sandbox.serving.query_selectors import label_tests
 from berth.worlds.snapshot import InputError, Snapshot
 from berth.worlds.world import ClusterWorld
 
 _SHORT_NAMES: Final = {**without(SHORT_NAMES, "Node", "CronJob"), "PodGroup": "pg"}
-KINDS: Final = {
-    word: kind for kind, short in _SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
-}
 
 
 class Named(NamedTuple):
@@ -27,9 +24,13 @@ class Named(NamedTuple):
     name: str
 
 
+def is_kind(word: str) -> bool:
+    return word.isalpha() and kind_of(word, _SHORT_NAMES) is not None
+
+
 def parse_name(text: str, namespace: str) -> Named:
     word, slash, name = text.rpartition("/")
-    kind = KINDS.get(word.lower().partition(".")[0]) if slash else "Pod"
+    kind = kind_of(word, _SHORT_NAMES) if slash else "Pod"
     if kind is None or not name:
         kinds = ", ".join(_SHORT_NAMES.values())
         raise InputError(f"want NAME or KIND/NAME, got {text!r}; the kinds are {kinds}, and -n gives the namespace")

@@ -21,7 +21,7 @@ from berth.cluster.node_view import NodeView
 from berth.cluster.pods import PodInfo
 from berth.cluster.volumes import claims_of
 from berth.explain.document import Because
-from berth.explain.words import HOSTNAME, Share, Viewer, domain_noun, listed, requirement_text
+from berth.explain.words import HOSTNAME, Share, Viewer, domain_noun, listed, requirement_text, taint_text
 from berth.framework.status import Status
 from berth.plugins import (
     node_affinity,
@@ -101,7 +101,7 @@ class Obstacles:
     def untolerated(self, taints: tuple[Taint, ...]) -> str:
         tolerations = self._pod.tolerations
         bad = (it for it in taints if taint_toleration.has_untolerated_taint(tolerations, (it,), self._operators))
-        return listed(dict.fromkeys(f"{it.key}={it.value}" if it.value else it.key for it in bad))
+        return listed(dict.fromkeys(map(taint_text, bad)))
 
     def _despite_room(self, rows: Rows, nodes: Share) -> str:
         short = self._verdicts.codes.get("NodeResourcesFit")

@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+from berth.api.node import Taint
 from berth.api.pod import Pod
 from berth.api.requests import CPU, quantity_text
 from berth.api.selectors import Requirement
@@ -61,6 +62,10 @@ def requirement_text(rule: Requirement) -> str:
     if len(rule.values) > 1:
         return f"{rule.key} {rule.operator.lower()} ({listed(sorted(rule.values), 'or')})"
     return rule.key + {"In": "=", "NotIn": "!=", "Gt": ">", "Lt": "<"}[rule.operator] + min(rule.values)
+
+
+def taint_text(taint: Taint) -> str:
+    return f"{taint.key}={taint.value}" if taint.value else taint.key
 
 
 def domain_noun(topology_key: str) -> str:

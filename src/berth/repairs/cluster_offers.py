@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
 from berth.api.selectors import DOES_NOT_EXIST, EXISTS, IN, NOT_IN
@@ -15,12 +15,13 @@ from berth.cluster.groups import Form
 from berth.cluster.pods import PodInfo
 from berth.cluster.volumes import claims_of
 from berth.controllers.state import controller_of
-from berth.explain.words import amount_text, counted, workload_of
+from berth.explain.words import amount_text, counted, taint_text, workload_of
 from berth.plugins.default_preemption.plugin import NEVER
 from berth.repairs.changes import OPERATOR, YOU, Change, Offer, lowered, tenths_less, units_in
 from berth.repairs.edits import (
     Edit,
     amount_in,
+    as_granted,
     exact_text,
     with_cordon,
     with_label,
@@ -28,7 +29,7 @@ from berth.repairs.edits import (
     with_request,
     without_taint,
 )
-from berth.repairs.pod_offers import lasting_taints, taint_text, unmet_labels, unmet_requirements
+from berth.repairs.pod_offers import lasting_taints, unmet_labels, unmet_requirements
 from berth.repairs.rejections import Rejection, waiting_members
 from berth.worlds.world import ClusterWorld
 
@@ -106,9 +107,7 @@ def _is_resizable(pod: PodInfo) -> bool:
 
 def _resize(workload: str, pods: Sequence[JsonObject], resource: str, asked: int, size: int) -> Change:
     def resized(pod: JsonObject) -> JsonObject:
-        """The kubelet has granted the new size."""
-        granted = ("containerStatuses", "initContainerStatuses", "resources", "allocatedResources")
-        return {**with_request(pod, resource, wanted), "status": without(section(pod, "status"), *granted)}
+        return as_granted(with_request(pod, resource, wanted))
 
     wanted, names = lowered(resource, asked, size), ["{namespace}/{name}".format_map(it["metadata"]) for it in pods]
     where = f"the {len(pods)} pods of one node" if len(pods) > 1 else f"its pod on {pods[0]['spec']['nodeName']}"

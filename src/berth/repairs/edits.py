@@ -102,6 +102,12 @@ def with_node_selector(obj: JsonObject, key: str, value: str | None) -> JsonObje
     return with_spec(obj, {"nodeSelector": {key: value}})
 
 
+def as_granted(pod: JsonObject) -> JsonObject:
+    """The pod after its kubelet has granted its requests. Otherwise changed requests count as a pending resize."""
+    old_sizes = ("containerStatuses", "initContainerStatuses", "resources", "allocatedResources")
+    return {**pod, "status": without(section(pod, "status"), *old_sizes)}
+
+
 def as_new(obj: JsonObject) -> JsonObject:
     """A pod or a PodGroup as it would be created again: without UID, node and status."""
     metadata = {name: value for name, value in obj["metadata"].items() if name in _KEPT_METADATA}

@@ -13,7 +13,7 @@ from berth.api.pod import Pod
 from berth.api.requests import quantity_text
 from berth.api.selectors import IN, Requirement
 from berth.api.tolerations import DO_NOT_SCHEDULE
-from berth.explain.words import amount_text
+from berth.explain.words import amount_text, taint_text
 from berth.plugins.node_ports import WantedPorts
 from berth.plugins.pod_topology_spread.constraints import HARD
 from berth.repairs.changes import YOU, Change, Offer, lowered, pod_offer, tenths_less, units_in
@@ -53,10 +53,6 @@ def offers_before_filters(questions: Questions, pod: Pod) -> Iterator[Offer]:
 def lasting_taints(no: Rejection) -> list[Taint]:
     """Without the taints for a node's state: the pod would not run there, and a controller would set them again."""
     return [it for it in no.node.spec.taints if it.effect in DO_NOT_SCHEDULE and not it.key.startswith(PASSING_TAINTS)]
-
-
-def taint_text(taint: Taint) -> str:
-    return f"{taint.key}={taint.value}" if taint.value else taint.key
 
 
 def unmet_labels(no: Rejection) -> list[tuple[str, str]]:

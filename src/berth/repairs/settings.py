@@ -1,6 +1,7 @@
 """Parses the values of ``--set``, which have the form ``KIND/NAME:FIELD=VALUE``."""
 
 import re
+from collections.abc import Mapping
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Final
@@ -18,7 +19,7 @@ from berth.controllers.state import Id, id_of
 from berth.repairs import edits
 from berth.repairs.edits import Edit
 
-_FORM: Final = re.compile(r"[A-Za-z]+/([^:]+):([^=]+)=(.+)")
+_FORM: Final = re.compile(r"[A-Za-z.]+/([^:]+):([^=]+)=(.+)")
 SHORT_NAMES: Final = {
     "Node": "no",
     "Pod": "po",
@@ -28,9 +29,6 @@ SHORT_NAMES: Final = {
     "DaemonSet": "ds",
     "Job": "job",
     "CronJob": "cj",
-}
-_KINDS: Final = {
-    word: kind for kind, short in SHORT_NAMES.items() for word in (short, kind.lower(), f"{kind.lower()}s")
 }
 _SCALED: Final = ("Deployment", "ReplicaSet", "StatefulSet")
 _EFFECTS: Final = (NO_SCHEDULE, PREFER_NO_SCHEDULE, NO_EXECUTE)
@@ -62,12 +60,18 @@ class Setting(Selection, frozen=True):
     apply: Edit
 
 
+def kind_of(word: str, short_names: Mapping[str, str]) -> str | None:
+    """Takes kubectl's spellings, such as ``deploy``, ``deployments`` and ``deployment.apps``."""
+    word = word.lower().partition(".")[0]
+    return next((it for it, short in short_names.items() if word in (short, it.lower(), f"{it.lower()}s")), None)
+
+
 def parse_selection(flag: str, text: str) -> Selection:
     """Raises `SettingError`."""
     word, _, pattern = text.partition("/")
     if not pattern:
         raise SettingError(f"{flag}: want KIND/NAME, such as daemonset/shipper, got {text!r}")
-    if (kind := _KINDS.get(word.lower())) is None:
+    if (kind := kind_of(word, SHORT_NAMES)) is None:
         raise SettingError(f"{flag} {text}: want one of the kinds {', '.join(SHORT_NAMES).lower()}, got {word!r}")
     return Selection(text, kind, pattern)
 

@@ -6,10 +6,11 @@ from typing import Final, Literal
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, section, without
+from berth.api.json_objects import JsonObject, section
 from berth.api.requests import MEMORY
+from berth.api.storage import ZONE
 from berth.controllers.state import id_of
-from berth.repairs.edits import amount_in
+from berth.repairs.edits import amount_in, as_granted
 from berth.repairs.settings import Selection, Setting
 from berth.simulate.owners import Owners
 from berth.worlds.node_copies import like_node
@@ -20,9 +21,7 @@ from berth.worlds.world_server import WorldServer, naming
 
 Order = Literal["created", "largest-first", "smallest-first", "shuffled"]
 
-_GRANTED: Final = ("containerStatuses", "initContainerStatuses", "resources", "allocatedResources")
 _OWNERS_FIRST: Final = ("CronJob", "Deployment", "Job", "StatefulSet", "DaemonSet", "ReplicaSet", "Pod")
-_ZONE: Final = "topology.kubernetes.io/zone"
 
 
 class NewNodes(msgspec.Struct, frozen=True):
@@ -77,8 +76,8 @@ class ScenarioEdits:
                 if id_of(kind, obj) in self._edited or not (settings := self._settings_of(obj)):
                     continue
                 new = _edited(obj, settings)
-                if kind == "Pod":  # otherwise it would count as being resized
-                    new = {**new, "status": without(section(new, "status"), *_GRANTED)}
+                if kind == "Pod":
+                    new = as_granted(new)
                 elif kind in ("ReplicaSet", "Job") and new["spec"].get("template") != obj["spec"].get("template"):
                     self.notes.append(f"A {kind} keeps its pods if its template changes. --set pod/... changes pods.")
                 world.put(new)
@@ -151,5 +150,5 @@ def _models(world: ClusterWorld, wanted: NewNodes) -> list[JsonObject]:
         raise InputError("--add-nodes: want a node to copy, but the sources have none")
     by_zone: dict[str, JsonObject] = {}
     for node in by_shape[max(by_shape, key=lambda shape: (len(by_shape[shape]), -len(shape[0])))]:
-        by_zone.setdefault(section(node["metadata"], "labels").get(_ZONE, ""), node)
+        by_zone.setdefault(section(node["metadata"], "labels").get(ZONE, ""), node)
     return list(by_zone.values())
