@@ -4,10 +4,19 @@ from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
 import pytest
+from testkit.fakes.http_api import Answer, FakeServer, status_answer
 from testkit.worlds import SIX_NODES
 
-from berth.cli.source_options import add_world_options, config_for, exit_code_of, namespace_of, read_sources
+from berth.cli.source_options import (
+    add_world_options,
+    config_for,
+    exit_code_of,
+    namespace_of,
+    open_session,
+    read_sources,
+)
 from berth.config.types import API_VERSION, KIND
+from berth.kube.errors import UnauthorizedError
 from berth.testing import a_node, a_pod, a_pod_group
 from berth.testing.world_api import manifest_of
 from berth.worlds.snapshot import Snapshot
@@ -76,3 +85,37 @@ def test_the_configuration_of_the_source_counts_but_its_extenders_are_not_asked(
     assert world.waiting() == []
     assert world.notes[0].startswith("Extenders were not asked.")
     assert not config_for(flags("--config=default"), snapshot).config.extenders
+
+
+def write_kubeconfig(file: Path, current: str, user: str, **servers: str) -> str:
+    """Returns the flag. Tokens are not sent without TLS, so the impersonated *user* stands for the credentials."""
+    config = {
+        "current-context": current,
+        "contexts": [{"name": name, "context": {"cluster": name, "user": "me"}} for name in servers],
+        "clusters": [{"name": name, "cluster": {"server": url}} for name, url in servers.items()],
+        "users": [{"name": "me", "user": {"as": user}}],
+    }
+    file.write_text(json.dumps(config))
+    return f"--kubeconfig={file}"
+
+
+@pytest.mark.parametrize("current", ["a", "b"])
+async def test_renewed_credentials_are_of_the_first_context_and_are_kept(tmp_path: Path, current: str) -> None:
+    async with FakeServer().running() as a, FakeServer().running() as b:
+        a.on("GET", "/version", Answer(), status_answer(401), Answer())
+        args = flags(write_kubeconfig(tmp_path / "config", "a", "old", a=a.url, b=b.url))
+        for _ in range(3):
+            async with open_session(args) as session:
+                await session.request("GET", "/version")
+            write_kubeconfig(tmp_path / "config", current, "new", a=a.url, b=b.url)
+    assert [each.headers["Impersonate-User"] for each in a.seen] == ["old", "old", "new", "new"]
+
+
+async def test_a_replaced_kubeconfig_leads_to_no_other_cluster(tmp_path: Path) -> None:
+    async with FakeServer().running() as a, FakeServer().running() as b:
+        a.on("GET", "/version", status_answer(401))
+        async with open_session(flags(write_kubeconfig(tmp_path / "config", "a", "me", a=a.url))) as session:
+            write_kubeconfig(tmp_path / "config", "a", "me", a=b.url)
+            with pytest.raises(UnauthorizedError):
+                await session.request("GET", "/version")
+    assert b.seen == []

@@ -24,7 +24,14 @@ from berth.config.load import ConfigFile
 from berth.config.options import RunOptions
 from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.config.versions import resolve_version
-from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig, load_credentials
+from berth.kube.credentials import (
+    CredentialKeeper,
+    Credentials,
+    CredentialSource,
+    InCluster,
+    Kubeconfig,
+    load_credentials,
+)
 from berth.kube.errors import CredentialsError, KubeError, TransportError
 from berth.kube.session import ApiSession
 from berth.records.lines import Header
@@ -126,11 +133,23 @@ def namespace_of(args: Namespace) -> str:
 
 @asynccontextmanager
 async def open_session(args: Namespace) -> AsyncIterator[ApiSession]:
-    """The sessions of one command share their credentials, so that an exec plugin asks the user only once."""
-    source = _credential_source(args)
+    """The sessions of one command share their credentials, so that an exec plugin asks the user only once.
+
+    A renewal reads the kubeconfig again. If the user has switched to another cluster, the command stays with its own.
+    """
+
+    async def renew(source: CredentialSource) -> Credentials:
+        renewed = await load_credentials(source)
+        if renewed.server != args.credentials.server:
+            raise CredentialsError(f"{source}: want the server {args.credentials.server}, got {renewed.server}")
+        args.credentials = renewed
+        return renewed
+
     if "credentials" not in args:
-        args.credentials = await load_credentials(source)
-    keeper = CredentialKeeper(source, args.credentials)
+        first = _credential_source(args)
+        args.credentials = await load_credentials(first)
+        args.context = first.read().name if isinstance(first, Kubeconfig) else ""
+    keeper = CredentialKeeper(_credential_source(args), args.credentials, load=renew)
     async with ApiSession(keeper, timeout_s=args.request_timeout or None) as session:
         yield session
 

@@ -102,6 +102,7 @@ class CurrentContext(msgspec.Struct, frozen=True):
     cluster: ClusterEntry
     user: UserEntry
     namespace: str = ""
+    name: str = ""
 
 
 def read_kubeconfig(*paths: str, context_name: str = "") -> CurrentContext:
@@ -121,7 +122,7 @@ def read_kubeconfig(*paths: str, context_name: str = "") -> CurrentContext:
     user = _absolute(user, folder, "client_certificate", "client_key", "token_file")
     if user.exec is not None and os.sep in user.exec.command:  # without a separator, PATH is searched
         user = msgspec.structs.replace(user, exec=_absolute(user.exec, folder, "command"))
-    return CurrentContext(_absolute(cluster, cluster_folder, "certificate_authority"), user, context.namespace)
+    return CurrentContext(_absolute(cluster, cluster_folder, "certificate_authority"), user, context.namespace, name)
 
 
 def _parsed(path: str) -> dict[str, Any]:
