@@ -119,3 +119,10 @@ def test_a_bound_pod_is_explained_with_the_scores_of_its_time(tape: Tape, record
 def test_bad_input(records: str, words: str, error: str, capsys: Output) -> None:
     assert main([each.format(six=SIX_NODES, records=records) for each in words.split()]) == 1
     assert error in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("value", [b"null", b"[1]"])
+def test_a_header_with_odd_extenders_is_refused(tape: Tape, value: bytes, tmp_path: Path, capsys: Output) -> None:
+    (tmp_path / "edited").write_bytes(tape.data()[0].replace(b'"profiles":', b'"extenders":%s,"profiles":' % value))
+    assert main(["replay", str(tmp_path / "edited"), "--config=default"]) == 1
+    assert re.search("edited:1: .*extenders", capsys.readouterr().err)

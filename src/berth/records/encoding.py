@@ -133,7 +133,15 @@ class _ManifestHead(msgspec.Struct, rename="camel"):
     metadata: ObjectMeta
 
 
+class _ConfigHead(msgspec.Struct):
+    """A replay reads this field even if it loads another configuration."""
+
+    extenders: list[dict[str, Any]] = []
+
+
 def _check_objects(line: Line) -> None:
+    if isinstance(line, lines.Header):
+        msgspec.convert(line.config, _ConfigHead)
     if isinstance(line, ObjectLine) and (line.now is None) == (line.gone is None):
         raise msgspec.ValidationError('want either "now" or "gone"')
     objects = [getattr(line, name) for name in _OBJECT_FIELDS.get(type(line), ())]
