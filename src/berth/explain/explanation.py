@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.cluster.cache import PlacedPod
+from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.explain import pod_facts
 from berth.explain.document import VERSION, Because, Explanation, Repair, State
 from berth.explain.node_scores import choice_text, node_scores
@@ -187,6 +188,10 @@ def _without_profile(pod: Pod, known: Sequence[str]) -> Obstacle:
         return Obstacle(
             Because("other-scheduler", subject=name), clause, "name that scheduler's configuration with --config"
         )
+    if name == DEFAULT_SCHEDULER_NAME:  # kube-scheduler usually runs beside a second scheduler
+        clause = f'it is left to the scheduler "{name}", whose rules are not known here'
+        advice = f"check that this scheduler runs, or set spec.schedulerName to {listed(known, 'or')}"
+        return Obstacle(Because("other-scheduler", subject=name), clause, advice)
     clause = f'nobody schedules it: no scheduler here is called "{name}"'
     advice = f"set spec.schedulerName to {listed(known, 'or')}, or start that scheduler"
     return Obstacle(Because("no-scheduler", subject=name), clause, advice)

@@ -5,6 +5,7 @@ import json
 from typing import Any
 
 import pytest
+from testkit.builders.config import with_profile
 from testkit.builders.groups import members_of
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 from testkit.worlds import ended
@@ -66,3 +67,11 @@ async def test_an_open_page_starts_no_search_for_a_group(monkeypatch: pytest.Mon
     monkeypatch.delattr(Questions, "attempt")
     causes = (await look(frames_of(world.scheduler)))["causes"]
     assert sum(each["count"] for each in causes if each["text"].startswith("Its group job waits. Last attempt:")) == 2
+
+
+@in_virtual_time
+async def test_a_second_scheduler_does_not_deny_the_default_one() -> None:
+    world = ended(a_node(), a_pod(), config=with_profile(schedulerName="berth"))
+    (cause,) = (await look(frames_of(world.scheduler)))["causes"]
+    assert cause["kind"] == "other-scheduler"
+    assert cause["text"] == 'It is left to the scheduler "default-scheduler", whose rules are not known here.'
