@@ -230,3 +230,21 @@ def test_a_new_pod_of_the_same_name_is_not_evicted(mover: Mover) -> None:
     mover.after["evict"] = lambda: mover.before.update(evict=replace_pod)
     mover.move(0)
     assert (mover.writes.count("evict"), [mover.api.get(path)["metadata"]["uid"]]) == (1, uids)
+
+
+def test_local_data_that_a_dump_does_not_show_stays(
+    sandbox: tuple[ApiClient, Path], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    scene, dump, plan = ScatteredPods(sandbox[0], "scratch", 2), str(tmp_path / "dump"), tmp_path / "plan"
+    flags = f"--kubeconfig={sandbox[1]}", "--no-leader", "-n", scene.name
+    try:
+        scene.start(("StatefulSet", "db", 4, 900), volumes=[{"name": "scratch", "emptyDir": {}}])
+        scene.create(scene.too_large("big", 100))
+        assert main(["dump", "-o", dump, *flags]) == 0
+        assert main(["simulate", dump, "--make-room=big", "-o", "json", *flags]) == 0
+        plan.write_text(capsys.readouterr().out)
+        assert main(["move", str(plan), "--yes", *flags]) == 1
+        assert "must not be moved: it has local data" in capsys.readouterr().err
+        assert (scene.held(), scene.node_of("big")) == ([], "")
+    finally:
+        scene.remove()
