@@ -37,6 +37,8 @@ def check_room_options(options: Namespace) -> int:
         raise InputError(f"--output: want text, yaml, json or a file such as plan.yaml, got {options.output!r}")
     if options.runs > 1 or len(options.config) > 1 or options.until is not None or options.until_full is not None:
         raise InputError("--make-room cannot be used with --runs, --until, --until-full or a second --config")
+    if options.fail_if_waiting:
+        raise InputError("--make-room cannot be used with --fail-if-waiting")
     return count
 
 
