@@ -2,6 +2,7 @@ import json
 import shlex
 from functools import partial
 
+import pytest
 from testkit.live.manifests import a_pod
 from testkit.live.repair_cases import a_workload, cordoned, owned
 
@@ -39,3 +40,18 @@ def test_a_name_from_a_file_is_neither_code_nor_a_flag() -> None:
     name = "--server=$(reboot)'"
     change = Change("", "", {}, {}, edits=((cordoned(name), partial(with_cordon, is_cordoned=False)),))
     assert commands_for([], [change], lambda *_: None) == [f"kubectl uncordon -- {shlex.quote(name)}"]
+
+
+@pytest.mark.parametrize(("waiting", "replicas", "is_deleted"), [(4, 4, True), (2, 4, False), (1, 1, False)])
+def test_the_old_replica_set_of_a_gang_goes_if_none_of_its_pods_runs(
+    waiting: int, replicas: int, is_deleted: bool
+) -> None:
+    workloads = {kind: a_workload(kind, a_pod("p", cpu="3")) for kind in ("ReplicaSet", "Deployment")}
+    workloads["ReplicaSet"]["spec"]["replicas"] = replicas
+    workloads["ReplicaSet"]["metadata"]["ownerReferences"] = [{"kind": "Deployment", "name": "p", "controller": True}]
+    members = [owned(a_pod(f"p-{number}", cpu="3"), "p") for number in range(waiting)]
+
+    patch, *rest = commands_for(members, _LESS, lambda kind, *_: workloads[kind])
+
+    assert patch.startswith("kubectl patch deployment/p ")
+    assert rest == ["kubectl delete replicaset/p -n default --ignore-not-found"] * is_deleted

@@ -85,9 +85,20 @@ def _of_members(members: Sequence[JsonObject], changes: Sequence[Change], get: L
             anew.append((workload[0], _without_job_uid(workload[1])))
         else:
             lines.append(f"kubectl patch {_named(workload[0])} {_patch(*workload)}")
-            deleted += [] if workload[0]["kind"] == "Deployment" else [old]
+            deleted += _stuck_replica_set(old, members, get) if workload[0]["kind"] == "Deployment" else [old]
     lines += [f"kubectl delete {_named(*deleted)} --ignore-not-found"] if deleted else []
     return [*([_replacement(anew)] if anew else []), *dict.fromkeys(lines)]
+
+
+def _stuck_replica_set(pod: JsonObject, members: Sequence[JsonObject], get: Lookup) -> list[JsonObject]:
+    """A rolling update replaces a few pods and waits for them, but a gang starts only when all are replaced.
+
+    So the old ReplicaSet must go, unless it has a pod that is no waiting member.
+    """
+    owner = controller_of(pod) or {}
+    found = get("ReplicaSet", pod["metadata"]["namespace"], owner["name"])
+    waiting = sum(controller_of(each) == owner for each in members)
+    return [found] if found and len(members) > 1 and waiting >= found["spec"].get("replicas", 1) else []
 
 
 def _changed_workload(pod: JsonObject, changes: Sequence[Change], get: Lookup) -> _Pair | None:
