@@ -10,6 +10,7 @@ from testkit.worlds import SIX_NODES
 from berth.cli.source_options import (
     add_world_options,
     config_for,
+    config_of_copy,
     exit_code_of,
     namespace_of,
     open_session,
@@ -85,6 +86,18 @@ def test_the_configuration_of_the_source_counts_but_its_extenders_are_not_asked(
     assert world.waiting() == []
     assert world.notes[0].startswith("Extenders were not asked.")
     assert not config_for(flags("--config=default"), snapshot).config.extenders
+
+
+@pytest.mark.parametrize(
+    "plugins", [{}, {"enabled": [{"name": "Coscheduling"}], "disabled": [{"name": "PrioritySort"}]}]
+)
+def test_the_copy_of_a_second_scheduler_places_kube_schedulers_pods_too(plugins: dict[str, object]) -> None:
+    profile = {"schedulerName": "berth", "plugins": {"multiPoint": plugins}}
+    config = {"apiVersion": API_VERSION, "kind": KIND, "profiles": [profile]}
+    snapshot = Snapshot([manifest_of(a_node()), manifest_of(a_pod())], config=config)
+    world = ClusterWorld(snapshot, config_of_copy(flags(), snapshot))
+    world.run()
+    assert not world.cluster.unscheduled
 
 
 def write_kubeconfig(file: Path, current: str, user: str, **servers: str) -> str:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.cli.named_pods import Named, one_pod
 from berth.cli.repair_options import search_options
-from berth.cli.source_options import config_for
+from berth.cli.source_options import config_of_copy
 from berth.explain import explanation
 from berth.explain.document import Explanation, Overview, Repair, SharedCause
 from berth.explain.overview import overview
@@ -67,7 +67,7 @@ class CopyAnswers:
 def answers_on(args: Namespace, snapshot: Snapshot) -> CopyAnswers:
     if len(args.config) > 1:
         raise InputError(f"--config: want one, got {len(args.config)}; berth simulate compares configurations")
-    search, world = search_options(args), ClusterWorld(snapshot, config_for(args, snapshot))
+    search, world = search_options(args), ClusterWorld(snapshot, config_of_copy(args, snapshot))
     config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
     source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"
     answers = CopyAnswers(world, source, search, snapshot.decisions)

@@ -17,7 +17,7 @@ from berth.cli.invocation import called
 from berth.cli.source_options import (
     LIVE,
     add_world_options,
-    config_for,
+    config_of_copy,
     exit_code_of,
     open_session,
     read_sources,
@@ -67,7 +67,7 @@ def _move(options: Namespace) -> int:
         asyncio.run(_release(options, plan))
         return 0
     snapshot = require_complete(read_sources(options, [LIVE]))
-    world = ClusterWorld(snapshot, config_for(options, snapshot))
+    world = ClusterWorld(snapshot, config_of_copy(options, snapshot))
     if works(world, replace(plan, nodes=(), moves=())):
         _say(f"No move is needed: there is room for {plan.pods[0].key}.")
         for name in (each["metadata"]["name"] for each in world.all("Node") if _is_left_by(plan, each)):

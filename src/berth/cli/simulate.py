@@ -12,7 +12,7 @@ from berth.cli.saved_pages import simulation_html
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
     add_world_options,
-    config_for,
+    config_of_copy,
     exit_code_of,
     read_sources,
     seconds,
@@ -118,7 +118,7 @@ def _simulate(options: Namespace) -> int:
     scenario = _scenario(options)
     if options.make_room:
         count, snapshot = check_room_options(options), read_sources(options, options.sources)
-        world = Play(snapshot, config_for(options, snapshot), scenario, snapshot.seed).to_end()
+        world = Play(snapshot, config_of_copy(options, snapshot), scenario, snapshot.seed).to_end()
         return make_room(options, world, count)
     if options.take:
         raise InputError("--take needs --make-room")
@@ -129,7 +129,7 @@ def _simulate(options: Namespace) -> int:
     if template is not None and snapshot.config is None:
         snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})
     unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"
-    configs = [(file or unnamed, config_for(options, snapshot, file)) for file in options.config or [""]]
+    configs = [(file or unnamed, config_of_copy(options, snapshot, file)) for file in options.config or [""]]
     simulation, worlds = run_simulation(snapshot, configs, scenario, Measures(options.runs, template, options.max_pods))
     text = _render(options, simulation)
     print(simulation_html(simulation, worlds, text) if options.output == "html" else text)

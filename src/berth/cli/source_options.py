@@ -196,7 +196,7 @@ async def _leaders_facts(args: Namespace, session: ApiSession) -> tuple[Snapshot
         candidates.insert(0, replace(facts, config=both))  # this fails if the profiles sort the queue differently
     for each in candidates:
         try:
-            return each, _idle_scheduler(config_for(args, each)).kinds
+            return each, _idle_scheduler(config_of_copy(args, each)).kinds
         except ConfigError as error:
             reason = " ".join(str(error).split())
     return Snapshot(origin=f" (without the leader's configuration, which may need --plugin-dir: {reason})"), ()
@@ -226,6 +226,21 @@ def config_for(args: Namespace, snapshot: Snapshot, file: str | None = None) -> 
     except ConfigError as error:
         raise loader.locate(error) from error
     return effective
+
+
+def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None) -> EffectiveConfig:
+    """As `config_for`. If the source is a second scheduler, one more profile stands for kube-scheduler.
+
+    Without it, no moved pod and no DaemonSet's pod on a new node would ever get a node in the copy.
+    """
+    config, name = snapshot.config or {}, {"schedulerName": DEFAULT_SCHEDULER_NAME}
+    effective, own = config_for(args, snapshot, file), items(config, "profiles")
+    if not own or any(each.scheduler_name == DEFAULT_SCHEDULER_NAME for each in effective.config.profiles):
+        return effective
+    try:
+        return config_for(args, replace(snapshot, config={**config, "profiles": [*own, name]}), file)
+    except ConfigError:  # all profiles need the same QueueSort plugin
+        return config_for(args, replace(snapshot, config={**config, "profiles": [*own, own[0] | name]}), file)
 
 
 def _idle_scheduler(effective: EffectiveConfig) -> Scheduler:

@@ -108,7 +108,10 @@ def _facts(run: RunResult) -> Iterator[tuple[str, str]]:
     for name in _in_demand(run.after):
         yield f"Free {resource_text(name)} per node", _per_node(run.after, name)
     if run.waiting and (message := run.waiting[0].message):
-        yield f"Event of {_short(run.waiting[0].workload)}", message.partition(" preemption:")[0].removesuffix(", pod group")
+        yield (
+            f"Event of {_short(run.waiting[0].workload)}",
+            message.partition(" preemption:")[0].removesuffix(", pod group"),
+        )
     if run.bound:
         last_s = round(run.bound[-1].at_s)
         last = f", the last after {Duration.of_seconds(last_s)}" if last_s else ""
