@@ -55,10 +55,18 @@ def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Ex
         return _with_own_repairs(args, named, told, str(error).partition(": ")[0])
     if copied is None:
         return _with_own_repairs(args, named, told, f"it would be from {snapshot.origin}")
-    if (copied.state, copied.message) != (told.state, told.message):
+    if not agrees(copied, told):
         return _with_own_repairs(args, named, told, "it gives another result than the leader")
     source = f"{told.source}; repairs were tried on a copy from the API server"
-    return replace(copied, queue=told.queue, nomination=told.nomination, group=told.group, source=source)
+    return replace(
+        copied, message=told.message, queue=told.queue, nomination=told.nomination, group=told.group, source=source
+    )
+
+
+def agrees(copied: Explanation, told: Explanation) -> bool:
+    """A member's message depends on the order in which the members arrived, and lists do not show that order."""
+    is_equal = copied.because == told.because if told.group else copied.message == told.message
+    return is_equal and copied.state == told.state
 
 
 def _from_lists(args: Namespace, on_copy: Callable[[Snapshot], Explanation], reason: str) -> Explanation:
