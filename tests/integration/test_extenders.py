@@ -70,9 +70,11 @@ class Side:
         """The outcome and the requests, without the values that differ from run to run."""
         names = {each["metadata"]["uid"]: each["metadata"]["name"] for each in map(self.create, [*running, manifest])}
         uid = list(names)[-1]
-        outcome = self.scene.until(f"{self.name}: {expected}", lambda: self._outcome(names[uid], expected))
-        text = json.dumps([outcome, self.scene.placements(), self.requests(uid)])
-        self.scene.api.wipe([PODS])
+        try:
+            outcome = self.scene.until(f"{self.name}: {expected}", lambda: self._outcome(names[uid], expected))
+            text = json.dumps([outcome, self.scene.placements(), self.requests(uid)])
+        finally:
+            self.scene.api.wipe([PODS])
         for own, common in {**names, self.name: "scheduler", self.address: "address"}.items():
             text = text.replace(own, common)
         return json.loads(re.sub(r"\d{4}-\d\d-\d\dT[\d:]+Z", "time", text), object_hook=_comparable)
@@ -118,7 +120,9 @@ def sides(
     if shutil.which("go") is None and not os.environ.get("CI"):
         pytest.skip("no Go to build the extender with")
     folder, program = tmp_path_factory.mktemp("extenders"), build.ensure(os.environ.get("K8S") or DEFAULT_MINOR)
-    commands, found = {"by-upstream": envtest_assets / "kube-scheduler", "by-berth": COMMAND}, []
+    # kube-scheduler 1.36 can leave a pod waiting if it preempts again while its first victims are being deleted.
+    upstream = [str(envtest_assets / "kube-scheduler"), "--feature-gates=SchedulerAsyncPreemption=false"]
+    commands, found = {"by-upstream": upstream, "by-berth": [str(COMMAND)]}, []
     with ExitStack() as stack:
         scene = Scene(real_cluster, folder)
         stack.callback(scene.api.wipe)
@@ -130,7 +134,7 @@ def sides(
             extender = SchedulerProcess(folder, address, name=f"extender-{name}", command=[str(program)])
             stack.enter_context(extender).wait_log("listening")
             config = _config(name, address, real_cluster.kubeconfig)
-            scheduler = SchedulerProcess(folder, "--secure-port=0", config=config, name=name, command=[str(command)])
+            scheduler = SchedulerProcess(folder, "--secure-port=0", config=config, name=name, command=command)
             scene.watch_over(stack.enter_context(scheduler))
             found.append(Side(name, address, scene, extender))
         yield found
