@@ -23,7 +23,7 @@ def resource_text(resource: str) -> str:
 
 
 def amount_text(resource: str, amount: int) -> str:
-    """Such as ``1750m CPU``."""
+    """An amount with its resource, such as ``1750m CPU``."""
     return f"{quantity_text(resource, amount)} {resource_text(resource)}"
 
 
@@ -32,7 +32,7 @@ def counted(count: int, noun: str) -> str:
 
 
 def listed(words: Iterable[str], joint: str = "and") -> str:
-    """Such as ``a, b and c``. Of many words, only the first are named."""
+    """A list such as ``a, b and c``. Of many words, only the first are named."""
     words = list(words)
     if len(words) > _MOST_LISTED + 1:
         words[_MOST_LISTED:] = [f"{len(words) - _MOST_LISTED} more"]
@@ -69,7 +69,7 @@ def taint_text(taint: Taint) -> str:
 
 
 def domain_noun(topology_key: str) -> str:
-    """Such as ``zone``."""
+    """The noun for a topology key, such as ``zone``."""
     return "node" if topology_key == HOSTNAME else topology_key.rpartition("/")[2]
 
 
@@ -108,7 +108,7 @@ class Viewer(msgspec.Struct, frozen=True):
         return pod.key if self.sees_namespace(namespace) else OTHER_TEAM
 
     def workload(self, pod: Pod, own_namespace: str) -> str:
-        """Such as ``pods of web``."""
+        """Pods by their workloads, such as ``pods of web``."""
         meta, name = pod.metadata, self.pod(pod, own_namespace)
         if workload_of(pod) == meta.name or name == OTHER_TEAM:
             return name
@@ -118,7 +118,7 @@ class Viewer(msgspec.Struct, frozen=True):
         return listed(sorted(names)) if self.sees_nodes else counted(len(names), "node")
 
     def domains(self, topology_key: str, values: Sequence[str]) -> str:
-        """Such as ``zones a and b``."""
+        """Domains of a topology, such as ``zones a and b``."""
         noun = domain_noun(topology_key)
         if topology_key == HOSTNAME:
             return self.nodes(values)

@@ -1,1 +1,1 @@
-"""What-ifs on a world: changed pods, nodes, order or configuration, and their results."""
+"""Simulations of a cluster: changed pods, nodes, order or configuration, and their results."""

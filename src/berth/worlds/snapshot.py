@@ -56,7 +56,7 @@ class Snapshot(msgspec.Struct, frozen=True):
 
 
 def title_of(obj: JsonObject) -> str:
-    """Such as ``Pod default/web-1``."""
+    """Kind and name, such as ``Pod default/web-1``."""
     meta = obj["metadata"]
     return (
         f"{obj['kind']} {'/'.join(filter(None, (meta.get('namespace'), meta.get('name') or meta.get('generateName'))))}"
