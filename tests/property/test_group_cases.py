@@ -202,3 +202,64 @@ def test_many_waiting_gangs_do_not_flood_the_api_server_with_new_numbers() -> No
     assert len(sim.trace) < 50 * 10  # the default limit of requests, for these ten seconds
     sim.run(10)
     assert all("4 of 6" in sim.described(f"g{i}") for i in range(20))
+
+
+def pods_of_job(form: GroupForm, job: str, count: int) -> list[JsonObject]:
+    owned = {"metadata": {"ownerReferences": [{"kind": "Job", "name": job, "uid": job, "controller": True}]}}
+    return [merge_patch(form.join(a_pod(f"{job}-{i}", cpu="1"), "g"), owned) for i in range(count)]
+
+
+def run_old_job(sim: GroupSimulation, form: GroupForm, succeeded: int) -> None:
+    """Four members run and end. The custom resource has the phase that the operator would write."""
+    pods = pods_of_job(form, "old", 4)
+    sim.put(a_node("n"), form.group("g", 4), *pods)
+    sim.run(1)
+    sim.put(*({**pod, "status": {"phase": "Succeeded" if i < succeeded else "Failed"}} for i, pod in enumerate(pods)))
+    sim.put({**form.group("g", 4), "status": {"phase": "Failed"}})
+    sim.run(1)
+
+
+@pytest.mark.parametrize("restarted", [False, True])
+@pytest.mark.parametrize("succeeded", [2, 4])
+def test_a_new_job_in_a_used_pod_group_is_a_gang_of_its_own(
+    sim: GroupSimulation, form: GroupForm, succeeded: int, restarted: bool
+) -> None:
+    run_old_job(sim, form, succeeded)
+    *pods, replacement = pods_of_job(form, "new", 5)
+    sim.put(blocker := a_pod("blocker", cpu="1", nodeName="n"))
+    for pod in pods:
+        sim.put(pod)
+        sim.run(1)
+    if restarted:
+        sim.restart()
+    sim.run(60)
+    assert not sim.bound("new-")
+    sim.delete(blocker)
+    sim.run(1)
+    if restarted:
+        sim.restart()
+    sim.delete(pods[0])
+    for pod in (a_pod("filler", cpu="1"), replacement):
+        sim.put(pod)
+        sim.run(1)
+    assert len(sim.bound("new-")) == 4
+
+
+@pytest.mark.parametrize(("job", "at_once"), [("old", True), ("other", False)])
+def test_a_last_member_of_another_owner_waits_only_thirty_seconds(
+    sim: GroupSimulation, form: GroupForm, job: str, at_once: bool
+) -> None:
+    run_old_job(sim, form, 3)
+    sim.put(pods_of_job(form, job, 5)[4])
+    sim.run(1)
+    assert (f"{job}-4" in sim.bound()) == at_once
+    sim.run(30)
+    assert f"{job}-4" in sim.bound()
+
+
+def test_a_new_job_in_a_used_pod_group_waits_for_its_gated_members(sim: GroupSimulation, form: GroupForm) -> None:
+    run_old_job(sim, form, 4)
+    gated, *others = pods_of_job(form, "new", 4)
+    sim.put(merge_patch(gated, {"spec": {"schedulingGates": [{"name": "example.com/quota"}]}}), *others)
+    sim.run(60)
+    assert not sim.bound("new-")

@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from berth.api.meta import ApiStruct, Condition, ObjectMeta
+from berth.api.meta import ApiStruct, Condition, ObjectMeta, OwnerReference
 from berth.api.pod import PodResourceClaim, PodResourceClaimStatus, PodSchedulingGroup
 
 GROUP_LABEL: Final = "scheduling.x-k8s.io/pod-group"
@@ -99,6 +99,7 @@ class _SucceededMeta(ApiStruct, frozen=True):
     uid: str = ""
     resource_version: str = ""
     labels: _GroupLabel = _GroupLabel()
+    owner_references: tuple[OwnerReference, ...] = ()
 
 
 class _SucceededSpec(ApiStruct, frozen=True):
@@ -106,7 +107,7 @@ class _SucceededSpec(ApiStruct, frozen=True):
 
 
 class SucceededPod(ApiStruct, frozen=True):
-    """Only the name and the group of a pod, because a cluster may keep very many finished pods."""
+    """Only the name, the owners and the group of a pod, because a cluster may keep very many finished pods."""
 
     metadata: _SucceededMeta = _SucceededMeta()
     spec: _SucceededSpec = _SucceededSpec()

@@ -79,7 +79,10 @@ class Group(msgspec.Struct, eq=False):
         placed: the bound and the assumed members. A trial changes them too.
         scheduled: the number of placed members that are not terminating.
         bound: the same without assumed members.
-        succeeded: the members that have ended well, and still exist.
+        succeeded: the members that have ended well, and still exist. Those of an earlier run are left out once
+            the next run has its minimum.
+        succeeded_by_owner: the same, by the uid of their controller.
+        owners: the controllers of the pending and placed members that are not terminating, with reference counts.
         reached_count: the last minimum that the group has reached; 0 if it never has.
     """
 
@@ -97,6 +100,8 @@ class Group(msgspec.Struct, eq=False):
     scheduled: int = 0
     bound: int = 0
     succeeded: set[str] = set()
+    succeeded_by_owner: dict[str | None, set[str]] = {}
+    owners: dict[str | None, int] = {}
     reached_count: int = 0
 
     @property
@@ -106,8 +111,14 @@ class Group(msgspec.Struct, eq=False):
 
     @property
     def runs(self) -> bool:
-        """True from reaching the minimum until all members are gone, or the minimum has succeeded and none is left."""
-        return self.reached_count > 0 and (self.bound > 0 or 0 < len(self.succeeded) < self.reached_count)
+        """True from reaching the minimum until all members are gone, or the minimum has succeeded and none is left.
+
+        Without bound members, a run also ends if all new members have other owners than the succeeded ones.
+        """
+        if self.bound:
+            return self.reached_count > 0
+        is_new_run = self.owners and self.owners.keys().isdisjoint(self.succeeded_by_owner.keys())
+        return 0 < len(self.succeeded) < self.reached_count and not is_new_run
 
     @property
     def missing(self) -> int:
@@ -214,10 +225,11 @@ class Groups:
     def pending_changed(self, old: Pod | None, new: Pod | None) -> None:
         before = None if old is None else self.of(old)
         if old is not None and before is not None:
-            del before.pending[old.uid]
+            _count_owner(before, before.pending.pop(old.uid), -1)
         if new is not None and (named := self._named_by(new)):
             group = self._ensure(*named)
             group.pending[new.uid] = new
+            _count_owner(group, new, 1)
             self._touch(group)
         if before is not None:
             self._touch(before)
@@ -240,7 +252,7 @@ class Groups:
 
     def _count_pods(self) -> None:
         for group in list(self):
-            group.pending, group.placed, group.scheduled, group.bound = {}, {}, 0, 0
+            group.pending, group.placed, group.owners, group.scheduled, group.bound = {}, {}, {}, 0, 0
             self._touch(group)
         for pod in self._cluster.unscheduled.values():
             self.pending_changed(None, pod)
@@ -263,7 +275,11 @@ class Groups:
             form, name = (Form.BUILT_IN, field.pod_group_name) if field else (Form.CUSTOM, meta.labels.group)
             if name:
                 group = self._ensure(form, meta.namespace, name)
+                owner = next((each.uid for each in meta.owner_references if each.controller), None)
                 change(group.succeeded, meta.uid)
+                change(group.succeeded_by_owner.setdefault(owner, set()), meta.uid)
+                if not group.succeeded_by_owner[owner]:
+                    del group.succeeded_by_owner[owner]
                 self._touch(group)
 
     # -- objects --------------------------------------------------------------------------------------------------
@@ -306,6 +322,7 @@ class Groups:
                 self._groups.pop(group.key, None)
         elif group.bound and group.bound + len(group.succeeded) >= group.spec.min_count:
             group.reached_count = group.spec.min_count
+            _forget_earlier_runs(group)
         elif group.bound and group.succeeded:  # it has started before this process did
             group.reached_count = group.reached_count or group.spec.min_count
 
@@ -317,9 +334,23 @@ class Groups:
 
 
 def _count(group: Group, placed: PlacedPod, delta: int) -> None:
+    _count_owner(group, placed.info.pod, delta)
     if placed.info.pod.metadata.deletion_timestamp is None:
         group.scheduled += delta
         group.bound += 0 if placed.assumed else delta
+
+
+def _count_owner(group: Group, pod: Pod, delta: int) -> None:
+    owner = pod.metadata.controller_uid
+    if pod.metadata.deletion_timestamp is None and (total := group.owners.pop(owner, 0) + delta):
+        group.owners[owner] = total
+
+
+def _forget_earlier_runs(group: Group) -> None:
+    """The succeeded pods of an earlier Job must not make up for members that the present one loses."""
+    if group.succeeded and group.bound >= group.spec.min_count:
+        for owner in [each for each in group.succeeded_by_owner if each not in group.owners]:
+            group.succeeded -= group.succeeded_by_owner.pop(owner)
 
 
 def _has_started(obj: PodGroup | CustomPodGroup) -> bool:
