@@ -152,6 +152,16 @@ def test_the_members_of_a_group_keep_their_answers() -> None:
     tape.check()
 
 
+def test_a_group_is_recorded_with_the_victims_that_its_extender_has_accepted() -> None:
+    world = ExtenderWorld(with_extender(GROUPS, filterVerb="", preemptVerb="preempt"), nodes=3, gates=GROUPS)
+    tape = Tape(world.scheduler)
+    victims = {f"n{i}": a_pod(f"low-{i}", cpu="1", on=f"n{i}", priority=-i) for i in (1, 2, 3)}
+    for _ in a_gang(world.add(*victims.values())):
+        world.reply({name: ([victims[name].uid], 0) for name in ("n1", "n2")})
+    assert [sorted(each.victims) for each in tape.decisions()] == [["default/low-1", "default/low-2"]]
+    tape.check()
+
+
 def test_a_search_that_ran_out_of_time_is_neither_equal_nor_different() -> None:
     observer = Observer()
     observer.stopwatch = count(0.0, 10.0).__next__

@@ -2,13 +2,14 @@
 
 from typing import Any
 
+import pytest
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.extender_world import GPU, ExtenderWorld, with_extender
 from testkit.drivers.group_search import GROUPS_ON
 
 from berth.cluster.group_kinds import POD_GROUP
 from berth.scheduling.extenders.extender_calls import FilterReply
-from berth.testing.builders import a_pod
+from berth.testing.builders import a_node, a_pod
 
 
 def with_gang(nodes: int = 3, priority: int = 0, **extender: Any) -> ExtenderWorld:
@@ -55,9 +56,64 @@ def test_a_group_without_room_causes_no_call() -> None:
     assert with_gang(nodes=1).asked() == []
 
 
+def on_full_nodes(nodes: int = 3, **extender: Any) -> ExtenderWorld:
+    """The victim on n1 is the least important."""
+    victims = (a_pod(f"low-{i}", on=f"n{i}", cpu="1", priority=i) for i in range(1, nodes + 1))
+    return with_gang(nodes, priority=9999, **extender).add(*victims)
+
+
+def nominated(world: ExtenderWorld) -> set[str]:
+    return set(filter(None, (world.cluster.nominations.node_of(each.uid) for each in members_of("g", 2))))
+
+
 def test_preemption_uses_a_node_that_was_too_full_to_be_offered() -> None:
     world = with_gang(priority=9).add(a_pod("low", on="n3", cpu="1"))
     assert world.asked() == ["filter g-0 n1 n2"]
     world.reply(FilterReply(["n1"]))
-    world.reply(FilterReply(["n1"]))
-    assert {world.cluster.nominations.node_of(each.uid) for each in members_of("g", 2)} == {"n1", "n3"}
+    assert world.reply(FilterReply(["n1"])) == ["filter g-0 n3"]
+    world.reply(FilterReply(["n3"]))
+    world.reply(FilterReply(["n3"]))
+    assert nominated(world) == {"n1", "n3"}
+
+
+@pytest.mark.parametrize(
+    ("nodes", "reply", "expected"),
+    [
+        pytest.param(3, FilterReply(["n2", "n3"], {}, {"n1": "no seats"}), {"n2", "n3"}, id="one is ruled out"),
+        pytest.param(3, FilterReply(["n3"]), set(), id="too few are left"),
+        pytest.param(3, FilterReply(["n2", "n3"], {"n1": "in use"}), {"n1", "n2"}, id="evictions may help"),
+        pytest.param(600, FilterReply(["n599", "n600"]), {"n599", "n600"}, id="only the worst of many are left"),
+    ],
+)
+def test_no_pod_is_evicted_from_a_node_that_an_extender_rules_out(
+    nodes: int, reply: FilterReply, expected: set[str]
+) -> None:
+    world = on_full_nodes(nodes)
+    assert (len(world.asked()), len(world.reply(reply)), nominated(world)) == (1, 1, set())
+    assert (world.reply(reply), nominated(world)) == ([], expected)
+
+
+def test_a_full_node_that_can_never_suit_is_not_offered() -> None:
+    world = on_full_nodes()
+    world.set_node(a_node("n1", cpu="1", unschedulable=True))
+    assert world.asked() == ["filter g-0 n2 n3"]
+
+
+@pytest.mark.parametrize("verbs", [{}, {"filterVerb": "", "preemptVerb": "preempt"}], ids=["filter", "preempt"])
+@pytest.mark.parametrize("ignorable", [False, True])
+def test_a_group_preempts_without_an_answer_only_if_that_is_ignorable(verbs: dict[str, Any], ignorable: bool) -> None:
+    world = on_full_nodes(ignorable=ignorable, **verbs)
+    while world.asked():
+        world.reply(silence="timeout")
+    assert nominated(world) == ({"n1", "n2"} if ignorable else set())
+
+
+@pytest.mark.parametrize(("nodes", "accepted"), [(3, {"n2", "n3"}), (3, set()), (30, set())])
+def test_an_extender_may_refuse_the_victims_of_a_node(nodes: int, accepted: set[str]) -> None:
+    world, asked = on_full_nodes(nodes, filterVerb="", preemptVerb="preempt"), []
+    while world.asked():
+        [(name, victims)] = world.calls[min(world.calls)].victims.items()
+        asked.append(name)
+        world.reply({name: ([pod.uid for pod in victims.pods], 0)} if name in accepted else {})
+    assert nominated(world) == accepted
+    assert len(asked) == len(set(asked)) <= 16

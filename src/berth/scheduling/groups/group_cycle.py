@@ -46,13 +46,14 @@ _GROWTH: Final = 1.1  # of the members with a node, from one postponed attempt t
 
 
 class GroupCycle(NamedTuple):
-    """The inputs of a group's cycle. *search* is open."""
+    """The inputs of a group's cycle. *search* is open. *review* raises unless the extenders accept the victims."""
 
     search: GroupSearch
     root: Group
     leaves: Sequence[Leaf]
     last_round: PreemptionRound | None
     progress: Progress | None
+    review: Callable[[GroupPostFilterResult], None] | None = None
 
     def decide(self, *, preempt: bool = True) -> tuple[RootDecision, GroupPostFilterResult | None]:
         """Also returns the result of PodGroupPostFilter, if that ran. Placed members stay on the trial."""
@@ -75,6 +76,8 @@ class GroupCycle(NamedTuple):
         greedy.renew_time()
         what_if = GroupWhatIf(search, groups, self.root, decision, self.last_round, self.progress)
         result = run_pod_group_post_filter(what_if)
+        if self.review and result.victims and not result.is_ongoing:
+            self.review(result)
         if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
             leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
             decision = replace(decision, leaves=tuple(leaves))
@@ -161,7 +164,9 @@ class GroupAttempts:
         try:
             with search:
                 if isinstance(extenders, GroupConsultation):
-                    search.consult(extenders, self._parts.profiles.config.extenders, leaves)
+                    configured = self._parts.profiles.config.extenders
+                    search.consult(extenders, configured, leaves)
+                    cycle = cycle._replace(review=partial(extenders.review, configured, entry.members))
                 if outcome := self._search(entry, cycle):
                     return self._conclude(entry, search, *outcome)
         finally:

@@ -105,6 +105,8 @@ class GroupWhatIf:
         what_if.move(removed, -1)
         filters = [each for each in numbered_filters(self._profile) if each[1].name in ROOM_FILTERS]
         slots[run_filters(filters, state, members[0], what_if.at(np.arange(len(rows)))) != FEASIBLE] = 0
+        if extenders := self.search.greedy.extenders:
+            slots[extenders.rejects_all(members, rows)] = 0
         if not slots.any():
             return slots
         requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
