@@ -7,7 +7,9 @@ If ``CI`` is set, it fails instead. ``K8S`` selects the Kubernetes minor version
 from __future__ import annotations
 
 import gc
+import logging
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -69,10 +71,12 @@ def real_api(control_plane: ControlPlane) -> Iterator[ApiClient]:
     client.wipe()
 
 
-@pytest.fixture
-def restored_gc() -> Iterator[None]:
-    """Undo the settings that a `Process` gives the garbage collector."""
-    before = gc.get_threshold()
+@pytest.fixture(autouse=True)
+def _interpreter_as_before() -> Iterator[None]:
+    """Commands and suites set up the interpreter for a process of their own. No later test may inherit that."""
+    thresholds, depth, level = gc.get_threshold(), sys.getrecursionlimit(), logging.getLogger().level
     yield
     gc.unfreeze()
-    gc.set_threshold(*before)
+    gc.set_threshold(*thresholds)
+    sys.setrecursionlimit(depth)
+    logging.getLogger().setLevel(level)

@@ -8,15 +8,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
 
-import pytest
 from testkit.drivers.running_process import running
 from testkit.fakes.cluster_api import ClusterApi
 from testkit.fakes.virtual_time import in_virtual_time
 
 from berth.api.node import Taint
 from berth.testing.builders import a_node, a_pod
-
-pytestmark = pytest.mark.usefixtures("restored_gc")
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src" / "berth"

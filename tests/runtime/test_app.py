@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 import logging
 import os
 import resource
 import signal
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -37,16 +36,6 @@ CONFIG_TYPE = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerCo
 PODS, NODES = "/api/v1/pods", "/api/v1/nodes"
 
 Run = Callable[..., Any]
-
-
-@pytest.fixture(autouse=True)
-def _interpreter_as_before() -> Iterator[None]:
-    """The process tells the garbage collector and the loggers how to behave."""
-    thresholds, level = gc.get_threshold(), logging.getLogger().level
-    yield
-    gc.unfreeze()
-    gc.set_threshold(*thresholds)
-    logging.getLogger().setLevel(level)
 
 
 @asynccontextmanager

@@ -19,8 +19,6 @@ from berth.kube.errors import ApiError, ForbiddenError, KubeError, ServerError, 
 from berth.kube.leases import LeadershipLostError
 from berth.testing.builders import a_node, a_pod
 
-pytestmark = pytest.mark.usefixtures("restored_gc")
-
 LEASE = f"{LEASES}/kube-scheduler"
 
 OUTAGE = TransportError("no route", may_be_applied=False)

@@ -1,7 +1,6 @@
 """A running process takes up changed files, or refuses them and stays as it is."""
 
 import asyncio
-import gc
 import json
 import threading
 import weakref
@@ -85,7 +84,7 @@ class Reloading(Running):
 
 @pytest.fixture
 async def it(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Reloading]:
-    it, thresholds = Reloading(tmp_path, getattr(request, "param", {"leaderElection": ALONE})), gc.get_threshold()
+    it = Reloading(tmp_path, getattr(request, "param", {"leaderElection": ALONE}))
     it.api.add(a_node())
     it.api.hold_lease("another")
     it.start()
@@ -93,8 +92,6 @@ async def it(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Re
     yield it
     assert it.task is not None
     await end(it.task)
-    gc.unfreeze()
-    gc.set_threshold(*thresholds)
 
 
 async def test_a_plugin_stays_until_its_code_changes_and_then_its_pods_are_retried(it: Reloading) -> None:

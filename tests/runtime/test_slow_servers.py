@@ -15,8 +15,6 @@ from berth.api.pod import Pod
 from berth.kube.errors import ApiError, ForbiddenError, ServerError
 from berth.testing.builders import a_node, a_pod
 
-pytestmark = pytest.mark.usefixtures("restored_gc")
-
 HANG_S = 10.0
 RATES: dict[str, dict[str, Any]] = {"without a rate": {"qps": -1}, "at the usual rate": {"qps": 50, "burst": 100}}
 
