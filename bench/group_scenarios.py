@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import aiohttp
 from bench.drain import MeasurementError, request, watch
+from bench.run import rate_lost
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import GroupForm, members, refusal_of_bindings
 from testkit.live.pod_stream import names
@@ -151,7 +152,7 @@ async def refused_binding(bench: GroupBench, seconds: float = 3.0) -> Figures:
     return {f"refused bindings in {seconds:g} s": count}
 
 
-async def singles(bench: GroupBench, count: int = 500, rounds: int = 7) -> Figures:
+async def singles(bench: GroupBench, count: int = 500, rounds: int = 40) -> Figures:
     """Single pods arrive, in turns with and without an older gang of 64 that has room for 8."""
     await bench.create(_device_node(f"n{i}", int(i < 8)) for i in range(100))
     rates: dict[bool, list[float]] = {False: [], True: []}
@@ -167,10 +168,12 @@ async def singles(bench: GroupBench, count: int = 500, rounds: int = 7) -> Figur
         await bench.delete(gang)
         await bench.delete(pods)
     alone, behind = statistics.median(rates[False]), statistics.median(rates[True])
+    lost, error = rate_lost(rates[False], rates[True])
     return {
         f"{count} single pods, pods/s": alone,
         "the same behind an unfit gang": behind,
-        "rate lost, %": 100 * (1 - behind / alone),
+        "rate lost, %": lost,
+        "its standard error": error,
     }
 
 

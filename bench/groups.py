@@ -5,7 +5,7 @@
 
 `berth` and `kube-scheduler` get the built-in PodGroups. `berth-crd` and `scheduler-plugins` get the custom resource.
 The last one is built on first use. All have default arguments and no limit on requests. Each measurement has a new
-control plane. A whole run takes about half an hour, and needs an idle machine.
+control plane. A whole run takes about 45 minutes, and needs an idle machine.
 
 In the table, `inf` means that a scheduler did not finish, and `nan` that it has no such metric.
 A rate of 0 means that at least one pod stayed pending.

@@ -14,7 +14,7 @@ import sys
 import aiohttp
 from bench import workload as workloads
 from bench.drain import Measurement, MeasurementError, Target, measure
-from bench.run import BERTH_COMMAND, built_assets, filled_in, report, row, scheduler_configuration
+from bench.run import BERTH_COMMAND, built_assets, filled_in, rate_lost, report, row, scheduler_configuration
 from e2e.controlplane import build
 from testkit.servers.controlplane import ControlPlane, free_ports
 
@@ -64,6 +64,8 @@ def main() -> None:
                 rounds[name].append(asyncio.run(measured(plane, workload, is_on=name == "on")))
                 print(f"round {number + 1}, {row(name, dataclasses.asdict(rounds[name][-1]))}", file=sys.stderr)
     print(report(rounds))
+    lost, error = rate_lost(*([each.pods_per_s for each in rounds[name]] for name in ("off", "on")))
+    print(f"rate lost: {lost:.1f} %, standard error {error:.1f}")
 
 
 if __name__ == "__main__":
