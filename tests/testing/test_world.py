@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 import pytest
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 
 from berth.config.faults import ConfigError
 from berth.testing import ApiCall, a_node, a_pod, a_world, an_object
@@ -132,6 +133,13 @@ def test_the_default_plugins_can_write() -> None:
     world = a_world(a_node(), late, claim, pod, plugins=[Claims])
     (written,) = world.plugin(Claims).claims
     assert written.metadata.annotations == {"volume.kubernetes.io/selected-node": "n1"}
+
+
+def test_a_claim_with_parameters_for_its_driver_is_allocated() -> None:
+    claim = a_device_claim("c")
+    claim["spec"]["devices"]["config"] = [{"opaque": {"driver": "a.b", "parameters": {"shared": True}}}]
+    world = a_world(a_node(), a_device_class(), a_slice("n1", "gpu-0"), claim)
+    assert world.place(a_pod_with("p", "c")).node == "n1"
 
 
 def test_a_manifest_keeps_the_fields_that_the_scheduler_does_not_read() -> None:

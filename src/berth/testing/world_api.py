@@ -15,7 +15,7 @@ from berth.kube.transport import MERGE_PATCH
 from berth.scheduling.core_events import Answered, WriteResult
 from berth.scheduling.instructions import BindPod, CreateObject, DeletePod, PatchObject, PatchPodStatus, Write
 from berth.v1 import ApiError
-from berth.worlds.core_link import with_status_patch
+from berth.worlds.core_link import decoded, with_status_patch
 from berth.worlds.world_server import plural_of
 
 AnyObject = Pod | Node | Mapping[str, Any]
@@ -44,9 +44,13 @@ class ObjectKey(NamedTuple):
     name: str
 
 
+def _as_json(value: Any) -> JsonObject:
+    return msgspec.json.decode(msgspec.json.encode(value), type=JsonObject)
+
+
 def manifest_of(obj: AnyObject) -> JsonObject:
     """A deep copy of *obj* as JSON values."""
-    manifest: JsonObject = msgspec.json.decode(msgspec.json.encode(obj))
+    manifest = _as_json(obj)
     if isinstance(obj, Pod | Node):
         manifest |= {"apiVersion": "v1", "kind": type(obj).__name__}
         manifest.pop("raw", None)
@@ -123,9 +127,9 @@ class ObjectStore:
                 meta = request.object.metadata if isinstance(request, CreateObject) else request.metadata
                 key = ObjectKey(request.kind.group_version, request.kind.plural, meta.namespace, meta.name)
                 if isinstance(request, CreateObject):
-                    return msgspec.convert(self.create(key, msgspec.to_builtins(request.object)), request.kind.type)
+                    return decoded(self.create(key, _as_json(request.object)), request.kind.type)
                 if isinstance(request, PatchObject):
-                    return msgspec.convert(self.patch(key, msgspec.to_builtins(request.patch)), request.kind.type)
+                    return decoded(self.patch(key, _as_json(request.patch)), request.kind.type)
                 self.delete(key)
         return None
 

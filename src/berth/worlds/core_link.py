@@ -57,11 +57,11 @@ class WorldInformers:
 
 
 def decoded(obj: JsonObject, struct: Any) -> Any:
-    """Go writes null for some empty lists. Raises `ValidationError`."""
+    """Raises `ValidationError`."""
     try:
         return msgspec.convert(obj, struct)
-    except msgspec.ValidationError:
-        return msgspec.convert(without_nulls(obj), struct)
+    except msgspec.ValidationError:  # Go writes null for some empty lists, and a driver's parameters stay JSON text
+        return msgspec.json.decode(encode(without_nulls(obj)), type=struct)
 
 
 def _is_watched(kind: Kind[Any], obj: JsonObject) -> bool:
