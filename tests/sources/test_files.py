@@ -97,3 +97,12 @@ def test_an_error_names_place_rule_and_value(text: str, error: str, tmp_path: Pa
     (tmp_path / "a.yaml").write_text(text)
     with pytest.raises(InputError, match=rf"a\.yaml:{error}"):
         ClusterWorld(read_files([tmp_path / "a.yaml"]), world_config((), {}, None, None, {}))
+
+
+def test_a_small_archive_cannot_fill_the_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("berth.sources.files._MAX_UNPACKED_MIB", 1)
+    (tmp_path / "a.gz").write_bytes(gzip.compress(TEXT.encode().ljust(2**20)))
+    assert read_files([tmp_path / "a.gz"]).objects == PODS
+    (tmp_path / "a.gz").write_bytes(gzip.compress(TEXT.encode().ljust(2**20 + 1)))
+    with pytest.raises(InputError, match=r"a\.gz: unpacks to more than 1 MiB"):
+        read_files([tmp_path / "a.gz"])

@@ -28,7 +28,7 @@ def parse_document(text: str, faults: list[Fault]) -> Any:
         repeated: list[str] = []
         try:
             value = _parse_json(text, repeated)
-        except ValueError:
+        except (ValueError, RecursionError):
             pass  # a YAML flow mapping also starts with a brace
         else:
             if repeated:
@@ -75,6 +75,8 @@ def _build(text: str, builder: _Builder) -> Any:
         raise ConfigError([other("", f"yaml: {place}{said}")]) from error
     except yaml.YAMLError as error:
         raise ConfigError([other("", f"yaml: {' '.join(str(error).split())}")]) from error
+    except RecursionError:
+        raise ConfigError([other("", "yaml: values are nested too deep")]) from None
     except ValueError as error:  # a number without digits, such as 0x_
         raise ConfigError([other("", str(error))]) from error
 

@@ -127,7 +127,7 @@ def read_kubeconfig(*paths: str, context_name: str = "") -> CurrentContext:
 
 def _parsed(path: str) -> dict[str, Any]:
     try:
-        config = yaml.load(Path(path).read_bytes(), _Loader)  # noqa: S506 - one of the safe loaders
+        config = without_nulls(yaml.load(Path(path).read_bytes(), _Loader))  # noqa: S506 - one of the safe loaders
     except OSError as error:
         raise CredentialsError(error.strerror or str(error)) from error
     except yaml.MarkedYAMLError as error:
@@ -135,7 +135,8 @@ def _parsed(path: str) -> dict[str, Any]:
         raise CredentialsError(f"not valid YAML{place}") from None
     except yaml.YAMLError:
         raise CredentialsError("not valid YAML") from None
-    config = without_nulls(config)
+    except RecursionError:
+        raise CredentialsError("values are nested too deep") from None
     if not isinstance(config, dict):
         raise CredentialsError("holds no configuration")
     return config

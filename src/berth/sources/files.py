@@ -1,6 +1,7 @@
 """Reads files, folders and the standard input, and joins sources."""
 
 import gzip
+import io
 import sys
 import zlib
 from collections.abc import Iterator, Sequence
@@ -20,6 +21,7 @@ from berth.worlds.world_server import ROLLED_OUT
 
 _SUFFIXES: Final = (".yaml", ".yml", ".json")
 _GZIP: Final = b"\x1f\x8b"
+_MAX_UNPACKED_MIB: Final = 1024
 
 
 def read_files(names: Sequence[str | Path], namespace: str = "default", at: str = "") -> Snapshot:
@@ -75,8 +77,15 @@ def _read_folder(folder: Path, reader: ManifestReader) -> None:
 
 
 def _unpacked(data: bytes, name: str) -> bytes:
+    if not data.startswith(_GZIP):
+        return data
     try:
-        return gzip.decompress(data) if data.startswith(_GZIP) else data
+        with gzip.open(io.BytesIO(data)) as file:
+            if file.seek((_MAX_UNPACKED_MIB << 20) + 1) > _MAX_UNPACKED_MIB << 20:  # counts, and keeps nothing
+                raise InputError(
+                    f"{name}: unpacks to more than {_MAX_UNPACKED_MIB} MiB; if you trust it, unpack it first"
+                )
+        return gzip.decompress(data)
     except (OSError, EOFError, zlib.error) as error:
         raise InputError(f"{name}: damaged gzip data: {error}") from error
 

@@ -13,6 +13,7 @@ from berth.cluster import group_kinds, kinds
 from berth.cluster.objects import Kind
 from berth.kube.discovery import server_version
 from berth.kube.errors import ForbiddenError, NotFoundError
+from berth.kube.json_repair import repaired
 from berth.kube.session import Api
 from berth.sources.manifests import trimmed
 from berth.worlds.snapshot import InputError, Snapshot
@@ -68,7 +69,7 @@ async def _list(session: Api, kind: Kind[Any], turns: asyncio.Semaphore) -> list
         while True:
             body = await session.request("GET", f"{kind.path}?{urlencode(query)}")
             try:
-                page = msgspec.json.decode(body.decode(errors="replace"), type=JsonObject)
+                page = msgspec.json.decode(repaired(body).decode(errors="replace"), type=JsonObject)
             except msgspec.MsgspecError as error:
                 raise InputError(f"GET {kind.path}: want a list in JSON: {error}") from error
             head = {"apiVersion": kind.group_version, "kind": page.get("kind", "").removesuffix("List")}

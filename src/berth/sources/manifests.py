@@ -14,6 +14,7 @@ from berth.api.json_objects import JsonObject, section, without
 from berth.apiserver.kinds.catalogue import MINORS, built_in
 from berth.apiserver.kinds.yaml_values import YamlReader
 from berth.config.types import KIND
+from berth.kube.json_repair import repaired
 from berth.worlds.snapshot import InputError, title_of
 
 _BUILT_IN: Final = {(each.group, each.kind): each for each in built_in(MINORS[-1], pod_groups=True)}
@@ -142,8 +143,8 @@ def _text(data: bytes, name: str) -> str:
 def _documents(text: str, name: str) -> Iterator[tuple[int, Any, Mapping[int, int]]]:
     """The line and the value of each document, and `YamlReader.lines`."""
     if re.match(r'\s*[{\[]\s*["{]', text):
-        with suppress(ValueError, RecursionError):  # YAML may begin like this too, and its parser names the line
-            yield from [(line, value, {}) for line, value in _json_documents(text)]
+        with suppress(ValueError):  # YAML may begin like this too, and its parser names the line
+            yield from [(line, value, {}) for line, value in _json_documents(repaired(text.encode()).decode())]
             return
     try:
         reader = YamlReader(text)

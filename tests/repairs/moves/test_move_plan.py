@@ -25,7 +25,7 @@ def test_a_written_plan_is_read_back(output: str) -> None:
 BAD = {
     "got `null`": b"",
     "invalid start byte": b"\x80",
-    "recursion": b"- " * 5000,
+    "line 1: nested deeper than 10 levels": b"- " * 5000,
     "at most 1048576 bytes": b" " * (2**20 + 1),
     "line 1: anchors and tags": b"a: &a [*a]",
     "line 2: anchors and tags": b"\n!!python/name:os.system x",

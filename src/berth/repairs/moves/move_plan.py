@@ -16,6 +16,7 @@ HOLD_KEY: Final = "berth/held-for"
 MAX_PODS: Final = 1000
 MAX_PLAN_BYTES: Final = 2**20
 _MAX_TAINT_VALUE: Final = 63
+_DEEPEST: Final = 10
 
 _Name = Annotated[str, msgspec.Meta(pattern=r"\A[a-z0-9]([-.a-z0-9]*[a-z0-9])?\Z", max_length=253)]
 
@@ -78,7 +79,7 @@ def parse_plan(data: bytes, place: str) -> MovePlan:
         raise InputError(f"{place}: want a plan of at most {MAX_PLAN_BYTES} bytes, got more")
     try:
         plan = msgspec.convert(_PlainLoader(data).get_single_data(), MovePlan)
-    except (yaml.YAMLError, msgspec.ValidationError, ValueError, RecursionError) as error:
+    except (yaml.YAMLError, msgspec.ValidationError, ValueError) as error:
         raise InputError(f"{place}: want a plan from berth simulate --make-room: {error}") from error
     name, times = Counter((*plan.nodes, *(each.key for each in (*plan.pods, *plan.moves)))).most_common(1)[0]
     if times > 1:
@@ -94,8 +95,15 @@ def parse_plan(data: bytes, place: str) -> MovePlan:
 class _PlainLoader(yaml.SafeLoader):
     """Aliases could make a small file huge."""
 
+    _depth = 0
+
     def compose_node(self, parent: Any, index: Any) -> Any:
         event = self.peek_event()  # type: ignore[no-untyped-call]  # the stubs lack its types
         if event.anchor or event.tag:
             raise yaml.YAMLError(f"line {event.start_mark.line + 1}: anchors and tags are not allowed")
-        return super().compose_node(parent, index)
+        if self._depth > _DEEPEST:
+            raise yaml.YAMLError(f"line {event.start_mark.line + 1}: nested deeper than {_DEEPEST} levels")
+        self._depth += 1
+        node = super().compose_node(parent, index)
+        self._depth -= 1
+        return node
