@@ -4,18 +4,21 @@ import gc
 import logging
 import time
 
+import msgspec
 from bench.devices import devices
+from msgspec.structs import replace
 from testkit.builders import storage
 from testkit.builders.config import a_document, decoded
 from testkit.builders.devices import DRIVER, a_device_claim, a_device_class, a_pod_with, a_slice, an_exact
 from testkit.drivers.extender_world import ExtenderWorld
 
-from berth.api.pod import Pod
+from berth.api.pod import Pod, Volume
 from berth.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.scheduling.core_events import ScheduleOne
 from berth.scheduling.observer import Observer
 
 NODES = 5000
+VOLUMES_PER_NODE = 10
 CLAIMS = {
     "first selector": [an_exact(cel=[f'device.attributes["{DRIVER}"].a1 == 1'])],
     "new selector": [an_exact(cel=[f'device.attributes["{DRIVER}"].serial == "n77-7"'])],
@@ -48,15 +51,30 @@ def main() -> None:
     for number, (case, requests) in enumerate(CLAIMS.items()):
         world.put(RESOURCE_CLAIM, a_device_claim(f"c{number}", *requests))
         measure(world, case, a_pod_with(f"c{number}", name=f"c{number}"))
-    for name in ("own", *world.nodes):
-        claim = storage.a_claim(name, volume=name)
-        storage.with_objects(world.cluster, claim, storage.a_volume(name, claimed_by=claim, driver="d"))
+    measure_volumes(world)
+
+
+def add_claim(world: ExtenderWorld, name: str, mode: str = "ReadWriteOnce") -> Volume:
+    claim = storage.a_claim(name, volume=name)
+    claim = replace(claim, spec=replace(claim.spec, access_modes=(mode,)))
+    storage.with_objects(world.cluster, claim, storage.a_volume(name, claimed_by=claim, driver="d"))
+    return storage.claim(name)
+
+
+def measure_volumes(world: ExtenderWorld) -> None:
+    """All nodes are at their limit of volumes, with pods of 500 StatefulSets."""
     for name in world.nodes:
-        storage.with_objects(world.cluster, storage.a_csi_node(name, {"d": 1}))
-        world.add(storage.a_pod_with(storage.claim(name), name=name, on=name))
-    for number in range(1, 4):
-        pod = storage.a_pod_with(storage.claim("own"), name=f"v{number}", priority=9)
-        measure(world, f"preemption for a volume {number}", pod)
+        storage.with_objects(world.cluster, storage.a_csi_node(name, {"d": VOLUMES_PER_NODE}))
+    for number, node in enumerate(list(world.nodes) * VOLUMES_PER_NODE):
+        name = f"s{number}"
+        labels = {"app": f"a{number % 500}", "statefulset.kubernetes.io/pod-name": name}
+        volume = add_claim(world, name, "ReadWriteOnce" if number else "ReadWriteOncePod")
+        world.add(storage.a_pod_with(volume, name=name, on=node, labels=labels, cpu="1m", memory="1Mi"))
+    own, disk = add_claim(world, "own"), msgspec.convert({"name": "disk", "iscsi": {"iqn": "one"}}, Volume)
+    cases = {"first": [own], "a claim": [own], "also a disk": [own, disk], "claim in use": [storage.claim("s0")]}
+    for number, (case, volumes) in enumerate(cases.items()):
+        pod = storage.a_pod_with(*volumes, name=f"v{number}", priority=9, cpu="1m", memory="1Mi")
+        measure(world, f"preemption, {case}", pod)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ from testkit.builders.objects import a_cluster
 from testkit.builders.storage import a_pod_with, claim
 
 from berth.cluster.columns import Amounts, Rows
-from berth.cluster.node_view import MovablePods, WhatIf
+from berth.cluster.node_view import MovablePods, VolumeLinks, WhatIf
 from berth.cluster.pods import PodInfo
 
 ROWS = [2, 5, 6]
@@ -31,8 +31,13 @@ def test_sums_follow_the_moves(specs: list[tuple[int, set[str], bool]], moves: l
     def volumes(rows: Rows, among: set[int] = real) -> Amounts:
         return np.array([len({each.name for pod in on(row, among) for each in pod.volumes}) for row in rows.tolist()])
 
-    def uses(pod: PodInfo, row: int) -> list[tuple[str, int]]:
-        return [(each.name, sum(each in other.volumes for other in on(row, real))) for each in pod.volumes]
+    def links(_: WhatIf) -> VolumeLinks:
+        found = [
+            (i, 1000 * node + ord(name), sum(claim(name) in other.volumes for other in on(ROWS[node], real)))
+            for i, (node, names, _) in enumerate(specs)
+            for name in names
+        ]
+        return VolumeLinks(*np.array(found[::-1], dtype=np.intp).reshape(-1, 3).T)
 
     nodes = np.array([spec[0] for spec in specs])
     what_if, present = WhatIf(np.array(ROWS), MovablePods(nodes, np.arange(6), pods, pods.__getitem__)), set(real)
@@ -43,5 +48,5 @@ def test_sums_follow_the_moves(specs: list[tuple[int, set[str], bool]], moves: l
             view = what_if.at(np.array([2, 1, 0])).at(np.array([0, 2]))
             assert view.rows.tolist() == [6, 2]
             assert np.array_equal(view.total("a", mounts, lambda pod: len(pod.volumes)), mounts(view.rows, present))
-            assert np.array_equal(view.num_volumes("b", volumes, uses), volumes(view.rows, present))
+            assert np.array_equal(view.num_volumes("b", volumes, links), volumes(view.rows, present))
             assert set(view.pods(0, on(6, real))) == set(on(6, present))

@@ -105,6 +105,15 @@ class Selector(msgspec.Struct, frozen=True):
         """True if the selector has no condition and so matches everything."""
         return self.requirements == ()
 
+    @property
+    def ignores_index(self) -> bool:
+        return not any(each.key in INDEX_LABELS for each in self.requirements or ())
+
+
+INDEX_LABELS: Final = frozenset(
+    ("statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index", "batch.kubernetes.io/job-completion-index")
+)
+"""The labels that differ between the pods of one StatefulSet or Job."""
 
 NOTHING: Final = Selector(None)
 EVERYTHING: Final = Selector(())

@@ -5,8 +5,9 @@ same code then serves scheduling, nominated pods and preemption. A what-if holds
 not touch the node table. Its nodes are independent: a pod that leaves one node is still there for all other nodes.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 import numpy as np
@@ -17,10 +18,24 @@ from berth.cluster.pods import PodInfo
 T = TypeVar("T")
 
 Weigh = Callable[[PodInfo], int]
-"""A pod's share in a number. It is called once per class of pods, so it may read only what such pods have in common."""
+"""A pod's share in a number. It is called once per class of pods, so it may read only what such pods have in common.
 
-Uses = Callable[[PodInfo, int], Iterable[tuple[Hashable, int]]]
-"""(pod, row) -> the volumes that the pod uses, each with the number of its real users on that row."""
+With *by_family*, it is called once per family. It must then read neither claims nor `INDEX_LABELS`.
+"""
+
+
+class VolumeLinks(NamedTuple):
+    """One entry for each volume of each movable pod.
+
+    Attributes:
+        pods: the index of the pod.
+        mounts: a small number that stands for this volume on this node.
+        users: the number of real users of that mount.
+    """
+
+    pods: Indices
+    mounts: Indices
+    users: Amounts
 
 
 class NodeView:
@@ -40,24 +55,28 @@ class NodeView:
         """A view of some of these nodes."""
         return NodeView(self.rows[indices])
 
-    def total(self, key: Hashable, count: Callable[[Rows], Amounts], weigh: Weigh) -> Amounts:
+    def total(
+        self, key: Hashable, count: Callable[[Rows], Amounts], weigh: Weigh, *, by_family: bool = False
+    ) -> Amounts:
         """A sum over the pods of each node. *count* returns the real sums in a new array."""
-        del key, weigh
+        del key, weigh, by_family
         return count(self.rows)
 
-    def change(self, key: Hashable, weigh: Weigh) -> Amounts | None:
+    def change(self, key: Hashable, weigh: Weigh, *, by_family: bool = False) -> Amounts | None:
         """The weight of the added pods minus that of the removed pods. None if this is no what-if."""
-        del key, weigh
+        del key, weigh, by_family
         return None
 
-    def num_volumes(self, key: Hashable, count: Callable[[Rows], Amounts], uses: Uses) -> Amounts:
+    def num_volumes(
+        self, key: Hashable, count: Callable[[Rows], Amounts], links: "Callable[[WhatIf], VolumeLinks]"
+    ) -> Amounts:
         """Like `total`, for volumes. A volume counts once, however many pods share it."""
-        del key, uses
+        del key, links
         return count(self.rows)
 
-    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T]) -> T:
+    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
         """The result of *make* for one sample of each class of pods that may be added or removed."""
-        del key
+        del key, by_family
         return make(())
 
     def movable_on(self, index: int) -> list[tuple[int, PodInfo]]:
@@ -75,6 +94,26 @@ class NodeView:
         return real
 
 
+class LazySamples(Sequence[PodInfo]):
+    """Most what-ifs read only families, and a list of 50,000 pods takes 10 ms to make and to drop."""
+
+    def __init__(self, count: int, make: Callable[[], Iterable[PodInfo]]) -> None:
+        self._count, self._make = count, make
+
+    def __len__(self) -> int:
+        return self._count
+
+    def __getitem__(self, index: Any) -> Any:
+        return self._pods[index]
+
+    def __iter__(self) -> Iterator[PodInfo]:
+        return iter(self._pods)
+
+    @cached_property
+    def _pods(self) -> list[PodInfo]:
+        return list(self._make())
+
+
 class MovablePods(msgspec.Struct, frozen=True, eq=False):
     """Pods that a what-if may add or remove, each on one node.
 
@@ -83,22 +122,44 @@ class MovablePods(msgspec.Struct, frozen=True, eq=False):
         classes: shape (pods,): the class of each pod, as an index into ``samples``.
         samples: one pod of each class.
         pod: returns a pod by its index.
+        families: like ``classes`` and ``samples``, for families. None if each class is a family.
+        serials: shape (pods,): see `VolumeUse.serial`. The volumes of a pod without one take longer to find.
     """
 
     nodes: Indices
     classes: Indices
     samples: Sequence[PodInfo]
     pod: Callable[[int], PodInfo]
+    families: tuple[Indices, Sequence[PodInfo]] | None = None
+    serials: Amounts | None = None
 
     def __len__(self) -> int:
         return len(self.nodes)
 
     def __add__(self, other: "MovablePods") -> "MovablePods":
+        coarse = self.by_family() + other.by_family() if self.families or other.families else None
         return MovablePods(
             np.concatenate((self.nodes, other.nodes)),
             np.concatenate((self.classes, other.classes + len(self.samples))),
-            (*self.samples, *other.samples),
+            LazySamples(len(self.samples) + len(other.samples), lambda: (*self.samples, *other.samples)),
             lambda index: self.pod(index) if index < len(self) else other.pod(index - len(self)),
+            None if coarse is None else (coarse.classes, coarse.samples),
+            None if self.serials is None else np.concatenate((self.serials, np.zeros(len(other), dtype=np.int64))),
+        )
+
+    def by_family(self) -> "MovablePods":
+        """The same pods, with families in place of classes."""
+        return MovablePods(self.nodes, *self.families, self.pod) if self.families else self
+
+    def take(self, indices: Indices) -> "MovablePods":
+        families = self.families and (self.families[0][indices], self.families[1])
+        return MovablePods(
+            self.nodes[indices],
+            self.classes[indices],
+            self.samples,
+            lambda i: self.pod(indices.item(i)),
+            families,
+            None if self.serials is None else self.serials[indices],
         )
 
     def by_node(self) -> tuple[Indices, Indices]:
@@ -106,9 +167,10 @@ class MovablePods(msgspec.Struct, frozen=True, eq=False):
         order = np.argsort(self.nodes, kind="stable")
         return order, self.nodes[order]
 
-    def weights(self, weigh: Weigh) -> Amounts:
+    def weights(self, weigh: Weigh, *, by_family: bool = False) -> Amounts:
         """int64, shape (pods,)."""
-        return np.fromiter(map(weigh, self.samples), dtype=np.int64, count=len(self.samples))[self.classes]
+        pods = self.by_family() if by_family else self
+        return np.fromiter(map(weigh, pods.samples), dtype=np.int64, count=len(pods.samples))[pods.classes]
 
 
 class WhatIf:
@@ -142,37 +204,35 @@ class WhatIf:
         value: T = self._cache[key]
         return value
 
-    def track_total(self, sums: Amounts, weigh: Weigh) -> Amounts:
+    def track_total(self, sums: Amounts, weigh: Weigh, *, by_family: bool = False) -> Amounts:
         """Apply all past and future moves to *sums*."""
-        nodes, weights = self.pods.nodes, self.pods.weights(weigh)
+        nodes, weights = self.pods.nodes, self.pods.weights(weigh, by_family=by_family)
         if np.count_nonzero(weights):
             np.add.at(sums, nodes, weights * self.signs)
             self._updates.append(lambda pods, sign: np.add.at(sums, nodes[pods], sign * weights[pods]))
         return sums
 
-    def track_volumes(self, sums: Amounts, uses: Uses) -> Amounts:
+    def track_volumes(self, sums: Amounts, links: VolumeLinks) -> Amounts:
         """Like `track_total`. A sum changes when a volume gets its first user on the node, or loses its last one."""
-        volumes: dict[tuple[int, int, Hashable], int] = {}
-        links: list[int] = []
-        pods = self.pods
-        has_volumes = self.cached(WhatIf, lambda: pods.weights(lambda pod: len(pod.volumes)) > 0)
-        # A removed pod is really on its node. If the real sum is 0 there, the pod has no share in it.
-        sharing = np.flatnonzero(has_volumes & ((self.signs >= 0) | (sums[pods.nodes] > 0)))
-        for pod, node in zip(sharing.tolist(), pods.nodes[sharing].tolist(), strict=True):
-            for volume, real_users in uses(pods.pod(pod), self.rows.item(node)):
-                links += pod, volumes.setdefault((node, real_users, volume), len(volumes))
-        if not links:
+        if not len(links.pods):
             return sums
-        pod_of_link, volume_of_link = np.array(links).reshape(-1, 2).T
-        nodes, users = np.array([each[0] for each in volumes]), np.array([each[1] for each in volumes])
-        others = sums - np.bincount(nodes[users > 0], minlength=len(sums))
+        order, sizes = np.argsort(links.pods, kind="stable"), np.bincount(links.pods, minlength=len(self.pods))
+        ends, nodes, mounts = np.cumsum(sizes), self.pods.nodes[links.pods[order]], links.mounts[order]
+        users, last_link = np.empty((2, mounts.max() + 1), dtype=np.int64)
+        users[links.mounts] = links.users
 
-        def recount(*_move: object) -> None:
-            in_use = users + np.bincount(volume_of_link, weights=self.signs[pod_of_link]) > 0
-            sums[:] = others + np.bincount(nodes[in_use], minlength=len(sums))
+        def update(pods: Indices, sign: int) -> None:
+            counts = sizes[pods]
+            moved = np.repeat(ends[pods] - np.cumsum(counts), counts) + np.arange(counts.sum())
+            touched = mounts[moved]
+            was_used = users[touched] > 0
+            np.add.at(users, touched, sign)
+            last_link[touched] = moved  # if several of the pods share a mount, only one of them changes the sum
+            np.add.at(sums, nodes[moved[(was_used != (users[touched] > 0)) & (last_link[touched] == moved)]], sign)
 
-        recount()
-        self._updates.append(recount)
+        for sign in (1, -1):
+            update(np.flatnonzero(self.signs == sign), sign)
+        self._updates.append(update)
         return sums
 
 
@@ -187,19 +247,26 @@ class _WhatIfView(NodeView):
     def at(self, indices: Indices) -> NodeView:
         return _WhatIfView(self._what_if, self._indices[indices])
 
-    def total(self, key: Hashable, count: Callable[[Rows], Amounts], weigh: Weigh) -> Amounts:
+    def total(
+        self, key: Hashable, count: Callable[[Rows], Amounts], weigh: Weigh, *, by_family: bool = False
+    ) -> Amounts:
         what_if = self._what_if
-        return what_if.cached(key, lambda: what_if.track_total(count(what_if.rows), weigh))[self._indices]
+        return what_if.cached(key, lambda: what_if.track_total(count(what_if.rows), weigh, by_family=by_family))[
+            self._indices
+        ]
 
-    def change(self, key: Hashable, weigh: Weigh) -> Amounts:
-        return self.total(key, lambda rows: np.zeros(len(rows), dtype=np.int64), weigh)
+    def change(self, key: Hashable, weigh: Weigh, *, by_family: bool = False) -> Amounts:
+        return self.total(key, lambda rows: np.zeros(len(rows), dtype=np.int64), weigh, by_family=by_family)
 
-    def num_volumes(self, key: Hashable, count: Callable[[Rows], Amounts], uses: Uses) -> Amounts:
+    def num_volumes(
+        self, key: Hashable, count: Callable[[Rows], Amounts], links: "Callable[[WhatIf], VolumeLinks]"
+    ) -> Amounts:
         what_if = self._what_if
-        return what_if.cached(key, lambda: what_if.track_volumes(count(what_if.rows), uses))[self._indices]
+        return what_if.cached(key, lambda: what_if.track_volumes(count(what_if.rows), links(what_if)))[self._indices]
 
-    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T]) -> T:
-        return self._what_if.cached(key, lambda: make(self._what_if.pods.samples))
+    def from_movable(self, key: Hashable, make: Callable[[Sequence[PodInfo]], T], *, by_family: bool = False) -> T:
+        pods = self._what_if.pods
+        return self._what_if.cached(key, lambda: make((pods.by_family() if by_family else pods).samples))
 
     def movable_on(self, index: int) -> list[tuple[int, PodInfo]]:
         movable, node = self._what_if.pods, self._indices.item(index)

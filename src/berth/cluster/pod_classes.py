@@ -1,12 +1,16 @@
 """Equivalence classes of pods. A rule is evaluated once per class, not once per pod."""
 
-from collections.abc import Hashable
+from array import array
+from collections.abc import Callable, Hashable, Sequence
+from itertools import compress
+from operator import attrgetter
 from typing import Final
 
 import numpy as np
 
 from berth.api.pod import Pod
 from berth.cluster.columns import Indices
+from berth.cluster.node_view import LazySamples
 from berth.cluster.pods import PodInfo
 
 _NO_POD: Final = PodInfo(Pod())
@@ -21,11 +25,15 @@ class PodClasses:
         samples: a pod of each class, by number; an empty pod for unused numbers.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, key_of: Callable[[PodInfo], Hashable] = attrgetter("class_key")) -> None:
+        self._key_of = key_of
         self.samples: list[PodInfo] = []
         self._numbers: dict[Hashable, int] = {}
         self._sizes: list[int] = []  # number of pods of each class
         self._free: list[int] = []
+
+    def __len__(self) -> int:
+        return len(self._numbers)
 
     def number(self, pod: PodInfo) -> int:
         """The class of *pod*, which is counted until `release` is called.
@@ -33,10 +41,10 @@ class PodClasses:
         Raises:
             QuantityError: an amount is no quantity.
         """
-        number = self._numbers.get(pod.class_key)
+        number = self._numbers.get(key := self._key_of(pod))
         if number is None:
-            number = self._numbers[pod.class_key] = self._new_number()
-            self.samples[number] = pod
+            number = self._numbers[key] = self._new_number()
+            self._begin(number, pod)
         self._sizes[number] += 1
         return number
 
@@ -44,15 +52,25 @@ class PodClasses:
         """Count one pod of this class less."""
         self._sizes[number] -= 1
         if not self._sizes[number]:
-            del self._numbers[self.samples[number].class_key]
-            self.samples[number] = _NO_POD
-            self._free.append(number)
+            self._end(number)
 
-    def compact(self, numbers: Indices) -> tuple[Indices, list[PodInfo]]:
-        """Renumber the classes in *numbers* without gaps. Returns the new numbers, and a sample for each."""
+    def compact(self, numbers: Indices, *, lazy: bool = False) -> tuple[Indices, Sequence[PodInfo]]:
+        """Renumber the classes in *numbers* without gaps. Returns the new numbers, and a sample for each.
+
+        If *lazy*, the samples are valid only until a class is released.
+        """
         used = np.zeros(len(self.samples), dtype=np.bool_)
         used[numbers] = True
-        return (np.cumsum(used) - 1)[numbers], [self.samples[number] for number in np.flatnonzero(used).tolist()]
+        samples = compress(self.samples, used.tobytes())
+        return (np.cumsum(used) - 1)[numbers], LazySamples(int(used.sum()), lambda: samples) if lazy else list(samples)
+
+    def _begin(self, number: int, pod: PodInfo) -> None:
+        self.samples[number] = pod
+
+    def _end(self, number: int) -> None:
+        del self._numbers[self._key_of(self.samples[number])]
+        self.samples[number] = _NO_POD
+        self._free.append(number)
 
     def _new_number(self) -> int:
         if self._free:
@@ -60,3 +78,27 @@ class PodClasses:
         self.samples.append(_NO_POD)
         self._sizes.append(0)
         return len(self.samples) - 1
+
+
+class PodClassesInFamilies(PodClasses):
+    """Each pod of a StatefulSet is a class of its own. Most rules need only one of them, so they share a family."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._families, self._family_of = PodClasses(PodInfo.family_key), array("q")
+
+    def families(self, numbers: Indices) -> tuple[Indices, Sequence[PodInfo]] | None:
+        """Like `compact`, for the families of these classes. None if each class is a family."""
+        if len(self._families) == len(self):
+            return None
+        return self._families.compact(np.frombuffer(self._family_of, dtype=np.int64)[numbers])
+
+    def _begin(self, number: int, pod: PodInfo) -> None:
+        super()._begin(number, pod)
+        if number == len(self._family_of):
+            self._family_of.append(0)
+        self._family_of[number] = self._families.number(pod)
+
+    def _end(self, number: int) -> None:
+        super()._end(number)
+        self._families.release(self._family_of[number])

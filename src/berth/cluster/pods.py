@@ -12,6 +12,7 @@ Caches compare pods in these ways:
     `label_set`      namespace, labels                                    counts of the pods that a selector matches
     `class_key`      `label_set`, deletion, resources, ports, affinity,   pods on nodes, in what-ifs
                      group, priority
+    `family_key`     the same, without claims and `INDEX_LABELS`          the same, for rules that read neither
     signature        the fields that the plugins of a profile read        cached filter results and scores
 
 The spec never includes node name and volumes: the volume of the service account has another name in each pod. A pod
@@ -49,7 +50,7 @@ from berth.api.requests import (
     non_zero_requests,
     pod_requests,
 )
-from berth.api.selectors import SelectorError
+from berth.api.selectors import INDEX_LABELS, SelectorError
 from berth.api.tolerations import Tolerations
 from berth.cluster.many_terms import MANY, ManyTerms
 
@@ -310,8 +311,21 @@ class PodInfo:
 
     @_Lazy
     def class_key(self) -> Hashable:
+        return self._key(self.label_set, self.uid if self.volumes else "")
+
+    def family_key(self) -> Hashable:
+        namespace, labels = self.label_set
+        if own := self.pod.metadata.labels.keys() & INDEX_LABELS:
+            labels -= {(key, self.pod.metadata.labels[key]) for key in own}
+        return self._key((namespace, labels), self.uid if self.has_disks else bool(self.volumes))
+
+    @property
+    def has_disks(self) -> bool:
+        """True if a storage volume is no claim."""
+        return any(each.persistent_volume_claim is None and each.ephemeral is None for each in self.volumes)
+
+    def _key(self, labels: LabelSet, volumes: Hashable) -> Hashable:
         terminating, taken = self.pod.metadata.deletion_timestamp is not None, tuple(self.taken.items())
-        own = self.uid if self.volumes else ""
         spec, terms = self.pod.spec, self.affinity_terms.carried
         group = spec.scheduling_group or spec.scheduler_name  # a label names a group only in some profiles
-        return self.label_set, terminating, taken, self.host_ports, terms, own, group, self.priority
+        return labels, terminating, taken, self.host_ports, terms, volumes, group, self.priority

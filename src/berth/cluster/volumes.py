@@ -56,6 +56,9 @@ class VolumeUse:
     def __init__(self) -> None:
         self._pods: dict[int, dict[PodUid, PodInfo]] = {}
         self._users: dict[str, dict[PodOnRow, bool]] = {}
+        self._serials: dict[tuple[int, PodUid], int] = {}
+        self._last_serial = 0
+        self.with_disks: dict[PodOnRow, PodInfo] = {}
         self.feed = Feed(lambda: (PodOnRow(row, uid) for row, pods in self._pods.items() for uid in pods))
 
     def rows(self) -> Mapping[int, Mapping[PodUid, PodInfo]]:
@@ -63,6 +66,10 @@ class VolumeUse:
 
     def pods(self, row: int) -> Mapping[PodUid, PodInfo]:
         return self._pods.get(row, _NO_PODS)
+
+    def serial(self, row: int, uid: PodUid) -> int:
+        """A number for this stay of the pod on the row, which is never used again. 0 if the pod is not in the index."""
+        return self._serials.get((row, uid), 0)
 
     def users(self, claim: str) -> Iterable[PodOnRow]:
         """The pods that use a claim, given as ``namespace/name``."""
@@ -75,6 +82,10 @@ class VolumeUse:
     def add(self, row: int, info: PodInfo) -> None:
         self._pods.setdefault(row, {})[info.uid] = info
         user = PodOnRow(row, info.uid)
+        self._last_serial += 1
+        self._serials[user] = row << 40 | self._last_serial  # pods in the order of rows are then quick to look up
+        if info.has_disks:
+            self.with_disks[user] = info
         for key, named in _claim_keys(info):
             users = self._users.setdefault(key, {})
             users[user] = users.get(user, False) or named
@@ -86,6 +97,8 @@ class VolumeUse:
         if not pods:
             del self._pods[row]
         user = PodOnRow(row, info.uid)
+        del self._serials[user]
+        self.with_disks.pop(user, None)
         for key, _ in _claim_keys(info):
             users = self._users.get(key)
             if users is not None:
@@ -101,7 +114,7 @@ class VolumeUse:
             if info.volumes:
                 fresh.add(row, info)
         faults = []
-        if _uids(self) != _uids(fresh):
+        if _uids(self) != _uids(fresh) or self.with_disks.keys() != fresh.with_disks.keys():
             faults.append("the pods with volumes are not those that are there")
         if self._users != fresh._users:
             faults.append("the users of claims are not those that are there")

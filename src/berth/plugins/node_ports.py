@@ -79,7 +79,10 @@ class NodePorts:
         del pod
         wanted = state.read(_WANTED)
         conflicts = nodes.total(
-            self, lambda rows: self._num_conflicts(wanted, rows), lambda other: len(wanted.conflicts(other.host_ports))
+            self,
+            lambda rows: self._num_conflicts(wanted, rows),
+            lambda other: len(wanted.conflicts(other.host_ports)),
+            by_family=True,
         )
         return (conflicts > 0).astype(np.int16)
 

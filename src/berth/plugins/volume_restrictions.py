@@ -78,7 +78,11 @@ class _Exclusive(msgspec.Struct, frozen=True):
 
     def shared_with(self, other: PodInfo) -> int:
         """The number of the claims that *other* names too."""
-        return sum(name in self.claims for name in _named_claims(other))
+        count = 0
+        for volume in other.volumes:  # preemption asks this of every pod, and a generator takes much longer
+            if (source := volume.persistent_volume_claim) and source.claim_name in self.claims:
+                count += 1
+        return count
 
 
 _STATE: Final = StateKey[_Exclusive]("PreFilterVolumeRestrictions", missing='cannot read "{}" from cycleState')
@@ -165,11 +169,16 @@ class VolumeRestrictions:
         del pod
         wanted = state.read(_STATE)
         claim_users = nodes.total(
-            (self, _CLAIM), lambda rows: np.full(len(rows), wanted.num_in_use), wanted.shared_with
+            (self, _CLAIM),
+            lambda rows: np.full(len(rows), wanted.num_in_use),
+            wanted.shared_with,
+            by_family=not wanted.claims,
         )
         codes = (claim_users > 0) * np.int16(_CLAIM)
         if wanted.disks.named:
-            disk_users = nodes.total((self, _DISK), partial(_num_conflicts, self._table, wanted), wanted.conflicts_with)
+            disk_users = nodes.total(
+                (self, _DISK), partial(_num_conflicts, self._table, wanted), wanted.conflicts_with, by_family=True
+            )
             codes[disk_users > 0] = _DISK
         return codes
 
@@ -180,8 +189,9 @@ class VolumeRestrictions:
 def _num_conflicts(table: NodeTable, wanted: _Exclusive, rows: Rows) -> Amounts:
     """int64, shape (len(rows),): the number of pods on each node with a conflicting disk."""
     counts = np.zeros(len(table.live), dtype=np.int64)
-    for row, pods in table.volumes.rows().items():
-        counts[row] = sum(map(wanted.conflicts_with, pods.values()))
+    for user, pod in table.volumes.with_disks.items():
+        if wanted.conflicts_with(pod):
+            counts[user.row] += 1
     return counts[rows]
 
 

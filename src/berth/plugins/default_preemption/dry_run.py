@@ -125,11 +125,11 @@ def covered_by(
     budgets: Iterable[PodDisruptionBudget], pods: MovablePods
 ) -> Iterator[tuple[PodDisruptionBudget, Indices]]:
     """Each budget that covers some of the *pods*, with these pods."""
-    namespaces = {sample.pod.metadata.namespace for sample in pods.samples}
+    namespaces = {sample.pod.metadata.namespace for sample in pods.by_family().samples}
     for budget in budgets:
         if budget.metadata.namespace not in namespaces:
             continue
-        covered = np.flatnonzero(pods.weights(partial(_covers, budget)))
+        covered = np.flatnonzero(pods.weights(partial(_covers, budget), by_family=budget.selector.ignores_index))
         if disrupted := budget.status.disrupted_pods:  # the budget has counted these already
             covered = covered[[pods.pod(index).pod.metadata.name not in disrupted for index in covered.tolist()]]
         if len(covered):

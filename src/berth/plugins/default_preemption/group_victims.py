@@ -191,7 +191,7 @@ class VictimSearch:
         node_ranks = self._ranks.min(axis=0).argsort(kind="stable").argsort()[pods.nodes]
         found: dict[object, Unit] = {}
         for index in indices.tolist():
-            pod, membership = pods.pod(index), units.memberships[pods.classes.item(index)]
+            pod, membership = pods.pod(index), units.memberships[pods.by_family().classes.item(index)]
             new = Unit(membership, ranked.starts_us.item(index), node_ranks.item(index))
             unit = found.setdefault(membership.whole or index, new)
             unit.pods.append(pod)

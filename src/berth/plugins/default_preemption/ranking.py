@@ -21,7 +21,7 @@ from berth.cluster.changelog import Mark
 from berth.cluster.columns import Amounts, Mask, Rows
 from berth.cluster.node_view import MovablePods
 from berth.cluster.nodes import NodeTable
-from berth.cluster.pod_classes import PodClasses
+from berth.cluster.pod_classes import PodClassesInFamilies
 from berth.cluster.pods import PodInfo
 from berth.framework.unfinished import Progress, Unfinished
 
@@ -60,10 +60,11 @@ class Ranking:
 
     def __init__(self, table: NodeTable) -> None:
         self._table = table
-        self.classes = PodClasses()
+        self.classes = PodClassesInFamilies()
         self._pods: list[tuple[PodInfo, ...]] = []
         self._priorities: Amounts = np.zeros((0, _FIRST_WIDTH), dtype=np.int64)
         self._starts_us: Amounts = np.zeros((0, _FIRST_WIDTH), dtype=np.int64)
+        self._serials: Amounts = np.zeros((0, _FIRST_WIDTH), dtype=np.int64)
         self._numbers: NDArray[np.intp] = np.zeros((0, _FIRST_WIDTH), dtype=np.intp)
         self._mark: Mark | None = None
         self._outdated: dict[int, None] = {}  # rows
@@ -77,8 +78,16 @@ class Ranking:
             included = np.flatnonzero([self._pods[row][rank].uid not in excluded for row, rank in pairs])
             nodes, ranks = nodes[included], ranks[included]
         at = rows[nodes]
-        classes, samples = self.classes.compact(self._numbers[at, ranks])
-        pods = MovablePods(nodes, classes, samples, lambda index: self._pods[at.item(index)][ranks.item(index)])
+        families = self.classes.families(numbers := self._numbers[at, ranks])
+        classes, samples = self.classes.compact(numbers, lazy=families is not None)
+        pods = MovablePods(
+            nodes,
+            classes,
+            samples,
+            lambda index: self._pods[at.item(index)][ranks.item(index)],
+            families,
+            self._serials[at, ranks],
+        )
         return RankedPods(rows, pods, self._priorities[at, ranks], self._starts_us[at, ranks])
 
     def _evictable(self, priority: int, rows: Rows, /) -> Mask:
@@ -113,10 +122,10 @@ class Ranking:
         self._outdated.update(dict.fromkeys(reversed(changed.tolist())))
 
     def _reset(self) -> None:
-        self.classes = PodClasses()
+        self.classes = PodClassesInFamilies()
         self._pods = []
         self._priorities, self._starts_us = self._priorities[:0], self._starts_us[:0]
-        self._numbers = self._numbers[:0]
+        self._numbers, self._serials = self._numbers[:0], self._serials[:0]
 
     def _sort(self, row: int) -> None:
         pods = sorted(self._table.pods(row).values(), key=_importance)
@@ -131,6 +140,8 @@ class Ranking:
         self._priorities[row, count:] = _NO_POD
         self._starts_us[row, :count] = [started_us(pod) for pod in pods]
         self._numbers[row, :count] = classes
+        if self._table.volumes.pods(row):  # serials are read only for pods with volumes
+            self._serials[row, :count] = [self._table.volumes.serial(row, pod.uid) for pod in pods]
 
     def _grow(self, capacity: int) -> None:
         more = capacity - len(self._pods)
@@ -140,6 +151,7 @@ class Ranking:
         self._pods.extend(() for _ in range(more))
         self._priorities = np.vstack([self._priorities, np.full((more, width), _NO_POD, dtype=np.int64)])
         self._starts_us = np.vstack([self._starts_us, np.zeros((more, width), dtype=np.int64)])
+        self._serials = np.vstack([self._serials, np.zeros((more, width), dtype=np.int64)])
         self._numbers = np.vstack([self._numbers, np.zeros((more, width), dtype=np.intp)])
 
     def _widen(self, count: int) -> None:
@@ -147,6 +159,7 @@ class Ranking:
         padding = ((0, 0), (0, more))
         self._priorities = np.pad(self._priorities, padding, constant_values=_NO_POD)
         self._starts_us, self._numbers = np.pad(self._starts_us, padding), np.pad(self._numbers, padding)
+        self._serials = np.pad(self._serials, padding)
 
 
 def _importance(pod: PodInfo) -> tuple[int, int, str]:

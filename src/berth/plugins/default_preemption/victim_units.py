@@ -19,7 +19,6 @@ from berth.cluster.cache import Cluster
 from berth.cluster.columns import Amounts, Indices, Mask, Rows
 from berth.cluster.group_kinds import POD_GROUP_V1ALPHA2
 from berth.cluster.groups import Form, Group, Groups
-from berth.cluster.node_view import MovablePods
 from berth.cluster.pods import PodInfo
 from berth.framework.interface import NodeStatuses, WhatIfFilters
 from berth.plugins.default_preemption.dry_run import DryRun, covered_by, remove_all
@@ -83,7 +82,7 @@ class VictimUnits(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         ranked: the pods, with the priorities and start times of their units. On a node, a unit's pods are adjacent.
-        memberships: by class.
+        memberships: by family.
         importance: 0 for the most important units. Start times of single pods are not included.
         wholes: the number of the pod's `Membership.whole`, or -1.
         is_head: True for the first pod of a unit on each node.
@@ -109,7 +108,7 @@ def victim_units(
     has_lower = any(group.spec.priority is not None and group.spec.priority < priority for group in groups)
     stuck = cluster.preemptions.stuck
     ranked = ranking.below(_ANY_PRIORITY if has_lower else priority, cluster.table.live_rows(), stuck)
-    pods, of_group = ranked.pods, cache(partial(_membership, groups))
+    pods, of_group = ranked.pods.by_family(), cache(partial(_membership, groups))
     owners = [groups.of(sample.pod) for sample in pods.samples]
     found = [of_group(owner, sample.priority) for owner, sample in zip(owners, pods.samples, strict=True)]
     numbers = _numbered([each.whole for each in found])
@@ -132,7 +131,7 @@ def victim_units(
     nodes, classes, wholes = pods.nodes[order], pods.classes[order], wholes[order]
     reordered = RankedPods(
         ranked.rows,
-        MovablePods(nodes, classes, pods.samples, lambda index: pods.pod(order.item(index))),
+        ranked.pods.take(order),
         np.array([each.priority for each in found], dtype=np.int64)[classes],
         np.where(wholes == _NONE, ranked.starts_us[order], starts_us[wholes + 1]),
     )
@@ -168,12 +167,12 @@ class UnitDryRun(DryRun, frozen=True, eq=False):
 
     def broken_gangs(self) -> Amounts:
         pods, memberships = self.ranked.pods, self.units.memberships
-        gangs = _numbered([each.gang for each in memberships])[pods.classes]
-        runs = pods.weights(lambda pod: pod.pod.metadata.deletion_timestamp is None) > 0
+        gangs = _numbered([each.gang for each in memberships])[pods.by_family().classes]
+        runs = pods.weights(lambda pod: pod.pod.metadata.deletion_timestamp is None, by_family=True) > 0
         hit = np.flatnonzero(self.is_victim & runs & (gangs != _NONE))
         pairs = pods.nodes[hit] * len(memberships) + gangs[hit]
         _, firsts, lost = np.unique(pairs, return_index=True, return_counts=True)
-        spare = np.array([each.spare for each in memberships])[pods.classes[hit[firsts]]]
+        spare = np.array([each.spare for each in memberships])[pods.by_family().classes[hit[firsts]]]
         return np.bincount(pods.nodes[hit[firsts][lost > spare]], minlength=len(self.ranked.rows))
 
 

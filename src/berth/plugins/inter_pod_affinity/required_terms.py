@@ -68,19 +68,31 @@ class RequiredState(msgspec.Struct, eq=False):
         def reject(where: Mask, code: int) -> None:
             np.maximum(codes, where.view(np.int8) * np.int8(code), out=codes)  # faster than assigning by a mask
 
-        carriers = nodes.from_movable(self, self.carriers)
+        carriers = nodes.from_movable(self, self.carriers, by_family=True)
         for key in self.existing_anti_affinity.keys() | carriers.keys():
-            change = nodes.change((self, EXISTING_ANTI_AFFINITY, key), carriers.get(key, _NO_CARRIERS).__getitem__)
+            change = nodes.change(
+                (self, EXISTING_ANTI_AFFINITY, key), carriers.get(key, _NO_CARRIERS).__getitem__, by_family=True
+            )
             reject(self._any_in_domain(nodes, key, self.existing_anti_affinity, change), EXISTING_ANTI_AFFINITY)
         for key in self.required_anti:
-            change = nodes.change((self, ANTI_AFFINITY, key), partial(self._anti_affinity_matches, nodes, key))
+            change = nodes.change(
+                (self, ANTI_AFFINITY, key),
+                partial(self._anti_affinity_matches, nodes, key),
+                by_family=self._by_family(nodes),
+            )
             reject(self._any_in_domain(nodes, key, self.anti_affinity, change), ANTI_AFFINITY)
         if self.required:
             reject(~self._satisfies_affinity(nodes), AFFINITY)
         return codes.astype(np.int16)
 
+    def _by_family(self, nodes: NodeView) -> bool:
+        if not nodes.is_what_if or self.selected:
+            return False
+        selections = chain((each for _, each in self.required), *self.required_anti.values())
+        return nodes.from_movable((self, "family"), lambda _: all(each.selector.ignores_index for each in selections))
+
     def _satisfies_affinity(self, nodes: NodeView) -> Mask:
-        change = nodes.change((self, AFFINITY), self._matches_affinity)
+        change = nodes.change((self, AFFINITY), self._matches_affinity, by_family=self._by_family(nodes))
         satisfied = reduce(and_, [self._any_in_domain(nodes, key, self.affinity, change) for key in self.affinity])
         if self._matches_affinity(self.pod):
             # The first pod of a group with affinity to itself finds no match. It may use any node with all labels.

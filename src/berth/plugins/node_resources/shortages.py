@@ -40,7 +40,7 @@ class ManyNodes(msgspec.Struct):
     view: NodeView
 
     def is_full(self) -> Mask:
-        num_pods = self.view.total((ManyNodes, PODS), self.table.pod_count.take, lambda _: 1)
+        num_pods = self.view.total((ManyNodes, PODS), self.table.pod_count.take, lambda _: 1, by_family=True)
         return num_pods >= self.table.allowed_pods[self.view.rows]
 
     def allocatable_and_free(self, name: str) -> tuple[Amounts, Amounts]:
@@ -49,7 +49,9 @@ class ManyNodes(msgspec.Struct):
             nothing = np.zeros(len(view.rows), dtype=np.int64)
             return nothing, nothing
         allocatable = table.allocatable[index][view.rows]
-        requested = view.total((ManyNodes, name), table.requested[index].take, lambda pod: pod.taken.get(name, 0))
+        requested = view.total(
+            (ManyNodes, name), table.requested[index].take, lambda pod: pod.taken.get(name, 0), by_family=True
+        )
         return allocatable, allocatable - requested
 
 

@@ -7,175 +7,48 @@ even if no pod uses it.
 Source: k8s pkg/scheduler/framework/plugins/nodevolumelimits/csi.go.
 """
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from array import array
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from berth.api.pod import Volume
+from berth.api.meta import PodUid
 from berth.api.storage import CsiNode, PersistentVolume, PersistentVolumeClaim, StorageClass, VolumeAttachment
 from berth.cluster.cache import Cluster
-from berth.cluster.columns import Amounts, Mask, Rows, grown
+from berth.cluster.columns import Amounts, Indices, Mask, Rows, grown
 from berth.cluster.kinds import CSI_NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS, VOLUME_ATTACHMENT
-from berth.cluster.node_view import NodeView
-from berth.cluster.objects import Follow, Objects
+from berth.cluster.node_view import MovablePods, NodeView, VolumeLinks, WhatIf
+from berth.cluster.objects import Follow
 from berth.cluster.pods import PodInfo
-from berth.cluster.volumes import ClaimUse, PodOnRow, claims_of
+from berth.cluster.volumes import PodOnRow
 from berth.framework.status import PluginError
 from berth.plugins.helpers.csi_migration import (
-    BY_NAME,
-    CsiSource,
-    TranslationError,
     in_tree_driver,
-    translate_persistent_volume,
-    translate_volume,
 )
-from berth.plugins.helpers.storage import claim_not_found, not_owner, owns
+from berth.plugins.node_volume_limits.counted_volumes import CountedVolume, countable_volumes
+from berth.plugins.node_volume_limits.mounts import ATTACHMENT, Mounts
 
 NOT_INSTALLED: Final = -2
 NO_LIMIT: Final = -1
 
 
-class CountedVolume(NamedTuple):
-    """A volume that counts toward the limit of a driver.
-
-    Attributes:
-        driver: the storage driver.
-        handle: the driver's name for the volume; empty while there is only a claim.
-        claim: ``namespace/name`` of that claim.
-    """
-
-    driver: str
-    handle: str
-    claim: str = ""
+_BATCH: Final = 128
+_FAULT: Final = CountedVolume("", "")  # stands for the volumes of a pod if they cannot be counted
 
 
-class MissingClaimError(Exception):
-    """A claim of the pod that is to be placed does not exist."""
+class _Links(NamedTuple):
+    """The mounts of the pods of a what-if. First come those of the counted pods, then one link for each of *others*."""
 
+    all: VolumeLinks
+    drivers: Amounts
+    others: list[CountedVolume]
 
-class OwnVolumes(NamedTuple):
-    """The volumes of a pod, as far as its spec describes them without its claims.
-
-    Attributes:
-        disks: the disks named in the spec, as CSI volumes.
-        uses: the claims.
-        fault: the error for the first disk that cannot be translated to CSI; empty if there is none.
-        num_before_fault: the number of claims in front of that disk.
-    """
-
-    disks: frozenset[CountedVolume]
-    uses: tuple[ClaimUse, ...]
-    fault: str
-    num_before_fault: int
-
-
-def own_volumes(pod: PodInfo) -> OwnVolumes:
-    """The volumes in the spec. Cached by `note_own_volumes` if the pod names thousands of them."""
-    known: OwnVolumes | None = pod.notes.get(OwnVolumes) if pod.is_large else None
-    if known is not None:
-        return known
-    disks: set[CountedVolume] = set()
-    uses: list[ClaimUse] = []
-    for volume in pod.volumes:
-        use = next(claims_of(pod.pod, (volume,)), None)
-        if use is not None:
-            uses.append(use)
-            continue
-        try:
-            disk = _of_disk(volume)
-        except TranslationError as error:
-            fault = f"converting volume({volume.name}) from inline to csi: {error}"
-            uses_behind = claims_of(pod.pod, pod.volumes)
-            return OwnVolumes(frozenset(disks), tuple(uses_behind), fault, len(uses))
-        if disk is not None:
-            disks.add(disk)
-    return OwnVolumes(frozenset(disks), tuple(uses), "", len(uses))
-
-
-def note_own_volumes(pod: PodInfo) -> None:
-    """Compute `own_volumes` once and cache the result."""
-    pod.notes[OwnVolumes] = own_volumes(pod)
-
-
-def countable_volumes(objects: Objects, pod: PodInfo, *, migrated: bool, is_new: bool) -> frozenset[CountedVolume]:
-    """The volumes of a pod that count.
-
-    Args:
-        objects: claims, volumes and classes.
-        pod: the pod.
-        migrated: True if the node has a CSINode. Otherwise volumes of in-tree drivers do not count.
-        is_new: True for the pod to schedule. Missing claims of other pods are ignored.
-
-    Raises:
-        MissingClaimError: a claim of the new pod does not exist.
-        PluginError: a claim has no name or belongs to another pod, or a disk is malformed.
-    """
-    own = own_volumes(pod)
-    found: set[CountedVolume] = set()
-    for use in own.uses[: own.num_before_fault] if migrated else own.uses:
-        claim = _claim_of(objects, pod, use, is_new=is_new)
-        volume = None if claim is None else _of_claim(objects, claim, migrated=migrated)
-        if volume is not None and volume.driver and (volume.handle or volume.claim):
-            found.add(volume)
-    if not migrated:
-        return frozenset(found)
-    if own.fault:
-        raise PluginError(own.fault)
-    return own.disks | found if found else own.disks
-
-
-def _claim_of(objects: Objects, pod: PodInfo, use: ClaimUse, *, is_new: bool) -> PersistentVolumeClaim | None:
-    if not use.name:
-        raise PluginError("PersistentVolumeClaim had no name")
-    namespace = pod.pod.metadata.namespace
-    claim = objects.get(PERSISTENT_VOLUME_CLAIM, use.name, namespace)
-    if claim is None:
-        if is_new:
-            raise MissingClaimError(f"looking up PVC {namespace}/{use.name}: {claim_not_found(use.name)}")
-        return None
-    if use.is_ephemeral and not owns(pod.pod, claim):
-        raise PluginError(not_owner(pod.pod, claim))
-    return claim
-
-
-def _of_claim(objects: Objects, claim: PersistentVolumeClaim, *, migrated: bool) -> CountedVolume | None:
-    name = claim.spec.volume_name
-    volume = objects.get(PERSISTENT_VOLUME, name) if name else None
-    if volume is not None:
-        return _of_volume(volume, migrated=migrated)
-    found = objects.get(STORAGE_CLASS, claim.class_name) if claim.class_name else None
-    if found is None:
-        return None
-    in_tree = BY_NAME.get(found.provisioner)
-    if in_tree is None:
-        return CountedVolume(found.provisioner, "", claim.key)
-    return CountedVolume(in_tree.csi_driver, "", claim.key) if migrated and in_tree.is_migrated else None
-
-
-def _of_volume(volume: PersistentVolume, *, migrated: bool) -> CountedVolume | None:
-    if volume.spec.csi is not None:
-        return CountedVolume(volume.spec.csi.driver, volume.spec.csi.volume_handle)
-    in_tree = in_tree_driver(volume.spec)
-    if in_tree is None or not (migrated and in_tree.is_migrated):
-        return None
-    try:
-        return _counted(translate_persistent_volume(volume))
-    except TranslationError:
-        return None
-
-
-def _of_disk(volume: Volume) -> CountedVolume | None:
-    in_tree = in_tree_driver(volume)
-    if in_tree is None or not in_tree.is_migrated:
-        return None
-    found = _counted(translate_volume(volume))
-    return found if found is not None and found.handle else None
-
-
-def _counted(source: CsiSource | None) -> CountedVolume | None:
-    return None if source is None else CountedVolume(source.driver, source.handle)
+    def where(self, of_counted: Mask, of_others: list[bool]) -> VolumeLinks:
+        chosen = np.flatnonzero(np.concatenate((of_counted, np.array(of_others, dtype=np.bool_))))
+        return VolumeLinks(*(each[chosen] for each in self.all))
 
 
 class AttachedVolumes:
@@ -185,15 +58,16 @@ class AttachedVolumes:
         self._table, self._objects = cluster.table, cluster.objects
         self._capacity = 0
         self._limits: dict[str, Amounts] = {}
-        self._used: dict[str, Amounts] = {}
         self._has_csi_node: Mask = np.zeros(0, dtype=np.bool_)
         self._is_limited: Mask = np.zeros(0, dtype=np.bool_)
         self._names: dict[int, str] = {}  # the nodes in the rows, at the last update
         self._membership = -1
-        self._of_pod: dict[PodOnRow, frozenset[CountedVolume]] = {}
-        self._users: dict[CountedVolume, dict[int, int]] = {}  # row -> number of pods that use the volume there
-        self._faults: set[PodOnRow] = set()
-        self._attached: dict[int, frozenset[CountedVolume]] = {}
+        self._mounts = Mounts()
+        # A pod's record has int64s: its negated serial, then its mounts. A what-if reads whole rows of records,
+        # because visiting 50,000 pods would take 40 ms.
+        self._of_pod: defaultdict[int, dict[PodUid, bytes]] = defaultdict(dict)
+        self._of_row: defaultdict[int, bytes] = defaultdict(bytes)
+        self._attached: dict[int, list[int]] = {}  # mounts by row
         self._changed_pods: dict[PodOnRow, None] = {}
         self._changed_nodes: dict[str, None] = {}
         self._claims_of_volume: defaultdict[str, set[str]] = defaultdict(set)  # volume -> claims that name it
@@ -227,7 +101,7 @@ class AttachedVolumes:
             self.update()
             yield
         for user in pods:
-            if user not in self._of_pod:
+            if user.uid not in self._of_pod[user.row]:
                 self._changed_pods[user] = None
                 self.update()
             yield
@@ -240,31 +114,30 @@ class AttachedVolumes:
     def used(self, driver: str, nodes: NodeView) -> Amounts:
         """int64: the number of volumes of *driver* on each node."""
 
-        def count(rows: Rows) -> Amounts:
-            return self._used[driver][rows] if driver in self._used else np.zeros(len(rows), dtype=np.int64)
+        def links(what_if: WhatIf) -> VolumeLinks:
+            found = what_if.cached(self, lambda: self._links(what_if.pods, what_if.rows))
+            return found.where(
+                found.drivers == self._mounts.code_of(driver), [it.driver == driver for it in found.others]
+            )
 
-        def uses(pod: PodInfo, row: int) -> list[tuple[CountedVolume, int]]:
-            attached = self._attached.get(row, ())  # these count with and without users
-            volumes = self._volumes_on(pod, row)
-            return [
-                (each, self._num_users(each, row)) for each in volumes if each.driver == driver and each not in attached
-            ]
-
-        return nodes.num_volumes((self, "used", driver), count, uses)
+        return nodes.num_volumes((self, "used", driver), partial(self._mounts.count, driver), links)
 
     def shared(self, volumes: frozenset[CountedVolume], nodes: NodeView) -> Amounts:
         """int64: the number of *volumes* that pods on each node use already."""
 
         def count(rows: Rows) -> Amounts:
-            counts = np.zeros(self._capacity, dtype=np.int64)
-            for volume in self._users.keys() & volumes:
-                counts[list(self._users[volume])] += 1
-            return counts[rows]
+            at, mounts = self._mounts.of_volumes(volumes)
+            return np.bincount(at[self._mounts.users(mounts) % ATTACHMENT > 0], minlength=self._capacity)[rows]
 
-        def uses(pod: PodInfo, row: int) -> list[tuple[CountedVolume, int]]:
-            return [(each, self._num_users(each, row)) for each in self._volumes_on(pod, row) & volumes]
+        def links(what_if: WhatIf) -> VolumeLinks:
+            found = what_if.cached(self, lambda: self._links(what_if.pods, what_if.rows))
+            is_wanted = np.isin(
+                found.all.mounts[: len(found.drivers)], self._mounts.of_volumes(volumes)[1], kind="table"
+            )
+            wanted = found.where(is_wanted, [each in volumes for each in found.others])
+            return wanted._replace(users=wanted.users % ATTACHMENT)
 
-        return nodes.num_volumes((self, "shared", volumes), count, uses)
+        return nodes.num_volumes((self, "shared", volumes), count, links)
 
     def has_csi_node(self, rows: Rows) -> Mask:
         return self._has_csi_node[rows]
@@ -275,46 +148,46 @@ class AttachedVolumes:
         Raises:
             PluginError: the volumes of a pod cannot be counted.
         """
-        if not self._faults and not nodes.is_what_if:
+        faulty = self.used(_FAULT.driver, nodes)
+        if not np.count_nonzero(faulty):
             return
-
-        def count(rows: Rows) -> Amounts:
-            counts = np.zeros(self._capacity, dtype=np.int64)
-            for user in self._faults:
-                counts[user.row] += 1
-            return counts[rows]
-
-        def uses(pod: PodInfo, row: int) -> list[tuple[str, int]]:
-            """A faulty pod counts like a volume of its own, so that a what-if skips the nodes that have none."""
-            return [(pod.uid, int(PodOnRow(row, pod.uid) in self._faults))] if self._is_faulty(pod) else []
-
-        faulty = nodes.num_volumes((self, "faulty"), count, uses)
         for index in np.flatnonzero((faulty > 0) & among & self._is_limited[nodes.rows]).tolist():
             for pod in nodes.pods(index, self._table.volumes.pods(nodes.rows.item(index)).values()):
                 countable_volumes(self._objects, pod, migrated=True, is_new=False)
 
-    def _is_faulty(self, pod: PodInfo) -> bool:
-        row = self._table.row_of(pod.pod.spec.node_name) if pod.volumes else None
-        if row is not None and (user := PodOnRow(row, pod.uid)) in self._of_pod:
-            return user in self._faults
-        return self._counted(pod, migrated=True) is None
+    def _links(self, pods: MovablePods, rows: Rows) -> _Links:
+        chosen = np.flatnonzero(pods.weights(lambda pod: bool(pod.volumes), by_family=True))
+        owners, mounts, uncounted = self._recorded(pods, chosen, rows)
+        others, more, unknown = [], list[int](), dict[tuple[CountedVolume, int], int]()
+        for pod in uncounted.tolist():  # such as nominated pods
+            row = rows.item(pods.nodes.item(pod))
+            for volume in self._volumes_on(pods.pod(pod), row):
+                others.append(volume)
+                more += pod, *self._mounts.find(volume, row, unknown)
+        columns = zip(
+            (owners, mounts, self._mounts.users(mounts)), np.array(more, dtype=np.intp).reshape(-1, 3).T, strict=True
+        )
+        return _Links(VolumeLinks(*map(np.concatenate, columns)), self._mounts.drivers(mounts), others)
 
-    def _num_users(self, volume: CountedVolume, row: int) -> int:
-        return self._users.get(volume, _NOWHERE).get(row, 0)
+    def _recorded(self, pods: MovablePods, chosen: Indices, rows: Rows) -> tuple[Indices, Indices, Indices]:
+        """Pod and mount of each link in the records of the *chosen* pods, and those of them that have no record."""
+        if pods.serials is None or not len(chosen):
+            return chosen[:0], chosen[:0], chosen
+        records = np.frombuffer(b"".join(map(self._of_row.__getitem__, rows.tolist())), dtype=np.int64)
+        is_head = records < 0
+        chosen = chosen[np.argsort(pods.serials[chosen])]
+        wanted, present = pods.serials[chosen], -records[is_head]
+        at = wanted.searchsorted(present).clip(max=len(wanted) - 1)
+        is_wanted = wanted[at] == present
+        record_of = np.cumsum(is_head) - 1
+        links = np.flatnonzero(is_wanted[record_of] & ~is_head)
+        return chosen[at[record_of[links]]], records[links], np.delete(chosen, at[is_wanted])
 
-    def _volumes_on(self, pod: PodInfo, row: int) -> frozenset[CountedVolume]:
-        """The volumes that count for a pod that is on *row*, or is nominated for it."""
-        known = self._of_pod.get(PodOnRow(row, pod.uid))
-        return known or self._counted(pod, migrated=self._has_csi_node.item(row)) or _NO_VOLUMES
-
-    def _counted(self, pod: PodInfo, *, migrated: bool) -> frozenset[CountedVolume] | None:
-        """None if the volumes cannot be counted. `check_pods` reports the error."""
-        if not pod.volumes:
-            return _NO_VOLUMES
+    def _volumes_on(self, pod: PodInfo, row: int) -> Collection[CountedVolume]:
         try:
-            return countable_volumes(self._objects, pod, migrated=migrated, is_new=False)
-        except PluginError:
-            return None
+            return countable_volumes(self._objects, pod, migrated=self._has_csi_node.item(row), is_new=False)
+        except PluginError:  # `check_pods` reports it
+            return (_FAULT,)
 
     # -- listening ---------------------------------------------------------------------------------------------------
 
@@ -401,7 +274,7 @@ class AttachedVolumes:
             wider = np.full(capacity, NOT_INSTALLED, dtype=np.int64)
             wider[: len(column)] = column
             self._limits[driver] = wider
-        self._used = {driver: grown(column, capacity) for driver, column in self._used.items()}
+        self._mounts.grow(capacity)
         self._has_csi_node = grown(self._has_csi_node, capacity)
         self._is_limited = grown(self._is_limited, capacity)
         self._capacity = capacity
@@ -425,12 +298,9 @@ class AttachedVolumes:
         if bool(self._has_csi_node[row]) is (csi_node is None):
             self._has_csi_node[row] = csi_node is not None
             self._changed_pods.update((PodOnRow(row, uid), None) for uid in self._table.volumes.pods(row))
-        attached = frozenset(self._attached_volumes(name))
-        before = self._attached.get(row, frozenset())
-        if attached != before:
-            for changed, sign in ((attached - before, 1), (before - attached, -1)):
-                self._count([each for each in changed if not self._num_users(each, row)], row, sign)
-        self._attached[row] = attached
+        before = self._attached.get(row, ())
+        self._attached[row] = self._mounts.add(set(self._attached_volumes(name)), row, ATTACHMENT)
+        self._mounts.remove(before, row, ATTACHMENT)
 
     def _attached_volumes(self, node: str) -> Iterator[CountedVolume]:
         for attachment in self._attachments.get(node, {}).values():
@@ -440,63 +310,13 @@ class AttachedVolumes:
                 yield CountedVolume(attachment.spec.attacher, volume.spec.csi.volume_handle)
 
     def _update_pod(self, user: PodOnRow) -> None:
-        row = user.row
-        info = self._table.volumes.pods(row).get(user.uid)
-        volumes = _NO_VOLUMES if info is None else self._counted(info, migrated=self._has_csi_node.item(row))
-        self._faults.discard(user)
-        if volumes is None:
-            self._faults.add(user)
-            volumes = _NO_VOLUMES
-        before = self._of_pod.pop(user, frozenset())
-        if info is not None:
-            self._of_pod[user] = volumes
-        if volumes != before:
-            self._remove_user(before, row)
-            self._add_user(volumes, row)
-
-    def _add_user(self, volumes: frozenset[CountedVolume], row: int) -> None:
-        """Count one more user of *volumes* on *row*."""
-        new: list[CountedVolume] = []
-        for volume in volumes:
-            users = self._users.get(volume)
-            if users is None:
-                self._users[volume] = {row: 1}
-                new.append(volume)
-            else:
-                users[row] = users.get(row, 0) + 1
-                if users[row] == 1:
-                    new.append(volume)
-        self._count(self._not_attached(new, row), row, 1)
-
-    def _remove_user(self, volumes: frozenset[CountedVolume], row: int) -> None:
-        """Count one user less of *volumes* on *row*."""
-        gone: list[CountedVolume] = []
-        for volume in volumes:
-            users = self._users[volume]
-            users[row] -= 1
-            if not users[row]:
-                del users[row]
-                gone.append(volume)
-                if not users:
-                    del self._users[volume]
-        self._count(self._not_attached(gone, row), row, -1)
-
-    def _not_attached(self, volumes: list[CountedVolume], row: int) -> list[CountedVolume]:
-        attached = self._attached.get(row)
-        return [volume for volume in volumes if volume not in attached] if attached else volumes
-
-    def _count(self, volumes: Collection[CountedVolume], row: int, sign: int) -> None:
-        """Add (1) or subtract (-1) *volumes* from the totals of *row*."""
-        for driver, many in Counter([volume.driver for volume in volumes]).items():
-            column = self._used.get(driver)
-            if column is None:
-                column = self._used[driver] = np.zeros(self._capacity, dtype=np.int64)
-            column[row] += sign * many
-
-
-_BATCH: Final = 128
-_NO_VOLUMES: Final = frozenset[CountedVolume]()
-_NOWHERE: Final[Mapping[int, int]] = {}
+        row, uid = user
+        before = self._of_pod[row].pop(uid, b"")
+        if info := self._table.volumes.pods(row).get(uid):
+            mounts = self._mounts.add(self._volumes_on(info, row), row)
+            self._of_pod[row][uid] = array("q", [-self._table.volumes.serial(row, uid), *mounts]).tobytes()
+        self._mounts.remove(array("q", before)[1:], row)
+        self._of_row[row] = b"".join(self._of_pod[row].values())
 
 
 def _claim_fields(claim: PersistentVolumeClaim) -> tuple[Any, ...]:

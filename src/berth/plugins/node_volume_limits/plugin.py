@@ -33,9 +33,8 @@ from berth.framework.status import PluginError, Status, unresolvable, unschedula
 from berth.plugins.helpers.csi_migration import TranslationError, in_tree_driver, translate_volume
 from berth.plugins.helpers.event_objects import assigned_pod, is_placed, required
 from berth.plugins.helpers.storage import hint_for_claim, signature
-from berth.plugins.node_volume_limits.attached_volumes import (
-    NOT_INSTALLED,
-    AttachedVolumes,
+from berth.plugins.node_volume_limits.attached_volumes import NOT_INSTALLED, AttachedVolumes
+from berth.plugins.node_volume_limits.counted_volumes import (
     CountedVolume,
     MissingClaimError,
     countable_volumes,

@@ -31,7 +31,8 @@ class HardConstraint(msgspec.Struct, frozen=True, eq=False):
 
     def filter(self, pod: PodInfo, nodes: NodeView, table: NodeTable) -> Rejections:
         domain_of = table.label(self.constraint.topology_key).codes_of(nodes.rows)
-        change = nodes.change(self, lambda other: self.constraint.selects(pod.pod, other.pod))
+        by_family = nodes.is_what_if and self.constraint.selector.ignores_index
+        change = nodes.change(self, lambda other: self.constraint.selects(pod.pod, other.pod), by_family=by_family)
         if change is None:  # all nodes of a domain get the same result, and there are fewer domains than nodes
             least = self.matching[self.domains.present].min(initial=_NO_DOMAIN)
             return self._check_skew(pod, self.matching, least, ABSENT).take(domain_of)

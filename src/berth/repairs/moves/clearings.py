@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, section
 from berth.api.pod import Pod
 from berth.cluster.columns import Indices, Rows
-from berth.cluster.node_view import MovablePods
 from berth.cluster.pods import PodInfo
 from berth.controllers.disruption_budget import covers
 from berth.framework.cycle_state import CycleState
@@ -196,9 +195,7 @@ class Clearings:
 
 
 def _taken(ranked: RankedPods, indices: Indices) -> RankedPods:
-    pods = ranked.pods
-    some = MovablePods(pods.nodes[indices], pods.classes[indices], pods.samples, lambda i: pods.pod(indices.item(i)))
-    return RankedPods(ranked.rows, some, ranked.priorities[indices], ranked.starts_us[indices])
+    return RankedPods(ranked.rows, ranked.pods.take(indices), ranked.priorities[indices], ranked.starts_us[indices])
 
 
 def _small_sets(found: DryRun, statuses: NodeStatuses) -> Iterator[Clearing]:
