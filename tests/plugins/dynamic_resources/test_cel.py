@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 from testkit.builders.costly_selectors import COSTLY, repeated
 
@@ -233,3 +236,21 @@ def test_a_long_selector_is_compiled_in_steps() -> None:
     device, expression = CelDevice("in-steps", DEVICE), "false || " * 50 + "device.driver == 'in-steps'"
     assert len(list(iter(lambda: device.compile_step(expression), False))) > 3
     assert device.matches(expression)
+
+
+FIRST_SLICE = """
+import sys
+from testkit.builders.config import a_document, decoded
+from testkit.builders.devices import a_slice
+from testkit.drivers.extender_world import ExtenderWorld
+from berth.cluster.kinds import RESOURCE_SLICE
+
+world = ExtenderWorld(decoded(a_document()), 1)
+assert "cel_expr_python" not in sys.modules
+world.put(RESOURCE_SLICE, a_slice("first"))
+assert "cel_expr_python" in sys.modules
+"""
+
+
+def test_the_library_is_imported_with_the_first_slice(pytestconfig: pytest.Config) -> None:
+    subprocess.run([sys.executable, "-c", FIRST_SLICE], check=True, cwd=pytestconfig.rootpath)

@@ -50,6 +50,7 @@ from berth.plugins.dynamic_resources.allocator_types import (
     InvalidPoolsError,
     RequestInfo,
 )
+from berth.plugins.dynamic_resources.cel import load_library
 from berth.plugins.dynamic_resources.device_search import ChosenDevice, DeviceSearch, selects
 from berth.plugins.dynamic_resources.slices import ANY_NODE, NodePools, SliceIndex
 
@@ -289,6 +290,7 @@ class Allocator:
 
     def _slice_changed(self, old: ResourceSlice | None, new: ResourceSlice | None) -> None:
         self._invalidate(self._slices.slice_changed(old, new))
+        load_library()
 
     def _rule_changed(self, old: DeviceTaintRule | None, new: DeviceTaintRule | None) -> None:
         self._slices.rule_changed(old, new)

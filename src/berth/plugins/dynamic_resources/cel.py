@@ -6,6 +6,7 @@ Source: k8s dynamic-resource-allocation/cel/compile.go.
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, lru_cache, partial
+from importlib import import_module
 from typing import Any, Final
 
 import msgspec
@@ -177,6 +178,12 @@ def _upstream_text(text: str) -> str:
     if "No matching overloads" in text:
         return "no such overload"
     return "division by zero" if "divide by zero" in text else _STATUS_CODE.sub("", text, count=1)
+
+
+@cache
+def load_library() -> None:
+    """The import takes 12 to 40 ms, which is too long on top of a search."""
+    import_module("berth.plugins.dynamic_resources.cel_cost")
 
 
 def _compile(expression: str) -> Iterator[_Program | None]:
