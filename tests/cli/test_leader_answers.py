@@ -1,8 +1,12 @@
+from argparse import Namespace
+from unittest.mock import AsyncMock, Mock
+
 import pytest
 from msgspec.structs import replace
 
+from berth.cli import leader_answers
 from berth.cli.leader_answers import agrees
-from berth.explain.document import Because, Explanation
+from berth.explain.document import NOT_TRIED, Because, Explanation
 
 TOLD = Explanation(1, "default/p", "waiting", "", "", Because("group", subject="g"), message="one")
 
@@ -13,3 +17,11 @@ def test_only_a_member_may_have_another_message_in_the_copy(group: str) -> None:
     assert agrees(told, told)
     assert agrees(replace(told, message="other"), told) == bool(group)
     assert not agrees(replace(told, message="other", because=Because("gate")), told)
+
+
+@pytest.mark.parametrize("state", ["waiting", "bound"])
+def test_the_copy_explains_a_pod_that_the_leader_has_not_tried(state: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    told = replace(TOLD, state=state, message="", limits=(NOT_TRIED,))
+    monkeypatch.setattr(leader_answers, "_ask", AsyncMock(return_value=told))
+    monkeypatch.setattr(leader_answers, "read_sources", Mock())
+    assert leader_answers.explain_live(Namespace(), Mock(), lambda _: TOLD) == TOLD

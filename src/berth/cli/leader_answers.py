@@ -13,7 +13,7 @@ from berth.api.pod import Pod
 from berth.cli.leader_options import leader_of, without_leader
 from berth.cli.named_pods import Named
 from berth.cli.source_options import LIVE, open_session, read_sources
-from berth.explain.document import VERSION, Explanation
+from berth.explain.document import NOT_TRIED, VERSION, Explanation
 from berth.kube.errors import ApiError, KubeError, TransportError
 from berth.sources.leader import NoLeaderError
 from berth.worlds.snapshot import InputError, Snapshot
@@ -46,7 +46,7 @@ def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Ex
         told = asyncio.run(_ask(args, named))
     except NoLeaderError as error:
         return _from_lists(args, on_copy, without_leader(args, error))
-    if told.state != "waiting":
+    if told.state != "waiting" and NOT_TRIED not in told.limits:
         return told
     try:
         snapshot = read_sources(args, [LIVE])
@@ -55,6 +55,12 @@ def explain_live(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Ex
         return _with_own_repairs(args, named, told, str(error).partition(": ")[0])
     if copied is None:
         return _with_own_repairs(args, named, told, f"it would be from {snapshot.origin}")
+    return _combined(args, named, told, copied)
+
+
+def _combined(args: Namespace, named: Named, told: Explanation, copied: Explanation) -> Explanation:
+    if NOT_TRIED in told.limits:
+        return replace(copied, queue=told.queue)
     if not agrees(copied, told):
         return _with_own_repairs(args, named, told, "it gives another result than the leader")
     source = f"{told.source}; repairs were tried on a copy from the API server"

@@ -286,7 +286,7 @@ class PodInfo:
     def is_large(self) -> bool:
         """True if `prepare` takes tens of milliseconds."""
         things, affinity_bytes = self.facts.size
-        things += len(self.pod.metadata.labels) + len(self.pod.spec.volumes)
+        things += len(self.pod.metadata.labels) + len(self.pod.spec.volumes) + len(self.pod.spec.scheduling_gates)
         return things > _LARGE or affinity_bytes > _LARGE * _BYTES_PER_TERM
 
     @_Lazy

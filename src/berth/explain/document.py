@@ -8,6 +8,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+NOT_TRIED: Final = "The leader judges no nodes for a pod of this size. A copy of the cluster does: use --no-leader."
 VERSION: Final = 1
 
 State = Literal["waiting", "fits", "binding", "bound", "ended"]

@@ -9,7 +9,7 @@ from berth.api.pod import Pod
 from berth.cluster.cache import PlacedPod
 from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.explain import pod_facts
-from berth.explain.document import VERSION, Because, Explanation, Repair, State
+from berth.explain.document import NOT_TRIED, VERSION, Because, Explanation, Repair, State
 from berth.explain.node_scores import choice_text, node_scores
 from berth.explain.obstacles import Obstacle
 from berth.explain.survey import Survey
@@ -20,6 +20,7 @@ from berth.scheduling.groups.decision import Cause
 from berth.scheduling.questions import Attempt, Questions
 
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
+_GATES: Final = "SchedulingGates"
 _GROUP_ADVICE: Final = {
     "no_object": "create the group",
     "quorum": "create the missing members, or lower the group's minimum",
@@ -67,6 +68,31 @@ def explain(
         group=pod_facts.group(cluster, pod),
         nomination=None if placed else pod_facts.nomination(cluster, pod, viewer, now_s or questions.now_s),
         limits=(*found.limits, *questions.limits(pod), *_limits(questions, pod, found)),
+    )
+
+
+def explain_untried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
+    """Only the facts that the core has already, for a pod whose cycles are too costly to repeat."""
+    cluster, message = questions.cluster, last_message(pod)
+    if placed := cluster.placed(pod.uid):
+        text = f"{'is being bound' if placed.assumed else 'went'} to {placed.node_name}."
+        found = _about(pod, "binding" if placed.assumed else "bound", text)
+        return replace(found, node=placed.node_name, limits=(NOT_TRIED,))
+    if pod.metadata.deletion_timestamp:
+        return explain(questions, pod)
+    clause = f"its last attempt ended with: {message}" if message else "no attempt is reported yet"
+    obstacle = Obstacle(Because("not-tried"), clause, "explain it on a copy of the cluster")
+    if pod.spec.scheduler_name not in questions.profiles:
+        obstacle = _without_profile(pod, list(questions.profiles))
+    elif (entry := questions.queue.get(pod.key)) and entry.gating_plugin == _GATES:
+        obstacle = _of_gate(questions, pod, Attempt(Status(), gated_by=_GATES))
+    return replace(
+        _waits(pod, obstacle, ()),
+        message=message,
+        queue=pod_facts.queue_place(questions, pod),
+        group=pod_facts.group(cluster, pod),
+        nomination=pod_facts.nomination(cluster, pod, viewer, questions.now_s),
+        limits=(NOT_TRIED,),
     )
 
 
@@ -202,7 +228,7 @@ def _of_gate(questions: Questions, pod: Pod, attempt: Attempt) -> Obstacle:
         return Obstacle(
             Because("preemption"), "other pods are being evicted for it", "wait until the victims have ended"
         )
-    if attempt.gated_by != "SchedulingGates":
+    if attempt.gated_by != _GATES:
         return _of_pod(questions, pod, attempt.status.by(attempt.gated_by))
     names = listed(gate.name for gate in pod.spec.scheduling_gates)
     noun, it = ("gate", "it") if len(pod.spec.scheduling_gates) == 1 else ("gates", "them")

@@ -16,7 +16,7 @@ from testkit.live.manifests import a_node, a_pod
 from testkit.live.pending_causes import CAUSES, PendingCause
 
 from berth.api.json_objects import JsonObject
-from berth.explain.document import Explanation
+from berth.explain.document import NOT_TRIED, Explanation
 from berth.explain.words import Viewer
 from berth.plugins.default_preemption import ranking
 from berth.records.moments import moment_of
@@ -26,6 +26,7 @@ from berth.runtime.serving.authorization import ADMINISTRATORS, Authorizer
 from berth.runtime.serving.messages import Request
 from berth.runtime.serving.question_pages import QuestionPages, dump_steps, explanation_steps
 from berth.runtime.serving.time_budget import MOST_QUESTIONS
+from berth.scheduling.questions import Questions
 
 T = TypeVar("T")
 
@@ -107,3 +108,20 @@ async def test_each_refusal_has_its_status() -> None:
         reviews.allows()
         assert await status(user=ANONYMOUS) == 403
         assert await asyncio.gather(*(status() for _ in range(MOST_QUESTIONS + 1))) == [404] * MOST_QUESTIONS + [429]
+
+
+MANY = {"tolerations": [{"key": f"k{i}", "operator": "Exists"} for i in range(1001)]}
+HUGE: dict[str, JsonObject] = {
+    "not-tried": MANY,
+    "bound": {**MANY, "nodeName": "n"},
+    "no-scheduler": {**MANY, "schedulerName": "other"},
+    "gate": {"schedulingGates": [{"name": f"g{i}"} for i in range(1001)]},
+}
+
+
+@pytest.mark.parametrize("kind", HUGE)
+def test_no_plugin_runs_for_a_huge_pod(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = shown(GroupSimulation(), a_node("n"), a_pod("stuck", **HUGE[kind]))
+    monkeypatch.delattr(Questions, "asking")
+    found = result_of(asking(run))
+    assert (found.because.kind, found.limits) == (kind, (NOT_TRIED,))

@@ -10,7 +10,7 @@ import msgspec
 from berth.api.pod import Pod
 from berth.cluster.kinds import NODE, POD
 from berth.explain.document import Explanation
-from berth.explain.explanation import explain
+from berth.explain.explanation import explain, explain_untried
 from berth.explain.words import SEES_ALL, Viewer
 from berth.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.records.capture import capture, header_of, recorded_kinds
@@ -113,6 +113,9 @@ def explanation_steps(
     questions = scheduler.questions()
     questions.progress = progress = Progress((), {})
     while pod := find_pod():
+        placed = questions.cluster.placed(pod.uid)
+        if (placed.info if placed else questions.info(pod)).is_large:  # its cycles and words would take up to 0.5 s
+            return explain_untried(questions, pod, viewer)
         try:
             before = explain(questions, pod, viewer=viewer)
             if CUT_SHORT in progress.kept:
