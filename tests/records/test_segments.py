@@ -56,3 +56,11 @@ def test_a_decision_about_an_unknown_pod_is_not_counted_as_equal(state: bytes) -
     replay = replayed([Segment("file", state + b'{"t":1,"out":"bind","pod":"a/b","try":1}\n')])
     assert (replay.repeated, replay.skipped) == ({}, {"the cycle failed": 1})
     assert "file:5" in str(replay.notes)
+
+
+def test_files_keep_their_order_if_the_clock_is_set_back(tmp_path: Path) -> None:
+    written = list[Segment]()
+    for start_s in (5000, 1000, 5000, 9000):
+        SegmentWriter(tmp_path, start_s, 1 << 20).close()
+        written += set(segments_of(tmp_path)) - set(written)
+        assert segments_of(tmp_path) == written

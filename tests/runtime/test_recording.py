@@ -12,6 +12,7 @@ from testkit.drivers.scheduler_core import World
 from berth.config.options import RunOptions
 from berth.kube.clock import SYSTEM_CLOCK
 from berth.metrics.instruments import MetricRegistry
+from berth.records.lines import ObjectLine
 from berth.records.segments import SegmentWriter, segments_of
 from berth.runtime import recording
 from berth.runtime.recording import Recording
@@ -91,3 +92,9 @@ async def test_a_full_disk_turns_it_off(
 def test_a_folder_that_cannot_be_written_ends_the_start(world: World) -> None:
     with pytest.raises(StartError, match=r"--record /dev/null/x: want a folder that can be written: Not a directory"):
         recorded(world, Path("/dev/null/x"))
+
+
+async def test_huge_objects_are_encoded_one_at_a_time(world: World, tmp_path: Path) -> None:
+    line, writer = ObjectLine(kind="pod", now=a_pod(labels={"large": "x" * (1 << 20)})), Mock()
+    await recorded(world, tmp_path)._write(writer, iter([line] * 3))
+    assert writer.write.call_count == 3

@@ -37,6 +37,9 @@ class AssumeCache(Generic[K]):
         """The assumed version of the object with this name."""
         return self._assumed.get(_key(obj))
 
+    def assumptions(self) -> tuple[K, ...]:
+        return tuple(self._assumed.values())
+
     def list(self) -> Iterator[K]:
         for shown in self._objects.list(self._kind):
             yield self._assumed.get(_key(shown), shown)

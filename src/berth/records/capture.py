@@ -85,12 +85,18 @@ def _objects(cluster: Cluster, name: str, kind: Kind[Any]) -> Iterable[Line]:
         ordered = {RESOURCE_SLICE: cluster.ordered_slices, CSI_STORAGE_CAPACITY: cluster.ordered_capacities}
         feed = ordered.get(kind) or cluster.objects.feed(kind)
         return (ObjectLine(kind=name, now=each) for each in list(feed.existing()))
-    found: list[Line] = []
-    for each in (cluster.ordered_volumes if cache is cluster.assumed_volumes else cache.feed).existing():
-        found.append(ObjectLine(kind=name, now=cluster.objects.get(kind, each.metadata.name, each.metadata.namespace)))
-        if cache.assumption(each) is not None:
-            found.append(AssumedLine(assumed=name, object=each))
-    return found
+    changed = {
+        (it.metadata.name, it.metadata.namespace): (
+            ObjectLine(kind=name, now=cluster.objects.get(kind, it.metadata.name, it.metadata.namespace)),
+            AssumedLine(assumed=name, object=it),
+        )
+        for it in cache.assumptions()
+    }
+    feed = cluster.ordered_volumes if cache is cluster.assumed_volumes else cluster.objects.feed(kind)
+    return chain.from_iterable(
+        changed.get((it.metadata.name, it.metadata.namespace)) or [ObjectLine(kind=name, now=it)]
+        for it in list(feed.existing())
+    )
 
 
 def _pending_pods(parts: Parts) -> Iterator[Line]:

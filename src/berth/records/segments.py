@@ -4,7 +4,7 @@ import io
 import os
 import re
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
@@ -16,6 +16,7 @@ from berth.records.lines import Header, Line, StateEnd
 from berth.worlds.snapshot import InputError
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
+_NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%fZ.jsonl.zst"
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
 FIRST_BYTES: Final = (_ZSTD_START, b'{"v":')
 _MAX_LINE_BYTES: Final = 128 << 20
@@ -112,7 +113,12 @@ class SegmentWriter:
 
     def __init__(self, folder: Path, start_s: float, limit_bytes: int) -> None:
         self._older = {file: file.stat().st_size for file in _files(folder)}
-        self._file = open_private(folder / f"{datetime.fromtimestamp(start_s, UTC):%Y%m%dT%H%M%S.%f}Z.jsonl.zst", "xb")
+        name = datetime.fromtimestamp(start_s, UTC).strftime(_NAME_FORMAT)
+        if self._older and name <= (last := max(self._older).name):  # the clock was set back, but names give the order
+            name = (datetime.fromisoformat(last.removesuffix(".jsonl.zst")) + timedelta(seconds=1)).strftime(
+                _NAME_FORMAT
+            )
+        self._file = open_private(folder / name, "xb")
         self._compressor = zstandard.ZstdCompressor().compressobj()
         self._limit_bytes, self.size_bytes = limit_bytes, 0
 

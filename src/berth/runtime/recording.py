@@ -6,7 +6,6 @@ import logging
 import os
 from collections import deque
 from collections.abc import Iterator
-from itertools import islice
 from pathlib import Path
 from typing import Final
 
@@ -29,7 +28,7 @@ _LOG = logging.getLogger(__name__)
 MAX_BACKLOG: Final = 50_000  # lines
 SEGMENT_BYTES: Final = 64 << 20
 _MIN_SEGMENTS: Final = 4  # so that the deletion of the oldest one leaves most of the past
-_LINES_AT_ONCE: Final = 250  # about 2 ms
+_SLICE_S: Final = 0.002
 _BYTES_AT_ONCE: Final = 1 << 20
 _PERIOD_S: Final = 0.5
 _LAST_WRITE_S: Final = 2.0
@@ -123,13 +122,17 @@ class Recording:
         await asyncio.to_thread(writer.close)
 
     async def _write(self, writer: SegmentWriter, lines: Iterator[Line]) -> None:
-        data = bytearray()
-        while encoded := b"".join(map(self._encoder.encode, islice(lines, _LINES_AT_ONCE))):
-            data += encoded
+        data, pause_at_s = bytearray(), self._clock.monotonic() + _SLICE_S
+        for line in lines:
+            data += self._encoder.encode(line)
             if len(data) >= _BYTES_AT_ONCE:
                 await asyncio.to_thread(writer.write, bytes(data))
                 data.clear()
-            await asyncio.sleep(0)
+            elif self._clock.monotonic() >= pause_at_s:
+                await asyncio.sleep(0)
+            else:
+                continue
+            pause_at_s = self._clock.monotonic() + _SLICE_S
         if data:
             await asyncio.to_thread(writer.write, bytes(data))
 
