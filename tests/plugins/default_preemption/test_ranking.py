@@ -49,6 +49,7 @@ def test_start_times_are_microseconds_and_unstarted_pods_come_last() -> None:
     assert started_us(cluster.info(a_pod(status={"start_time": "1970-01-01T00:00:01.000002Z"}))) == 1_000_002
     assert started_us(cluster.info(a_pod(status={"start_time": "1970-01-01T01:00:00+01:00"}))) == 0
     assert started_us(cluster.info(a_pod())) == NOT_STARTED
+    assert started_us(cluster.info(a_pod(status={"start_time": "0000-01-01T00:00:00Z"}))) < 0
 
 
 @given(seed=st.integers(0, 2**32 - 1))

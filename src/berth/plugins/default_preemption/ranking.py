@@ -174,6 +174,9 @@ def started_us(pod: PodInfo) -> int:
 
 @lru_cache(maxsize=4096)
 def _time_us(text: str) -> int:
-    moment = datetime.fromisoformat(text)
+    try:
+        moment = datetime.fromisoformat(text)
+    except ValueError:  # the API server accepts the year 0
+        return -NOT_STARTED
     whole = int(moment.replace(microsecond=0).timestamp())
     return whole * 1_000_000 + moment.microsecond
