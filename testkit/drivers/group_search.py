@@ -1,6 +1,7 @@
 """Runs the search for one gang with the default plugins, without the queue."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 from testkit.builders.config import a_document, decoded, features_of, row_of
 from testkit.builders.groups import a_group, a_member
@@ -8,7 +9,7 @@ from testkit.drivers.scheduler_core import DEFAULT, World
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
 from berth.api.node import Node
-from berth.api.pod import Pod, PodResourceClaim, PodResourceClaimStatus
+from berth.api.pod import Pod, PodResourceClaim, PodResourceClaimStatus, TopologySpreadConstraint
 from berth.api.selectors import LabelSelector
 from berth.cluster.group_kinds import POD_GROUP
 from berth.scheduling.groups.decision import Decision, Leaf
@@ -33,6 +34,14 @@ def apart(role: str, key: str) -> dict[str, Affinity]:
     return {"affinity": Affinity(pod_anti_affinity=_required(role, key))}
 
 
+def spread(role: str, key: str, max_skew: int = 1) -> dict[str, tuple[TopologySpreadConstraint]]:
+    selector = LabelSelector(match_labels={"role": role})
+    constraint = TopologySpreadConstraint(
+        max_skew=max_skew, topology_key=key, when_unsatisfiable="DoNotSchedule", label_selector=selector
+    )
+    return {"topology_spread_constraints": (constraint,)}
+
+
 def _required(role: str, key: str) -> PodAffinity:
     term = PodAffinityTerm(label_selector=LabelSelector(match_labels={"role": role}), topology_key=key)
     return PodAffinity(required_during_scheduling_ignored_during_execution=(term,))
@@ -52,9 +61,9 @@ def nodes_of(decision: Decision) -> dict[str, str]:
 class SearchWorld(World):
     """*steps* are those of the last `decide`."""
 
-    def __init__(self, nodes: Iterable[Node], gates: Mapping[str, bool] = GROUPS_ON) -> None:
+    def __init__(self, nodes: Iterable[Node], gates: Mapping[str, bool] = GROUPS_ON, **options: Any) -> None:
         row = row_of("1.37")
-        super().__init__(Scheduler(decoded(a_document(), gates=gates), row, features_of(row, gates)))
+        super().__init__(Scheduler(decoded(a_document(), gates=gates), row, features_of(row, gates), **options))
         self.steps = 0
         for node in nodes:
             self.set_node(node)
