@@ -6,11 +6,10 @@ import pytest
 from testkit.builders.config import a_document, decoded, names, with_profile
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.extender_world import ExtenderWorld
-from testkit.drivers.group_search import GROUPS_ON
+from testkit.drivers.group_search import GROUPS_ON, spread
 from testkit.drivers.recordings import Tape
 
-from berth.api.pod import Pod, TopologySpreadConstraint
-from berth.api.selectors import LabelSelector
+from berth.api.pod import Pod
 from berth.cluster.group_kinds import POD_GROUP
 from berth.framework.unfinished import Unfinished
 from berth.log_lines.record import V2
@@ -87,13 +86,8 @@ def test_members_beyond_the_minimum_wait_for_the_next_attempt(monkeypatch: pytes
 @pytest.mark.parametrize(("credit_s", "placed"), [(rests._CREDIT_S, 303), (0, 3)])
 def test_a_group_rests_only_without_credit(monkeypatch: pytest.MonkeyPatch, credit_s: float, placed: int) -> None:
     monkeypatch.setattr(rests, "_CREDIT_S", credit_s)
-    even = TopologySpreadConstraint(
-        max_skew=1,
-        topology_key="zone",
-        when_unsatisfiable="DoNotSchedule",
-        label_selector=LabelSelector(match_labels={"a": "b"}),
-    )
-    world = with_gang(members_of("g", 300, labels={"a": "b"}, spec={"topology_spread_constraints": (even,)}))
+    members = [a_member(f"g-{i}", cpu=f"{i % 2}m", labels={"role": "w"}, spec=spread("w", "zone")) for i in range(300)]
+    world = with_gang(members)  # with two shapes, the bounds leave hope
     world.set_node(a_node("n1", pods="999", labels={"zone": "a"}))
     for pods in ("140", "141"):
         world.set_node(a_node("n2", pods=pods, labels={"zone": "b"}))

@@ -32,9 +32,17 @@ SPEC_FILTERS: Final = frozenset(
 
 MAX_SHAPES: Final = 16  # each costs a run of the filters; the members of rarer shapes count as fitting
 MAX_TERMS: Final = 4  # per list of a pod's affinity terms; a pod may have thousands
-_MAX_REQUIREMENTS: Final = 8  # per term
+MAX_REQUIREMENTS: Final = 8  # per term
 _UNLIMITED: Final = 2**31
 _ROUNDING: Final = 1 + 1e-9  # sums are floats, because they may exceed 64 bits
+
+
+class DomainLimit(msgspec.Struct, frozen=True, eq=False):
+    """The *most* members in each domain of a topology *key*: int64, by the codes of the label's column."""
+
+    key: str
+    most: Amounts
+    allows_one_domain: bool = False
 
 
 class Shape(msgspec.Struct, eq=False):
@@ -44,13 +52,17 @@ class Shape(msgspec.Struct, eq=False):
         slots: int64, shape (capacity,): the most such members on each row.
         requests: the amounts that each takes from its node.
         apart_by: a topology key whose domains hold at most one of them; empty if there is none.
-        plugins: the plugins behind these limits.
+        limits: further limits by domain.
+        needs: the words for those of them that leave members out.
+        plugins: the plugins behind all these limits.
     """
 
     members: list[PodInfo]
     slots: Amounts
     requests: dict[str, int] = {}
     apart_by: str = ""
+    limits: list[DomainLimit] = []
+    needs: list[str] = []
     plugins: set[str] = set()
 
 
@@ -112,7 +124,7 @@ def short_terms(terms: Sequence[AffinityTerm]) -> list[AffinityTerm]:
     def size(term: AffinityTerm) -> int:
         return sum(len(each.requirements or ()) for each in (term.selector, term.namespace_selector))
 
-    return [term for term in terms[:MAX_TERMS] if size(term) <= _MAX_REQUIREMENTS]
+    return [term for term in terms[:MAX_TERMS] if size(term) <= MAX_REQUIREMENTS]
 
 
 def _key_that_parts(members: list[PodInfo]) -> str:
@@ -143,6 +155,16 @@ class Bounds:
                     shape.slots[rows] = np.minimum(shape.slots[rows], slots)
                     shape.plugins.add(plugin.name)
                     self.plugins |= shape.plugins
+
+    def limit(self, shape: Shape, limit: DomainLimit, plugin: str, need: str) -> None:
+        slots = shape.slots[self.rows]
+        room = self._room_within(limit, slots, self.rows, np.zeros(len(slots), dtype=np.intp), 1).item()
+        shape.slots = np.minimum(shape.slots, limit.most[self.table.label(limit.key).codes])
+        shape.limits.append(limit)
+        shape.plugins.add(plugin)
+        self.plugins |= shape.plugins
+        if room < min(slots.sum(), len(shape.members)) and need not in shape.needs:
+            shape.needs.append(need)
 
     def most(self, row_sets: Sequence[Rows]) -> Amounts:
         """int64, shape (len(row_sets),): the bound for each of these subsets of the rows."""
@@ -180,4 +202,13 @@ class Bounds:
             pairs = distinct((codes * count + sets)[(codes != ABSENT) & (slots > 0)])
             slots, domains = np.where(codes == ABSENT, slots, 0), np.bincount(pairs % count, minlength=count)
         room: Amounts = np.minimum(np.bincount(sets, slots, count).astype(np.int64) + domains, len(shape.members))
+        for limit in shape.limits:
+            room = np.minimum(room, self._room_within(limit, shape.slots[rows], rows, sets, count))
+        return room
+
+    def _room_within(self, limit: DomainLimit, slots: Amounts, rows: Rows, sets: Indices, count: int) -> Amounts:
+        codes, room = self.table.label(limit.key).codes_of(rows).astype(np.int64), np.zeros(count, dtype=np.int64)
+        pairs, pair_of = np.unique((codes * count + sets)[slots > 0], return_inverse=True)
+        by_pair = np.minimum(np.bincount(pair_of, slots[slots > 0]).astype(np.int64), limit.most[pairs // count])
+        (np.maximum if limit.allows_one_domain else np.add).at(room, pairs % count, by_pair)
         return room

@@ -68,6 +68,7 @@ def _lack_of_shape(bounds: Bounds, shape: Shape) -> str:
     needs += ["devices for its claims"] if "DynamicResources" in shape.plugins else []
     needs += ["its host ports"] if "NodePorts" in shape.plugins else []
     needs += [f"a {shape.apart_by} of its own"] if shape.apart_by else []
+    needs += shape.needs
     return (
         f"{np.count_nonzero(shape.slots)} of {len(bounds.rows)} nodes have room for {bounds.room(shape)} of the "
         f"{len(shape.members)} members like {shape.members[0].pod.metadata.name}"

@@ -25,6 +25,7 @@ from berth.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Ca
 from berth.scheduling.groups.greedy import Greedy, final, is_rejected_by
 from berth.scheduling.groups.look_ahead import LookAhead
 from berth.scheduling.groups.member_extenders import GroupConsultation
+from berth.scheduling.groups.pod_rule_bounds import count_pod_rules
 from berth.scheduling.trial import Trial
 
 _BUDGET_STEPS: Final = 512  # plus two per member
@@ -157,6 +158,8 @@ class GroupSearch:
             if len(shape.members) > FEW_STEPS and shape.members[0].pod.spec.resource_claims:
                 bounds.count_devices(self.finder.profile, shape, self._progress)
                 self.spend(len(shape.members) // _CLAIMS_PER_STEP)
+            count_pod_rules(self.finder.profile, bounds, shape)
+            self.spend(len(shape.limits))
         return bounds
 
     def _without_room(self, leaf: Leaf, bounds: Bounds, most: int, decision: Decision | None) -> Decision:
