@@ -5,7 +5,7 @@ Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodGroupInfo``.
 
 import enum
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
 import msgspec
@@ -43,6 +43,13 @@ class Place(enum.Enum):
         return "backoff" if self is Place.PACED else self.value
 
 
+class StillUnfit(msgspec.Struct, frozen=True):
+    """A woken group needs no attempt before *until_s*, unless a hint wakes it again. *plugins* limit its room now."""
+
+    plugins: frozenset[str]
+    until_s: float
+
+
 class GroupEntry(QueueEntry, eq=False, kw_only=True):
     """Its members are those of the last pop: not gated, not terminating, and in the order in which to place them.
 
@@ -53,6 +60,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
             For a composite group, the number of children that must have theirs.
         by_spec, by_template: one member of each spec and of each template, for hints.
         planned: the nodes that members had found when the attempt was postponed. They hold no room.
+        check_shortfall: set by a failed attempt. If it returns None, the next attempt is due.
         first: a member with the highest priority. It gives the entry its position.
         incumbent_age: the `Group.age` of the oldest incumbent in the tree.
         timer_s: when it leaves its place without an event. If it is gated, when it is reported.
@@ -72,6 +80,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     by_spec: tuple[PodInfo, ...] = ()
     by_template: tuple[PodInfo, ...] = ()
     planned: dict[PodUid, str] = msgspec.field(default_factory=dict)
+    check_shortfall: Callable[[], StillUnfit | None] | None = None
     place: Place = Place.GATED
     first: PodInfo | None = None
     incumbent_age: tuple[float, int] | None = None

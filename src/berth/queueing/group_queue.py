@@ -123,6 +123,8 @@ class GroupQueue:
             entry.has_yielded = True  # only once, because the other group may be woken again and again
             self._move(entry, Place.PACED, until_s=paced.timer_s)
             return None
+        if self._stays_unfit(entry):
+            return None
         self._move(entry, Place.IN_FLIGHT)
         entry.has_yielded = entry.has_advanced = False
         if not self.refresh(entry):
@@ -131,6 +133,18 @@ class GroupQueue:
         for member in filter(None, (self.members.get(pod.key) for pod in entry.members)):
             member.attempts += 1
         return entry
+
+    def _stays_unfit(self, entry: GroupEntry) -> bool:
+        """If the group is unchanged and still lacks room, let it wait again without an attempt."""
+        check, entry.check_shortfall, tree = entry.check_shortfall, None, self._tree(entry.root.key)
+        if not (check and tree and entry.tried == self._facts(self._quorum(entry, tree)) and (unfit := check())):
+            return False
+        entry.check_shortfall, entry.timestamp_s, entry.has_yielded = check, self._clock(), False
+        entry.paced_until_s = max(entry.paced_until_s, self._clock()) + entry.pace_s
+        entry.unschedulable_plugins = {*entry.unschedulable_plugins, *unfit.plugins}
+        self._wait_for_event(entry, unfit.until_s)
+        self._failures = self._failures + 1 if self._active else 0
+        return True
 
     def refresh(self, entry: GroupEntry) -> bool:
         """Give an entry in flight its present members. If they are too few, end the attempt and return False."""
@@ -227,8 +241,11 @@ class GroupQueue:
         missed = [names for names, number in self._last_events.items() if number > entry.last_event]
         if not any(not plugins or plugins & names for names in missed):
             wait_s = self._queue.settings.max_in_unschedulable_s if retry is Retry.ON_EVENT else self._backoff_s(entry)
-            self._move(entry, Place.UNSCHEDULABLE, label, now_s + wait_s)
-            self._rejected.put(entry, has_profile=entry.profile in self._queue.profiles, is_listed=False)
+            self._wait_for_event(entry, now_s + wait_s, label)
+
+    def _wait_for_event(self, entry: GroupEntry, until_s: float, label: str = "") -> None:
+        self._move(entry, Place.UNSCHEDULABLE, label, until_s)
+        self._rejected.put(entry, has_profile=entry.profile in self._queue.profiles, is_listed=False)
 
     def _backoff_s(self, entry: GroupEntry) -> float:
         settings, count = self._queue.settings, entry.consecutive_errors_count or entry.unschedulable_count

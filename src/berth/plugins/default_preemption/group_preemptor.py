@@ -35,6 +35,14 @@ def preempt_for_group(handle: Handle, ranking: Ranking, group: UnfitGroup, now_s
     return result._replace(status=Status(status.code, () if status.ok else status.reasons))
 
 
+def may_preempt(handle: Handle, ranking: Ranking, group: UnfitGroup, now_s: float) -> bool:
+    """False if `preempt_for_group` is sure to find no victims."""
+    if _why_not_eligible(handle, group, now_s):
+        return False
+    search = _victim_search(handle.cluster, ranking, group, ())
+    return search is not None and search.may_succeed()
+
+
 def _why_not_eligible(handle: Handle, group: UnfitGroup, now_s: float) -> str:
     policies = [member.pod.spec.preemption_policy for member in group.members]
     if group.root.form is not Form.CUSTOM and handle.gates.enabled("PodGroupPreemptionPolicy"):
@@ -67,13 +75,21 @@ def _has_lost_a_node(cluster: Cluster, group: UnfitGroup) -> bool:
     return False
 
 
-def _plan(cluster: Cluster, ranking: Ranking, group: UnfitGroup, awaited: Iterable[PodInfo]) -> GroupPostFilterResult:
+def _victim_search(
+    cluster: Cluster, ranking: Ranking, group: UnfitGroup, awaited: Iterable[PodInfo]
+) -> VictimSearch | None:
+    """None if no pod can be evicted."""
     ranking.catch_up(group.progress)
     units = victim_units(cluster, group.groups, ranking, group.priority, frozenset(group.leaves))
     if not len(units.ranked.pods):
-        return GroupPostFilterResult(_NO_VICTIMS)
+        return None
     rows = map(cluster.table.row_of, (*group.nominated.values(), *(pod.pod.spec.node_name for pod in awaited)))
-    plan = VictimSearch(cluster, group, units, (row for row in rows if row is not None)).search()
+    return VictimSearch(cluster, group, units, (row for row in rows if row is not None))
+
+
+def _plan(cluster: Cluster, ranking: Ranking, group: UnfitGroup, awaited: Iterable[PodInfo]) -> GroupPostFilterResult:
+    search = _victim_search(cluster, ranking, group, awaited)
+    plan = _NO_VICTIMS if search is None else search.search()
     if isinstance(plan, Status):
         return GroupPostFilterResult(plan)
     victims = with_whole_groups(group.groups, (unit.pods[0] for unit in plan.units))

@@ -88,6 +88,12 @@ class VictimSearch:
                 self._try_like_upstream(everywhere)
         return self._best or self._failure
 
+    def may_succeed(self) -> bool:
+        """False if the group lacks room even without all units."""
+        if key := self._group.topology_key:
+            return bool(self._domains(key))
+        return self._most(self._slots, np.arange(len(self._rows))) >= self._group.needed
+
     def _must_stop(self) -> bool:
         return self._group.steps > (_ENOUGH_STEPS if self._best else _MOST_STEPS)
 

@@ -116,6 +116,11 @@ class DefaultPreemption:
 
         return group_preemptor.preempt_for_group(self._handle, self._ranking, group, self._clock())
 
+    def may_make_room(self, group: "UnfitGroup") -> bool:
+        from berth.plugins.default_preemption import group_preemptor  # noqa: PLC0415 - for a lighter start
+
+        return group_preemptor.may_preempt(self._handle, self._ranking, group, self._clock())
+
     def dry_run(self, pod: PodInfo, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
         groups, budgets = self._cluster.groups, self._objects.list(POD_DISRUPTION_BUDGET)

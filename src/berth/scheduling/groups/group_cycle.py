@@ -39,6 +39,7 @@ from berth.scheduling.groups.member_extenders import GroupConsultation
 from berth.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
 from berth.scheduling.groups.rests import BRIEF_LOOK_AHEAD_STEPS, Rests
 from berth.scheduling.groups.root_search import place_root
+from berth.scheduling.groups.shortfalls import note_shortfall
 
 _LOG = logging.getLogger(__name__)
 
@@ -204,6 +205,7 @@ class GroupAttempts:
             self._evictions.start(entry, result)
         if result is None or result.is_ongoing or not result.victims:  # else it is due when its victims are gone
             self._start_rest(entry, search)
+        note_shortfall(self._parts, self._rests, entry, decision, search.greedy.steps)
         return decision
 
     def _postpone(self, entry: GroupEntry) -> None:

@@ -202,6 +202,12 @@ def run_pod_group_post_filter(group: GroupWhatIf) -> GroupPostFilterResult:
     return result
 
 
+def may_make_room(group: GroupWhatIf) -> bool:
+    """False if PodGroupPostFilter is sure to do nothing for a group without claims. May raise `Unfinished`."""
+    plugins = (each for each in _plugins(group.search.finder.profile, group.root) if each.name != "DynamicResources")
+    return any(not hasattr(each, "may_make_room") or each.may_make_room(group) for each in plugins)
+
+
 def _plugins(profile: Profile, root: Group) -> Sequence[PodGroupPostFilterPlugin]:
     """Configurations that protect pods, and those for Coscheduling, name their preempting plugins at PostFilter."""
     configured = profile.pod_group_post_filter

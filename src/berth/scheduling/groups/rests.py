@@ -6,7 +6,7 @@ time pays off. A debt is stored as the time at which it is paid.
 
 from typing import Final
 
-_FREE_STEPS: Final = 64
+FREE_STEPS: Final = 64
 _COSTLY_STEPS: Final = 256  # the debts for such searches add up in a namespace
 _STEP_S: Final = 0.0003
 _DEBT_PER_STEP_S: Final = 20 * _STEP_S
@@ -63,10 +63,10 @@ class Rests:
         """Returns the end of the group's rest. Looking ahead does not delay the group, because it is optional."""
         weight = max(1.0, elapsed_s / _STEP_S / max(1, steps)) if elapsed_s > _SLOW_S else 1.0
         required, optional = weight * (steps - looked_ahead_steps), weight * looked_ahead_steps
-        if optional > _FREE_STEPS and not self.looks_ahead_briefly(namespace, now_s):
+        if optional > FREE_STEPS and not self.looks_ahead_briefly(namespace, now_s):
             earlier_s = self._look_aheads.add(namespace, now_s, optional * _DEBT_PER_STEP_S)
             self._brief.add(namespace, now_s, earlier_s - now_s)
-        if required <= _FREE_STEPS:
+        if required <= FREE_STEPS:
             return now_s
         debts, name = (self._of_namespaces, namespace) if required > _COSTLY_STEPS else (self._of_groups, group)
-        return max(now_s, debts.add(name, now_s, (required - _FREE_STEPS) * _DEBT_PER_STEP_S) - _CREDIT_S)
+        return max(now_s, debts.add(name, now_s, (required - FREE_STEPS) * _DEBT_PER_STEP_S) - _CREDIT_S)
