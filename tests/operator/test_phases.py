@@ -26,6 +26,7 @@ CASES = {
     "a finished group has no pods left": (2, "Finished", "", "Finished"),
     "a failed group is being cleaned up": (2, "Failed", "R", "Failed"),
     "a finished group starts again": (2, "Finished", "PP", "Scheduling"),
+    "it does so beside its old pods": (2, "Finished", "SSPP", "Scheduling"),
 }
 
 

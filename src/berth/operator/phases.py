@@ -63,6 +63,8 @@ def _phase(before: str, minimum: int, counts: Counter[str]) -> str:
         return "Finished"
     if total < minimum:
         return "Failed" if before == "Failed" else "Pending"
+    if not running and counts["Pending"] >= minimum:  # the ended pods may be those of an earlier Job
+        return "Scheduling"
     if running + succeeded >= minimum:
         return "Running"
     return "Failed" if total - failed < minimum <= running + succeeded + failed else "Scheduling"
