@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 from testkit.drivers.group_simulation import REFUSAL, GroupSimulation
+from testkit.drivers.scheduler_core import GONE
 from testkit.live.manifests import a_node, a_pod, near
 from testkit.live.pod_groups import BuiltInGroups, CustomGroups, GroupForm, members
 
@@ -263,3 +264,32 @@ def test_a_new_job_in_a_used_pod_group_waits_for_its_gated_members(sim: GroupSim
     sim.put(merge_patch(gated, {"spec": {"schedulingGates": [{"name": "example.com/quota"}]}}), *others)
     sim.run(60)
     assert not sim.bound("new-")
+
+
+def stop_cleanly(sim: GroupSimulation, pod: JsonObject) -> None:
+    """A deleted pod whose containers exit with 0 has the phase Succeeded until it is gone."""
+    for change in ({"metadata": {"deletionTimestamp": GONE}}, {"status": {"phase": "Succeeded"}}):
+        sim.put(merge_patch(pod, change))
+        sim.run(1)
+
+
+def test_the_room_of_a_deleted_member_is_kept_also_if_it_stops_cleanly(sim: GroupSimulation, form: GroupForm) -> None:
+    group, *pods, replacement = gang(form, "g", 4, 5)
+    sim.put(a_node("n"), group, *pods)
+    sim.run(1)
+    sim.put(a_pod("filler", cpu="1"))
+    stop_cleanly(sim, pods[0])
+    sim.delete(pods[0])
+    sim.run(30)
+    sim.put(replacement)
+    sim.run(SOON_S)
+    assert sorted(sim.bound()) == ["g-1", "g-2", "g-3", "g-4"]
+
+
+def test_a_restarted_gang_needs_its_minimum_while_the_old_members_stop(sim: GroupSimulation, form: GroupForm) -> None:
+    group, *pods = gang(form, "g", 4, 8)
+    sim.put(a_node("n"), group, *pods[:4])
+    sim.run(1)
+    sim.put(*(merge_patch(pod, {"metadata": {"deletionTimestamp": GONE}}) for pod in pods[:4]), *pods[4:])
+    stop_cleanly(sim, pods[0])
+    assert sorted(sim.bound()) == ["g-0", "g-1", "g-2", "g-3"]

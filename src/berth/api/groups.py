@@ -98,6 +98,7 @@ class _SucceededMeta(ApiStruct, frozen=True):
     namespace: str = ""
     uid: str = ""
     resource_version: str = ""
+    deletion_timestamp: str | None = None
     labels: _GroupLabel = _GroupLabel()
     owner_references: tuple[OwnerReference, ...] = ()
 

@@ -79,8 +79,8 @@ class Group(msgspec.Struct, eq=False):
         placed: the bound and the assumed members. A trial changes them too.
         scheduled: the number of placed members that are not terminating.
         bound: the same without assumed members.
-        succeeded: the members that have ended well, and still exist. Those of an earlier run are left out once
-            the next run has its minimum.
+        succeeded: the members that have ended well, and are not terminating. Those of an earlier run are left out
+            once the next run has its minimum.
         succeeded_by_owner: the same, by the uid of their controller.
         owners: the controllers of the pending and placed members that are not terminating, with reference counts.
         reached_count: the last minimum that the group has reached; 0 if it never has.
@@ -269,7 +269,7 @@ class Groups:
 
     def _succeeded_changed(self, old: SucceededPod | None, new: SucceededPod | None) -> None:
         for pod, change in ((old, set.discard), (new, set.add)):
-            if pod is None:
+            if pod is None or pod.metadata.deletion_timestamp:  # an evicted pod also succeeds if it exits with 0
                 continue
             meta, field = pod.metadata, pod.spec.scheduling_group if self.kinds else None
             form, name = (Form.BUILT_IN, field.pod_group_name) if field else (Form.CUSTOM, meta.labels.group)
