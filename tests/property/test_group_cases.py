@@ -293,3 +293,14 @@ def test_a_restarted_gang_needs_its_minimum_while_the_old_members_stop(sim: Grou
     sim.put(*(merge_patch(pod, {"metadata": {"deletionTimestamp": GONE}}) for pod in pods[:4]), *pods[4:])
     stop_cleanly(sim, pods[0])
     assert sorted(sim.bound()) == ["g-0", "g-1", "g-2", "g-3"]
+
+
+def test_a_gang_preempts_as_soon_as_evictions_would_help(sim: GroupSimulation, form: GroupForm) -> None:
+    """The node is full, so the affinity shows only in the search for victims."""
+    sim.put(a_node("n", labels={"zone": "a"}), a_pod("low", cpu="4", nodeName="n"))
+    sim.put(*gang(form, "g", 2, priority=100, affinity=near("store")))
+    sim.run(60)
+    assert not sim.evicted
+    sim.put(a_pod("store", nodeName="n", priority=1000, labels={"app": "store"}))
+    sim.run(SOON_S)
+    assert sim.evicted == ["low"]

@@ -117,3 +117,12 @@ def test_an_extender_may_refuse_the_victims_of_a_node(nodes: int, accepted: set[
         world.reply({name: ([pod.uid for pod in victims.pods], 0)} if name in accepted else {})
     assert nominated(world) == accepted
     assert len(asked) == len(set(asked)) <= 16
+
+
+@pytest.mark.parametrize("nodes", [3, 600])
+def test_a_changed_node_wakes_a_group_that_its_extender_has_kept_from_preempting(nodes: int) -> None:
+    world = on_full_nodes(nodes)
+    while world.asked():
+        world.reply(FilterReply([]))
+    world.set_node(a_node("n1", cpu="1", labels={"seats": "1"}))
+    assert world.asked()

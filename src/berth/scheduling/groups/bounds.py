@@ -88,6 +88,11 @@ def counted_requests(profile: Profile, state: CycleState) -> dict[str, int]:
     return next((each.node_requests(state) for each in profile.filter if isinstance(each, NodeResourcesFit)), {})
 
 
+def names_of_rejecting(profile: Profile, results: NDArray[np.int32]) -> set[str]:
+    """The plugins behind the *results* of `run_filters`."""
+    return {profile.filter[each - 1].name for each in distinct(position_of(results)).tolist() if each}
+
+
 def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: Rows) -> Shape:
     """The room on *rows* for *members* of one spec. After an error it is unlimited, and the search reports that."""
     shape, state, sample = Shape(members, np.zeros(len(table.live), dtype=np.int64)), CycleState(), members[0]
@@ -100,7 +105,7 @@ def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: R
         results = run_filters(filters, state, sample, NodeView(rows))
     except CycleError:
         return shape
-    shape.plugins = {profile.filter[each - 1].name for each in distinct(position_of(results)).tolist() if each}
+    shape.plugins = names_of_rejecting(profile, results)
     names, slots = {each.name for each in profile.filter}, np.where(results == FEASIBLE, _UNLIMITED, 0)
     if "NodeResourcesFit" in names:
         shape.plugins.add("NodeResourcesFit")

@@ -112,12 +112,14 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
     Attributes:
         composites: the statuses of the composite groups, by key.
         nominations: the nodes of the members after a preemption. None if there is no preemption.
+        obstacles: the plugins that have kept a preemption from helping.
     """
 
     status: Status
     leaves: tuple[Decision, ...]
     composites: Mapping[str, Status] = {}
     nominations: Mapping[PodUid, str] | None = None
+    obstacles: frozenset[str] = frozenset()
 
     @property
     def assignments(self) -> list[Assignment]:
@@ -130,7 +132,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def rejecting_plugins(self) -> frozenset[str]:
-        return frozenset[str]().union(*(leaf.rejecting_plugins for leaf in self.leaves))
+        return self.obstacles.union(*(leaf.rejecting_plugins for leaf in self.leaves))
 
     @property
     def is_proven(self) -> bool:

@@ -79,6 +79,8 @@ class GroupCycle(NamedTuple):
         result = run_pod_group_post_filter(what_if)
         if self.review and result.victims and not result.is_ongoing:
             self.review(result)
+        if not result.status.ok:
+            decision = replace(decision, obstacles=frozenset(what_if.obstacles))
         if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
             leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
             decision = replace(decision, leaves=tuple(leaves))

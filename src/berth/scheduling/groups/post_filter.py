@@ -18,6 +18,7 @@ from berth.cluster.pods import PodInfo
 from berth.cluster.preemption_rounds import PreemptionRound
 from berth.framework.cycle_state import CycleState
 from berth.framework.group_interface import GroupFit, GroupPostFilterResult, MemberShape, PodGroupPostFilterPlugin
+from berth.framework.interface import EXTENDER
 from berth.framework.profile import Profile
 from berth.framework.run import FAULTS, fault_text
 from berth.framework.status import Code, PluginError, Status, error, unschedulable
@@ -26,7 +27,14 @@ from berth.scheduling.diagnosis import fit_error_of_nodes
 from berth.scheduling.failures import Failure
 from berth.scheduling.filters import FEASIBLE, numbered_filters, run_filters
 from berth.scheduling.find_nodes import Found
-from berth.scheduling.groups.bounds import MAX_TERMS, Bounds, by_spec, counted_requests, free_amounts
+from berth.scheduling.groups.bounds import (
+    MAX_TERMS,
+    Bounds,
+    by_spec,
+    counted_requests,
+    free_amounts,
+    names_of_rejecting,
+)
 from berth.scheduling.groups.decision import Cause, RootDecision
 from berth.scheduling.groups.group_search import ROOM_FILTERS, GroupSearch
 from berth.scheduling.groups.root_search import place_root
@@ -38,7 +46,11 @@ _WHAT_IF_PODS_PER_STEP: Final = 5000
 
 
 class GroupWhatIf:
-    """Implements `berth.framework.group_interface.UnfitGroup`."""
+    """Implements `berth.framework.group_interface.UnfitGroup`.
+
+    Attributes:
+        obstacles: the plugins that have rejected members in a what-if. On full nodes, a lack of room hides them.
+    """
 
     def __init__(
         self,
@@ -62,6 +74,7 @@ class GroupWhatIf:
         is_enforced = any(each.name == "TopologyPlacementGenerator" for each in self._profile.placement_generate)
         self.topology_key = root.spec.topology_key if is_enforced else ""
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
+        self.obstacles = set[str]()
 
     @property
     def steps(self) -> int:
@@ -104,9 +117,12 @@ class GroupWhatIf:
         what_if = WhatIf(rows, pods)
         what_if.move(removed, -1)
         filters = [each for each in numbered_filters(self._profile) if each[1].name in ROOM_FILTERS]
-        slots[run_filters(filters, state, members[0], what_if.at(np.arange(len(rows)))) != FEASIBLE] = 0
-        if extenders := self.search.greedy.extenders:
-            slots[extenders.rejects_all(members, rows)] = 0
+        results = run_filters(filters, state, members[0], what_if.at(np.arange(len(rows))))
+        slots[results != FEASIBLE] = 0
+        self.obstacles |= names_of_rejecting(self._profile, results)
+        if (extenders := self.search.greedy.extenders) and (rejected := extenders.rejects_all(members, rows)).any():
+            slots[rejected] = 0
+            self.obstacles.add(EXTENDER)
         if not slots.any():
             return slots
         requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
@@ -139,6 +155,7 @@ class GroupWhatIf:
             self.search.trial.undo_to(0)
         if decision.status.code is Code.ERROR:
             raise PluginError(decision.status.message)
+        self.obstacles |= decision.rejecting_plugins
         return GroupFit(decision.status, tuple(it.pod for it in decision.assignments), partial(self._holds, decision))
 
     def _holds(self, decision: RootDecision) -> bool:
