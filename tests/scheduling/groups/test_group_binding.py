@@ -232,3 +232,14 @@ def test_a_composite_binds_only_whole_groups_and_only_if_they_are_enough() -> No
     assert world.allow("c-1").sent == world.held == ["a-0", "a-1", "c-0", "c-1"]
     conditions = world.answer_bindings().conditions
     assert [each.status for each in conditions if each.type == "CompositePodGroupInitiallyScheduled"] == ["True"]
+
+
+@pytest.mark.parametrize(("cpu", "sent"), [("1", []), ("0", ALL)])
+def test_a_gang_is_released_if_another_scheduler_takes_the_room_of_a_waiting_member(cpu: str, sent: list[str]) -> None:
+    world = in_permit().gang(3, 3).allow("g-0", "g-1")
+    node_name = node_of(world, "g-0")
+    world.add(a_pod("foreign", cpu=cpu, on=node_name)).allow("g-2")
+    assert world.sent == world.held == sent
+    if not sent:
+        assert world.notes()[-1].endswith(f"g-0 was not bound: node {node_name} no longer has enough cpu")
+        assert world.run(3).allow(*ALL).answer_bindings().conditions[-1].status == "True"

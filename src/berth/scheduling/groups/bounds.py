@@ -83,6 +83,16 @@ def free_amounts(table: NodeTable, resource: str, rows: Rows) -> Amounts:
     return free
 
 
+def overcommitted_resource(table: NodeTable, node_name: str, resources: Iterable[str]) -> str:
+    """The first of *resources* of which the node's pods request more than it has; empty if there is none."""
+    if (row := table.row_of(node_name)) is not None:
+        for resource in resources:
+            index = table.resource_index(resource)
+            if index is not None and table.requested.item(index, row) > table.allocatable.item(index, row):
+                return resource
+    return ""
+
+
 def counted_requests(profile: Profile, state: CycleState) -> dict[str, int]:
     """The amounts that a pod needs from the node itself. Its *state* must have been through Filter."""
     return next((each.node_requests(state) for each in profile.filter if isinstance(each, NodeResourcesFit)), {})

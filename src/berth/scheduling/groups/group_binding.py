@@ -22,6 +22,7 @@ from berth.queueing.group_queue import GroupQueue
 from berth.scheduling.assembly import Parts
 from berth.scheduling.binding_cycle import POD_IS_GONE, Bindings, Placement, node_is_gone, unexpected
 from berth.scheduling.failures import Failure, failure_of_one_node
+from berth.scheduling.groups.bounds import counted_requests, overcommitted_resource
 from berth.scheduling.groups.decision import Assignment, Cause, RootDecision
 from berth.scheduling.groups.group_reports import GroupReports
 from berth.scheduling.groups.partly_bound import evict_if_asked, patience_s
@@ -71,13 +72,14 @@ class GroupBinding:
     ) -> None:
         self._parts, self._tasks, self._bindings, self._reports = parts, parts.tasks, bindings, reports
         self._root, self._profile, self._needed = entry.root, entry.profile, entry.needed
+        self._plugins = parts.profiles.by_name[entry.profile]
         self._children = {group: groups.children(group) for group in groups.tree(entry.root)}  # parents first
         self._had_bound_members = any(group.bound for group in self._children)
         self._at: dict[_Stage, dict[GroupKey, dict[PodUid, _Member]]] = {stage: {} for stage in _Stage}
         self._unreported: dict[Group, bool] = {}  # True if the group lacked its minimum before
         self._changed: Future[None] = Future()
         self._faults: dict[str, Status] = {}  # by name; without the members that were only released with others
-        self._is_stopping = False
+        self._is_stopping = self._has_waited = False
         self._backoff_s = _FIRST_BACKOFF_S
         self._retry_at_s = self._give_up_at_s = self._report_at_s = math.inf
 
@@ -105,6 +107,7 @@ class GroupBinding:
 
     async def run(self) -> None:
         while True:
+            self._check_room()
             self._release_hopeless()
             self._send()
             if not self.is_sending:
@@ -115,6 +118,7 @@ class GroupBinding:
                 break
             self._changed = Future()
             await self._changed
+            self._has_waited = True
         if not (self._had_bound_members or self._is_stopping):
             for group in (each for each in self._unreported if each.key in self._at[_Stage.BOUND]):
                 due_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(self._parts, group, self._profile))
@@ -130,6 +134,15 @@ class GroupBinding:
             if group.key not in keys:
                 keys.difference_update(child.key for child in children)
         return keys
+
+    def _check_room(self) -> None:
+        """Another scheduler does not see the room of waiting members. A kubelet would refuse only some of them."""
+        if not (self._has_waited and self._at[_Stage.READY] and (complete := self._complete(*_PREPARED))):
+            return
+        for member in [it for key, at in self._at[_Stage.READY].items() if key in complete for it in at.values()]:
+            name, requests = member.assignment.node_name, counted_requests(self._plugins, member.assignment.state)
+            if resource := overcommitted_resource(self._parts.cluster.table, name, requests):
+                self._fail(member, Failure(error(f"node {name} no longer has enough {resource}")))
 
     def _release_hopeless(self) -> None:
         if not self._at[_Stage.RELEASED]:

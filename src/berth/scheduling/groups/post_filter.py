@@ -34,6 +34,7 @@ from berth.scheduling.groups.bounds import (
     counted_requests,
     free_amounts,
     names_of_rejecting,
+    overcommitted_resource,
 )
 from berth.scheduling.groups.decision import Cause, RootDecision
 from berth.scheduling.groups.group_search import ROOM_FILTERS, GroupSearch
@@ -165,13 +166,8 @@ class GroupWhatIf:
             self.search.trial.undo_to(0)
 
     def is_overcommitted(self, member: PodInfo) -> bool:
-        table, row = self._table, self._table.row_of(member.pod.spec.node_name)
-        indices = (
-            it for it in map(table.resource_index, self._requests.get(member.spec_template, ())) if it is not None
-        )
-        return row is not None and any(
-            table.requested.item(it, row) > table.allocatable.item(it, row) for it in indices
-        )
+        requests = self._requests.get(member.spec_template, ())
+        return bool(overcommitted_resource(self._table, member.pod.spec.node_name, requests))
 
     def fits(self, member: PodInfo) -> bool:
         return isinstance(self._filter(member, member.pod.spec.node_name), Found)
