@@ -134,7 +134,9 @@ class GroupConsultation(Consultation):
         lasting = tuple(each for each in profile.filter if each.name not in _LIFTED_BY_EVICTIONS)
         rows = self._suitable_rows(replace(profile, filter=lasting), member).tolist()
         _, rejected = self.filter(np.array([row for row in rows if name_of(row) not in known], dtype=np.intp))
-        ruled_out = {name_of(row): status for row, status in rejected.items() if status.code is not Code.UNSCHEDULABLE}
+        ruled_out: MemberReplies = {
+            name_of(row): it for row, it in rejected.items() if it.code is not Code.UNSCHEDULABLE
+        }
         self._store(member, {**known, **ruled_out})
 
     def _ask_about_victims(self, members: Sequence[PodInfo], member: PodInfo, name: str, victims: Victims) -> None:
