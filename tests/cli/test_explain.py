@@ -12,6 +12,7 @@ from berth.api.json_objects import replaced
 from berth.cli.explain import explain
 from berth.cli.kubectl_completion import complete_berth
 from berth.cli.main import kubectl_berth
+from berth.testing import an_object
 
 Ask = Callable[[str], str]
 WEB = {
@@ -146,3 +147,12 @@ def test_a_resource_that_no_node_has_needs_a_new_node(ask: Ask) -> None:
     container = {"name": "c", "image": "c", "resources": {"limits": {"example.com/gpu": "1"}}}
     Path("p.yaml").write_text(json.dumps(replaced(a_pod("p"), ("spec", "containers"), [container])))
     assert "Next step: add a node with example.com/gpu." in ask("-f p.yaml node.yaml")
+
+
+@pytest.mark.parametrize("time", [{}, {"lastTransitionTime": None}])
+def test_a_ready_pod_needs_no_transition_time(ask: Ask, time: dict[str, None]) -> None:
+    pod = replaced(a_pod("up", nodeName="n"), ("metadata", "uid"), "1")
+    pod["status"] = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True", **time}]}
+    budget = an_object("policy/v1", "PodDisruptionBudget", "b", spec={"maxUnavailable": 1, "selector": {}})
+    Path("up.yaml").write_text(yaml.safe_dump_all([pod, budget]))
+    assert ask("-A node.yaml up.yaml").startswith("No pod waits.\n\nSource")

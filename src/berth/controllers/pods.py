@@ -77,10 +77,10 @@ def is_ready(pod: JsonObject) -> bool:
 
 
 def ready_since(pod: JsonObject) -> datetime | None:
-    """The time at which the pod became ready; None if it is not ready."""
+    """The time at which the pod became ready; None if it is not ready. The API does not require the time."""
     for condition in items(section(pod, "status"), "conditions"):
         if condition["type"] == "Ready" and condition["status"] == "True":
-            return parse_time(condition["lastTransitionTime"])
+            return parse_time(condition.get("lastTransitionTime") or "1970-01-01T00:00:00Z")
     return None
 
 
