@@ -88,6 +88,11 @@ FURTHER = {
         *nodes(1),
         a_pod("stuck", cpu="5", nodeSelector={"a": "b"}),
     ],
+    "It may only run on n, and there the only node has room for it, but is cordoned.": [
+        *nodes(1),
+        CORDONED,
+        a_pod("stuck", affinity=pinned_to("n")),
+    ],
     "It may only run on gone, which does not exist.": [*nodes(1), a_pod("stuck", affinity=pinned_to("gone"))],
     "It needs a pod of app=db in the same zone, but no node has the label zone.": [
         *nodes(1),
@@ -116,7 +121,9 @@ FURTHER = {
 
 @pytest.mark.parametrize("sentence", FURTHER)
 def test_further_causes(sentence: str) -> None:
-    assert about(a_run(*FURTHER[sentence])).cause == sentence
+    found = about(a_run(*FURTHER[sentence]))
+    assert found.cause == sentence
+    assert "; next step: " in found.summary.partition(". ")[0]
 
 
 def test_the_cheapest_repair_gives_cause_and_remedy() -> None:
@@ -128,7 +135,7 @@ def test_the_cheapest_repair_gives_cause_and_remedy() -> None:
 
     assert about(run).because.kind == "taint"
     assert found.summary == (
-        "stuck waits: no suitable node has 2 CPU free. The most is 1900m, on node-01. What helps: ask for 1900m CPU."
+        "stuck waits: no suitable node has 2 CPU free; what helps: ask for 1900m CPU. The most is 1900m, on node-01."
     )
 
 

@@ -34,7 +34,7 @@ def upstream(
 
 
 @pytest.mark.parametrize("cause", CAUSES.values(), ids=CAUSES)
-def test_the_first_line_names_cause_and_remedy_and_the_verdicts_add_up_to_the_event(
+def test_the_first_sentence_names_cause_and_remedy_and_the_verdicts_add_up_to_the_event(
     cause: PendingCause,
     real_scene: Scene,
     upstream: SchedulerProcess,
@@ -61,7 +61,8 @@ def test_the_first_line_names_cause_and_remedy_and_the_verdicts_add_up_to_the_ev
     assert found.message == event
     assert not is_tried or event.startswith(f"{added_up(found)} ")
     assert (found.because.kind, found.cause) == (cause.kind, cause.sentence)
-    assert found.summary.lower() == f"stuck waits: {cause.sentence} {found.remedy}".lower()
+    first, _, more = cause.sentence.partition(". ")
+    assert found.summary.lower() == f"stuck waits: {first.removesuffix('.')}; {found.remedy} {more}".lower().strip()
     assert found.remedy == f"What helps: {found.repairs[0].text}."
     assert any(cause.remedy in each.text for each in found.repairs)
 

@@ -101,10 +101,12 @@ def _about(pod: Pod, state: State, predicate: str) -> Explanation:
 
 
 def _waits(pod: Pod, obstacle: Obstacle, repairs: Sequence[Repair]) -> Explanation:
-    """Only a proven repair is said to help."""
-    remedy = f"What helps: {repairs[0].text}." if repairs else f"Next step: {obstacle.advice}."
-    summary = f"{pod.metadata.name} waits: {obstacle.clause.removesuffix('.')}. {remedy}"
-    return Explanation(VERSION, pod.key, "waiting", summary, sentence(obstacle.clause), obstacle.because, remedy)
+    """The first sentence has the cause and the remedy. Only a proven repair is said to help."""
+    remedy = f"what helps: {repairs[0].text}" if repairs else f"next step: {obstacle.advice}"
+    more = "".join(f" {sentence(each)}" for each in obstacle.more)
+    summary = f"{pod.metadata.name} waits: {obstacle.clause.removesuffix('.')}; {remedy}.{more}"
+    cause = sentence(obstacle.clause) + more
+    return Explanation(VERSION, pod.key, "waiting", summary, cause, obstacle.because, sentence(remedy))
 
 
 def last_message(pod: Pod) -> str:

@@ -51,6 +51,7 @@ class Obstacle(msgspec.Struct, frozen=True):
         advice: a way past this obstacle. Others may follow.
         detail: for the table of nodes.
         allowed: if the rule confines the pod to other nodes, a clause that names them.
+        more: further clauses. They follow the first sentence, which has the cause and the remedy.
     """
 
     because: Because
@@ -58,6 +59,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     advice: str
     detail: str = ""
     allowed: str = ""
+    more: tuple[str, ...] = ()
 
 
 class Obstacles:

@@ -91,15 +91,16 @@ class Room:
         where = self._viewer.nodes([self._table.name(best.item())]) if len(best) == 1 else Share(len(best), total)
         clause = f"no {node} has {amount_text(resource, asked)} free{' in one piece' if in_all >= asked else ''}"
         clause += ", beside the room that is kept for nominated pods" if self._has_nominated(rows) else ""
-        clause += f". The most is {quantity_text(resource, largest)}, on {where}" if largest else ". None is left"
+        because = Because("pieces" if in_all >= asked else "full", resource, asked, largest, in_all)
+        if not largest:
+            return Obstacle(because, f"{clause}: none is left", _ADVICE)
+        most = f"the most is {quantity_text(resource, largest)}, on {where}"
         if in_all > largest:
             summed = (
                 f"{in_all / _CORE:.12g} CPU" if resource == CPU and in_all > _CORE else amount_text(resource, in_all)
             )
-            clause += f"; {summed} are free in total"
-        return Obstacle(
-            Because("pieces" if in_all >= asked else "full", resource, asked, largest, in_all), clause, _ADVICE
-        )
+            most += f"; {summed} are free in total"
+        return Obstacle(because, clause, _ADVICE, more=(most,))
 
     def _never(self, resource: str, rows: Rows, node: str) -> Obstacle | None:
         asked, allocatable, largest, beside = self._pod.asked[resource], self._amounts(resource)[0], 0, ""

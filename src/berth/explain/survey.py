@@ -125,10 +125,11 @@ class Survey:
     def _confined(self, outer: Obstacle, inside: Sequence[_Alike]) -> Obstacle:
         rows = _rows(inside)
         inner, nodes = self._among(inside, len(rows)), Share(len(rows), len(rows))
-        lack, rest = inner.because, f". There, {inner.clause.replace('fit here', 'fit')}"
+        lack, rest = inner.because, f", and there {inner.clause.replace('fit here', 'fit')}"
         if lack.kind in ("pieces", "full") and all(kind.plugins == [FIT] for kind in inside):
             asked, most = amount_text(lack.resource, lack.asked or 0), quantity_text(lack.resource, lack.largest or 0)
             rest = f", where no node has {asked} free ({most} at most)"
+            inner = replace(inner, more=())
             if outer.because.kind == "spread":
                 rest = f", and {nodes} there {nodes.verb('is', 'are')} full"
             elif outer.because.kind == "pinned" and len(rows) == 1:
@@ -142,7 +143,8 @@ class Survey:
                 )
                 inner = replace(inner, advice="ask for less, or make room there")
         because = replace(lack, kind=outer.because.kind, subject=outer.because.subject)
-        return Obstacle(because, outer.allowed + rest, inner.advice.replace("add a node", "add a node there"))
+        advice = inner.advice.replace("add a node", "add a node there")
+        return Obstacle(because, outer.allowed + rest, advice, more=inner.more)
 
     def _among(self, kinds: Sequence[_Alike], total: int) -> Obstacle:
         """Of the obstacles on the first kind, the one on the most nodes leads."""
@@ -158,7 +160,7 @@ class Survey:
             is_everywhere = plugin != _TAINTS and all(kind.statuses.get(plugin) == status for kind in kinds)
             found = self._obstacles.of(status, _rows(kinds) if is_everywhere else first.rows, total)
         also = listed(f"{name} ({self._detail(first, name) or first.statuses[name].message})" for name in others)
-        return replace(found, clause=f"{found.clause}. Also in the way: {also}") if others else found
+        return replace(found, more=(*found.more, f"also in the way: {also}")) if others else found
 
 
 def _has_only_cordon_taint(obstacles: dict[str, Obstacle]) -> bool:
