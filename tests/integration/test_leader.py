@@ -192,6 +192,15 @@ def test_a_developer_gets_repairs_of_the_pod_and_no_names_of_others(installed: I
     assert "secret-team/secret-pod" in installed.why("neighbour", pod="exporter")["summary"]
 
 
+@pytest.mark.parametrize("name", ["deploy/indexer", "plain"])
+def test_a_developer_is_told_what_can_be_asked(
+    installed: Installed, name: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    kubeconfig = installed.plane.kubeconfig_for("developer")
+    assert explain([name, f"--kubeconfig={kubeconfig}", "--leader-namespace=berth"]) == 1
+    assert "one of its own pods, given by name" in capsys.readouterr().err
+
+
 def test_a_copy_has_the_leaders_profile_beside_the_default_one(installed: Installed) -> None:
     causes = installed.why("admin", pod="-A")["causes"]
     assert [bool(each["example"].get("nodes")) for each in causes] == [True] * 3

@@ -20,9 +20,9 @@ def _repairs(world: ClusterWorld, between: Callable[[int], object] = int, *, see
 
 
 @pytest.mark.parametrize(
-    ("sees_nodes", "wanted"), [(True, {"request": "a", "toleration": "b"}), (False, {"request": ""})]
+    ("sees_nodes", "wanted"), [(True, {"request": "a", "toleration": "b"}), (False, {"request": "a"})]
 )
-def test_names_and_taints_of_nodes_need_the_right_to_see_them(sees_nodes: bool, wanted: dict[str, str]) -> None:
+def test_taints_of_nodes_need_the_right_to_see_them(sees_nodes: bool, wanted: dict[str, str]) -> None:
     world = world_of(a_node("a"), a_node("b", cpu="8", taints=[a_taint("secret")]), a_pod("p", cpu="5"))
     assert {each.kind: each.node for each in _repairs(world, sees_nodes=sees_nodes)} == wanted
 

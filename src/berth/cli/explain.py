@@ -16,8 +16,14 @@ from berth.explain.document import Explanation, Overview
 from berth.reports.explanation_text import explanation_text, overview_text
 from berth.reports.terminal import encoded
 from berth.sources.files import joined, read_files
+from berth.sources.live import ListsForbiddenError
+from berth.worlds.snapshot import InputError
 
 OUTPUTS: Final = ("text", "wide", "json", "yaml", "html")
+_WITHOUT_LISTS: Final = (
+    "Without this right, only a running Berth can answer, and only about one of its own pods, given by name. "
+    "For other pods, read the events of kubectl describe pod."
+)
 
 
 def explain_parser() -> ArgumentParser:
@@ -48,7 +54,14 @@ def explain_parser() -> ArgumentParser:
 
 def explain(arguments: Sequence[str]) -> int:
     args = explain_parser().parse_intermixed_args(arguments)
-    return exit_code_of(lambda: _run(args))
+
+    def run() -> int:
+        try:
+            return _run(args)
+        except ListsForbiddenError as error:
+            raise InputError(f"{error}\n{_WITHOUT_LISTS}") from error
+
+    return exit_code_of(run)
 
 
 def _run(args: Namespace) -> int:

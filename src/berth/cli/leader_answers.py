@@ -79,7 +79,7 @@ def _from_lists(args: Namespace, on_copy: Callable[[Snapshot], Explanation], rea
     try:
         snapshot = read_sources(args, [LIVE])
     except InputError as error:
-        raise InputError(f"{error}{reason}") from error
+        raise type(error)(f"{error}{reason}") from error
     return on_copy(snapshot if snapshot.config is None else replace(snapshot, origin=snapshot.origin + reason))
 
 

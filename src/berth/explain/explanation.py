@@ -60,7 +60,7 @@ def explain(
     claims = *pod_facts.volume_claims(cluster, pod), *pod_facts.device_claims(cluster, pod)
     return replace(
         found,
-        repairs=tuple(repairs),
+        repairs=tuple(each if viewer.sees_nodes else replace(each, node="") for each in repairs),
         searched=searched,
         queue=pod_facts.queue_place(questions, pod) if with_queue and not placed else None,
         gates=pod_facts.gates(pod, now_s or questions.now_s),

@@ -40,7 +40,7 @@ def own_repairs(
     for offer in list(distinct.values())[:_MOST_OFFERS]:
         repair = yield from _smallest(questions, obj, offer)
         if repair and (offer.kind not in best or repair.price < best[offer.kind].price):
-            best[offer.kind] = repair if sees_nodes else msgspec.structs.replace(repair, node="")
+            best[offer.kind] = repair
     return tuple(sorted(best.values(), key=lambda each: (each.price, each.text))), _TRIED
 
 

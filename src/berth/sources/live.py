@@ -38,11 +38,15 @@ _OF_WORLDS: Final = [
 ]
 
 
+class ListsForbiddenError(InputError):
+    """Nodes or pods may not be listed."""
+
+
 async def read_live(session: Api, extra_kinds: Iterable[Kind[Any]] = ()) -> Snapshot:
     """The objects, the oldest first. A kind that may not be listed gets a note.
 
     Raises:
-        InputError: nodes or pods may not be listed.
+        ListsForbiddenError: nodes or pods may not be listed.
         KubeError: the API server gave no answer.
     """
     version, turns = await server_version(session), asyncio.Semaphore(_AT_ONCE)
@@ -54,7 +58,9 @@ async def read_live(session: Api, extra_kinds: Iterable[Kind[Any]] = ()) -> Snap
             objects += found
         elif isinstance(found, ForbiddenError):
             if kind.path in (kinds.POD.path, kinds.NODE.path):
-                raise InputError(f"the right to list all nodes and all pods is needed: {found.message}") from found
+                raise ListsForbiddenError(
+                    f"the right to list all nodes and all pods is needed: {found.message}"
+                ) from found
             denied.add(kind.plural)
         elif not isinstance(found, NotFoundError):
             raise found
