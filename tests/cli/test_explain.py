@@ -156,3 +156,29 @@ def test_a_ready_pod_needs_no_transition_time(ask: Ask, time: dict[str, None]) -
     budget = an_object("policy/v1", "PodDisruptionBudget", "b", spec={"maxUnavailable": 1, "selector": {}})
     Path("up.yaml").write_text(yaml.safe_dump_all([pod, budget]))
     assert ask("-A node.yaml up.yaml").startswith("No pod waits.\n\nSource")
+
+
+THIRD = a_pod("p", schedulerName="third")
+REJECTED = replaced(a_pod("q", schedulerName="third"), ("metadata", "uid"), "1") | {
+    "status": {"conditions": [{"type": "PodScheduled", "status": "False", "message": "queue is full"}]}
+}
+
+
+@pytest.mark.parametrize(
+    ("pods", "kind"),
+    [
+        ([THIRD, a_pod("q", schedulerName="third")], "no-scheduler"),
+        ([THIRD, a_pod("q", schedulerName="third", nodeName="n")], "other-scheduler"),
+        ([THIRD, REJECTED], "other-scheduler"),
+        ([a_pod("p", schedulerName="third", schedulingGates=[{"name": "a"}])], "gate"),
+    ],
+)
+def test_a_scheduler_is_called_absent_only_without_a_sign_of_it(ask: Ask, pods: list[object], kind: str) -> None:
+    Path("p.yaml").write_text(yaml.safe_dump_all(pods))
+    found = json.loads(ask("p p.yaml node.yaml -o json"))
+    assert (found["because"]["kind"], "repairs" in found) == (kind, kind == "no-scheduler")
+
+
+def test_a_search_says_that_it_left_out_the_pods_of_an_unknown_scheduler(ask: Ask) -> None:
+    Path("q.yaml").write_text(json.dumps(REJECTED))
+    assert ["were left out" in ask(f"big c.yaml {more}") for more in ("", "q.yaml")] == [False, True]

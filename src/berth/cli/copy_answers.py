@@ -58,7 +58,8 @@ class CopyAnswers:
 
     def _completed(self, found: Explanation, time_s: float) -> Explanation:
         pod = self.world.pod(found.pod)
-        if pod and time_s > 0 and found.state == "waiting" and found.because.kind != "other-scheduler":
+        has_rules = pod and pod.spec.scheduler_name in self.world.scheduler.questions().profiles
+        if pod and time_s > 0 and found.state == "waiting" and (has_rules or found.because.kind == "no-scheduler"):
             options = replace(self._search, time_s=time_s)
             found = self.explained(pod, *find_repairs(self.world, pod, options, time.monotonic))
         return replace(found, limits=(*found.limits, *self._notes))

@@ -6,7 +6,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.cluster.cache import PlacedPod
+from berth.cluster.cache import Cluster, PlacedPod
 from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.explain import pod_facts
 from berth.explain.document import NOT_TRIED, VERSION, Because, Explanation, Repair, State
@@ -21,6 +21,7 @@ from berth.scheduling.questions import Attempt, Questions
 
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
 _GATES: Final = "SchedulingGates"
+_MOST_PODS_READ: Final = 20_000  # a question must not hold up the leader
 _GROUP_ADVICE: Final = {
     "no_object": "create the group",
     "quorum": "create the missing members, or lower the group's minimum",
@@ -83,7 +84,7 @@ def explain_untried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanati
     clause = f"its last attempt ended with: {message}" if message else "no attempt is reported yet"
     obstacle = Obstacle(Because("not-tried"), clause, "explain it on a copy of the cluster")
     if pod.spec.scheduler_name not in questions.profiles:
-        obstacle = _without_profile(pod, list(questions.profiles))
+        obstacle = _without_profile(questions, pod)
     elif (entry := questions.queue.get(pod.key)) and entry.gating_plugin == _GATES:
         obstacle = _of_gate(questions, pod, Attempt(Status(), gated_by=_GATES))
     return replace(
@@ -122,7 +123,7 @@ def _limits(questions: Questions, pod: Pod, found: Explanation) -> list[str]:
     if pod.spec.scheduling_group and not questions.features.enabled("GenericWorkload"):
         limits.append("Its group is ignored, because the feature gate GenericWorkload is off.")
     if found.because.kind == "no-scheduler":
-        limits.append("A scheduler with another configuration may exist. None has reported on this pod.")
+        limits.append("No pod was placed or rejected under this scheduler's name. An idle scheduler cannot be seen.")
     if found.state in ("waiting", "fits") and " " in (last := last_message(pod)) and last != found.message:
         limits.append(f"The last real attempt ended with: {last}")
     return limits
@@ -184,7 +185,7 @@ def _fitting(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) -
 
 def _pending(questions: Questions, pod: Pod, repairs: Sequence[Repair], viewer: Viewer) -> Explanation:
     if pod.spec.scheduler_name not in questions.profiles:
-        obstacle = _without_profile(pod, list(questions.profiles))
+        obstacle = _without_profile(questions, pod)
         return _waits(pod, obstacle, repairs if obstacle.because.kind == "no-scheduler" else ())
     attempt = questions.attempt(pod)
     if attempt.node_name:
@@ -209,20 +210,32 @@ def _pending(questions: Questions, pod: Pod, repairs: Sequence[Repair], viewer: 
     return replace(_waits(pod, obstacle, repairs), message=message, nodes=survey.node_kinds(), preemption=preemption)
 
 
-def _without_profile(pod: Pod, known: Sequence[str]) -> Obstacle:
-    name = pod.spec.scheduler_name
+def _without_profile(questions: Questions, pod: Pod) -> Obstacle:
+    name, known = pod.spec.scheduler_name, questions.profiles
+    if pod.spec.scheduling_gates:
+        return _of_scheduling_gates(pod)
     if last_message(pod):
         clause = f'the scheduler "{name}" has found no node for it, by rules that are not known here'
         return Obstacle(
             Because("other-scheduler", subject=name), clause, "name that scheduler's configuration with --config"
         )
-    if name == DEFAULT_SCHEDULER_NAME:  # kube-scheduler usually runs beside a second scheduler
+    if _may_run(questions.cluster, name):
         clause = f'it is left to the scheduler "{name}", whose rules are not known here'
         advice = f"check that this scheduler runs, or set spec.schedulerName to {listed(known, 'or')}"
         return Obstacle(Because("other-scheduler", subject=name), clause, advice)
     clause = f'nobody schedules it: no scheduler here is called "{name}"'
     advice = f"set spec.schedulerName to {listed(known, 'or')}, or start that scheduler"
     return Obstacle(Because("no-scheduler", subject=name), clause, advice)
+
+
+def _may_run(cluster: Cluster, scheduler_name: str) -> bool:
+    """Kubernetes has no list of schedulers. The signs of one are pods that it has placed or rejected."""
+    placed, pending = cluster.placed_pods(), cluster.unscheduled.values()
+    if scheduler_name == DEFAULT_SCHEDULER_NAME or len(placed) + len(pending) > _MOST_PODS_READ:
+        return True
+    return any(each.info.pod.spec.scheduler_name == scheduler_name for each in placed) or any(
+        each.spec.scheduler_name == scheduler_name and last_message(each) for each in pending
+    )
 
 
 def _of_gate(questions: Questions, pod: Pod, attempt: Attempt) -> Obstacle:
@@ -232,6 +245,10 @@ def _of_gate(questions: Questions, pod: Pod, attempt: Attempt) -> Obstacle:
         )
     if attempt.gated_by != _GATES:
         return _of_pod(questions, pod, attempt.status.by(attempt.gated_by))
+    return _of_scheduling_gates(pod)
+
+
+def _of_scheduling_gates(pod: Pod) -> Obstacle:
     names = listed(gate.name for gate in pod.spec.scheduling_gates)
     noun, it = ("gate", "it") if len(pod.spec.scheduling_gates) == 1 else ("gates", "them")
     clause = f"it is held back on purpose by the {noun} {names}; whoever set {it} must remove {it}"

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.explain.document import Repair
+from berth.explain.explanation import last_message
 from berth.explain.words import counted, workload_of
 from berth.repairs.changes import Change, Offer
 from berth.repairs.cluster_offers import offers_of_cluster, priority_offers
@@ -74,6 +75,8 @@ def find_repairs(
         sentences.append("Not all moves were tried.")
     if prover.was_overtaken:
         sentences.append("Other waiting pods may take new room first; this is allowed for.")
+    if repairs and any(it.spec.scheduler_name not in questions.profiles and last_message(it) for it in world.waiting()):
+        sentences.append("Pods of an unknown scheduler wait too, and were left out.")
     return tuple(repairs if options.show_all else repairs[:_SHOWN]), " ".join(sentences)
 
 
