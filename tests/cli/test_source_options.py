@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from testkit.fakes.http_api import Answer, FakeServer, status_answer
+from testkit.live import manifests
 from testkit.worlds import SIX_NODES
 
 from berth.cli.source_options import (
@@ -88,16 +89,23 @@ def test_the_configuration_of_the_source_counts_but_its_extenders_are_not_asked(
     assert not config_for(flags("--config=default"), snapshot).config.extenders
 
 
+@pytest.mark.parametrize("files", [[], ["default"], ["own.yaml"], ["own.yaml", "default"]])
 @pytest.mark.parametrize(
-    "plugins", [{}, {"enabled": [{"name": "Coscheduling"}], "disabled": [{"name": "PrioritySort"}]}]
+    "plugins", [{}, {"queueSort": {"enabled": [{"name": "Coscheduling"}], "disabled": [{"name": "*"}]}}]
 )
-def test_the_copy_of_a_second_scheduler_places_kube_schedulers_pods_too(plugins: dict[str, object]) -> None:
-    profile = {"schedulerName": "berth", "plugins": {"multiPoint": plugins}}
+def test_the_copy_of_a_second_scheduler_has_the_default_rules_for_kube_schedulers_pods(
+    plugins: dict[str, object], files: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    profile = {"schedulerName": "berth", "plugins": {**plugins, "filter": {"disabled": [{"name": "NodeResourcesFit"}]}}}
     config = {"apiVersion": API_VERSION, "kind": KIND, "profiles": [profile]}
-    snapshot = Snapshot([manifest_of(a_node()), manifest_of(a_pod())], config=config)
-    world = ClusterWorld(snapshot, config_of_copy(flags(), snapshot))
+    monkeypatch.chdir(tmp_path)
+    Path("own.yaml").write_text(json.dumps(config))
+    pods = manifests.a_pod("small"), manifests.a_pod("big", cpu="99"), manifests.a_pod("own", schedulerName="berth")
+    snapshot = Snapshot([manifests.a_node("n"), *pods], config=None if "own.yaml" in files else config)
+    world = ClusterWorld(snapshot, config_of_copy(flags(*(f"--config={each}" for each in files)), snapshot))
     world.run()
-    assert not world.cluster.unscheduled
+    assert list(world.cluster.unscheduled) == ["default/big"]
+    assert bool(world.notes) == (files == ["own.yaml"])
 
 
 def write_kubeconfig(file: Path, current: str, user: str, **servers: str) -> str:

@@ -204,6 +204,7 @@ def test_a_developer_is_told_what_can_be_asked(
 def test_a_copy_has_the_leaders_profile_beside_the_default_one(installed: Installed) -> None:
     causes = installed.why("admin", pod="-A")["causes"]
     assert [bool(each["example"].get("nodes")) for each in causes] == [True] * 3
+    assert "may take new room first" in installed.why("admin", "--time=5m", pod="plain")["searched"]
 
 
 @pytest.mark.parametrize(

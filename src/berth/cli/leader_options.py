@@ -27,6 +27,16 @@ async def leader_of(args: Namespace, session: ApiSession) -> Leader:
     return await find_leader(session, args.leader_namespace, args.scheduler_name)
 
 
+async def leader_for_copy(args: Namespace, session: ApiSession) -> Leader:
+    """As `leader_of`. For a pod of kube-scheduler, a Berth beside it counts too: its pods compete for the same room."""
+    try:
+        return await leader_of(args, session)
+    except NotInstalledError:
+        if args.scheduler_name != DEFAULT_SCHEDULER_NAME:
+            raise
+    return await find_leader(session, args.leader_namespace)
+
+
 def without_leader(args: Namespace, error: NoLeaderError) -> str:
     """The reason, as an addition to the name of a source. Empty if nothing suggests that there should be a leader."""
     is_expected = args.leader_namespace != SYSTEM or args.scheduler_name not in ("", DEFAULT_SCHEDULER_NAME)

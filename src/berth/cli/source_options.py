@@ -16,11 +16,11 @@ from msgspec.structs import replace
 from berth.api.durations import Duration
 from berth.api.json_objects import items
 from berth.cli.flags import EarlyExit, parse_flags
-from berth.cli.leader_options import add_leader_options, leader_of, without_leader
+from berth.cli.leader_options import add_leader_options, leader_for_copy, without_leader
 from berth.cluster.objects import Kind
 from berth.config.effective import EffectiveConfig
 from berth.config.faults import ConfigError
-from berth.config.load import ConfigFile
+from berth.config.load import ConfigFile, default_config
 from berth.config.options import RunOptions
 from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.config.versions import resolve_version
@@ -185,20 +185,15 @@ async def _leaders_facts(args: Namespace, session: ApiSession) -> tuple[Snapshot
     if args.config:
         return Snapshot(), ()
     try:
-        leader = await leader_of(args, session)
+        leader = await leader_for_copy(args, session)
         header = await leader.read("/dump?only=header", Header)
     except NoLeaderError as error:
         return Snapshot(origin=without_leader(args, error)), ()
-    facts, profiles = scheduler_facts(header, leader.name), items(header.config, "profiles")
-    candidates = [facts]
-    if all(each.get("schedulerName") != DEFAULT_SCHEDULER_NAME for each in profiles):  # kube-scheduler runs beside it
-        both = {**header.config, "profiles": [*profiles, {"schedulerName": DEFAULT_SCHEDULER_NAME}]}
-        candidates.insert(0, replace(facts, config=both))  # this fails if the profiles sort the queue differently
-    for each in candidates:
-        try:
-            return each, _idle_scheduler(config_of_copy(args, each)).kinds
-        except ConfigError as error:
-            reason = " ".join(str(error).split())
+    facts = scheduler_facts(header, leader.name)
+    try:
+        return facts, _idle_scheduler(config_of_copy(args, facts)).kinds
+    except ConfigError as error:
+        reason = " ".join(str(error).split())
     return Snapshot(origin=f" (without the leader's configuration, which may need --plugin-dir: {reason})"), ()
 
 
@@ -229,18 +224,22 @@ def config_for(args: Namespace, snapshot: Snapshot, file: str | None = None) -> 
 
 
 def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None) -> EffectiveConfig:
-    """As `config_for`. If the source is a second scheduler, one more profile stands for kube-scheduler.
+    """As `config_for`. For a second scheduler, one more profile stands for kube-scheduler.
 
-    Without it, no moved pod and no DaemonSet's pod on a new node would ever get a node in the copy.
+    Without it, no moved pod and no DaemonSet's pod on a new node would ever get a node in the copy. It is added after
+    the validation, which wants one QueueSort plugin in all profiles. The queue takes that of the first.
     """
-    config, name = snapshot.config or {}, {"schedulerName": DEFAULT_SCHEDULER_NAME}
-    effective, own = config_for(args, snapshot, file), items(config, "profiles")
-    if not own or any(each.scheduler_name == DEFAULT_SCHEDULER_NAME for each in effective.config.profiles):
-        return effective
-    try:
-        return config_for(args, replace(snapshot, config={**config, "profiles": [*own, name]}), file)
-    except ConfigError:  # all profiles need the same QueueSort plugin
-        return config_for(args, replace(snapshot, config={**config, "profiles": [*own, own[0] | name]}), file)
+    file = file or (args.config[-1] if args.config else "")
+    effective, names = config_for(args, snapshot, file), {DEFAULT_SCHEDULER_NAME}
+    if file == DEFAULT_CONFIG:  # it must place the same pods as the configurations that it is compared with
+        names.update(it.get("schedulerName", DEFAULT_SCHEDULER_NAME) for it in items(snapshot.config or {}, "profiles"))
+        others = (config_for(args, snapshot, each).config for each in args.config if each != file)
+        names.update(profile.scheduler_name for each in others for profile in each.profiles)
+    own, (default,) = effective.config.profiles, default_config(effective.row, effective.features.gates).profiles
+    added = [replace(default, scheduler_name=name) for name in sorted(names - {it.scheduler_name for it in own})]
+    note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default rules."
+    notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else ()
+    return replace(effective, config=replace(effective.config, profiles=(*own, *added)), notes=notes)
 
 
 def _idle_scheduler(effective: EffectiveConfig) -> Scheduler:

@@ -27,6 +27,7 @@ class EffectiveConfig(msgspec.Struct, frozen=True):
     config: KubeSchedulerConfiguration
     warnings: tuple[str, ...]
     user_plugins: Mapping[str, Any] = {}  # a `PluginClass` for each name
+    notes: tuple[str, ...] = ()  # for the answers from a copy of the cluster
 
 
 class ConfigLoader:

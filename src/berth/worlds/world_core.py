@@ -34,6 +34,7 @@ _LONGEST_REST_S: Final = 120.0  # of a group
 
 def limits_of(effective: EffectiveConfig) -> Iterator[str]:
     """Sentences about the parts of a configuration that a world leaves out."""
+    yield from effective.notes
     if effective.config.extenders:
         yield "Extenders were not asked. They may refuse more nodes, or prefer others."
     enabled = {name for profile in effective.config.profiles for name in profile.enabled_names()}
