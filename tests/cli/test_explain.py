@@ -182,3 +182,19 @@ def test_a_scheduler_is_called_absent_only_without_a_sign_of_it(ask: Ask, pods: 
 def test_a_search_says_that_it_left_out_the_pods_of_an_unknown_scheduler(ask: Ask) -> None:
     Path("q.yaml").write_text(json.dumps(REJECTED))
     assert ["were left out" in ask(f"big c.yaml {more}") for more in ("", "q.yaml")] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("kind", "replicas", "state", "note"),
+    [
+        ("Deployment", 2, "fits", "2 pods placed, 0 waiting"),
+        ("Deployment", 5, "waiting", "2 pods placed, 3 waiting"),
+        ("StatefulSet", 2, "fits", "2 pods placed, 0 waiting"),
+        ("StatefulSet", 5, "waiting", "2 pods placed, 1 waiting"),
+    ],
+)
+def test_new_replicas_are_tried_together(ask: Ask, kind: str, replicas: int, state: str, note: str) -> None:
+    workload = replaced(WEB | {"kind": kind}, ("spec", "template", "spec"), a_pod("", cpu="1500m")["spec"])
+    Path("web.yaml").write_text(json.dumps(replaced(workload, ("spec", "replicas"), replicas)))
+    (cause,) = json.loads(ask("-f web.yaml node.yaml -o json"))["causes"]
+    assert (cause["example"]["state"], cause["example"]["limits"]) == (state, [f"Tried together: {note}."])

@@ -8,12 +8,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.cli.named_pods import Named, one_pod
+from berth.cli.named_pods import Named, one_pod, pod_keys_of, waiting_pods_of
 from berth.cli.repair_options import search_options
 from berth.cli.source_options import config_of_copy
 from berth.explain import explanation
 from berth.explain.document import Explanation, Overview, Repair, SharedCause
 from berth.explain.overview import overview
+from berth.explain.words import counted
 from berth.repairs.search import SearchOptions, find_repairs
 from berth.worlds.snapshot import InputError, PastDecision, Snapshot
 from berth.worlds.world import ClusterWorld
@@ -29,18 +30,36 @@ class CopyAnswers:
     ) -> None:
         self.world, self.source, self._search, self.decisions = world, source, search, decisions
         self.now_s, self._notes = world.now_s, world.notes  # as before any trial
+        self._is_played = False
         self.just_bound = ""  # the key of a pod, if the copy shows the moment and the rules of its decision
 
     def about_one(self, named: Named) -> Explanation:
         pod = one_pod(self.world, named)
         return replace(self._completed(self.explained(pod), self._search.time_s), source=self.source)
 
+    def play(self, names: Sequence[Named]) -> None:
+        """Place the pods of new workloads together. Only if some wait at the end, the copy stays at that end."""
+        world, self._is_played = self.world, True
+        with world.trial():
+            note, waits = self._played(names), bool(waiting_pods_of(world, names))
+        if waits:
+            note = self._played(names)
+        self._notes = [*filter(None, [note]), *world.notes]
+
+    def _played(self, names: Sequence[Named]) -> str:
+        world = self.world
+        world.run()
+        bound = {each.pod for each in world.history if each.what == "bound"} & pod_keys_of(world, names)
+        victims = sum(each.what == "preempted" for each in world.history)
+        text = f"Tried together: {counted(len(bound), 'pod')} placed, {len(waiting_pods_of(world, names))} waiting"
+        return f"{text}{f', {victims} preempted' if victims else ''}." if bound else ""
+
     def about_many(self, pods: Sequence[Pod]) -> Overview:
         found = overview(self.world.scheduler.questions(), pods, self.explained)
         causes, end_s = list[SharedCause](), time.monotonic() + self._search.time_s
         for cause in found.causes:
             example = self._completed(cause.example, (end_s - time.monotonic()) / (len(found.causes) - len(causes)))
-            if example.state == "fits" and len(cause.pods) > 1:
+            if example.state == "fits" and len(cause.pods) > 1 and not self._is_played:
                 example = replace(example, limits=(*example.limits, _ONE_BY_ONE))
             causes.append(replace(cause, example=example))
         return replace(found, causes=tuple(causes), source=self.source, limits=tuple(self._notes))

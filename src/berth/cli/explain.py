@@ -79,6 +79,8 @@ def _run(args: Namespace) -> int:
     if key:
         found = answers.about_one(names[0])
     elif names:
+        if manifests:
+            answers.play(names)
         found = answers.about_many(list(filter(is_selected, waiting_pods_of(answers.world, names))))
     else:
         pods = (it for it in answers.world.waiting() if args.all_namespaces or it.metadata.namespace == namespace)

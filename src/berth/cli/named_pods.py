@@ -70,6 +70,11 @@ def one_pod(world: ClusterWorld, named: Named) -> Pod:
 
 
 def waiting_pods_of(world: ClusterWorld, names: Sequence[Named]) -> list[Pod]:
+    keys = pod_keys_of(world, names)
+    return [pod for pod in world.waiting() if pod.key in keys]
+
+
+def pod_keys_of(world: ClusterWorld, names: Sequence[Named]) -> set[str]:
     """Raises `InputError` if the named objects have no pod at all."""
     wanted, keys = set(names), set[str]()
     for each in world.all("Pod"):
@@ -83,7 +88,7 @@ def waiting_pods_of(world: ClusterWorld, names: Sequence[Named]) -> list[Pod]:
         why = "\n".join(world.not_created) or "If it should have pods, its events say why it has none."
         hint = f"\n{why}" if world.get(kind, namespace, name) else ""
         raise InputError(f'no pod belongs to a {kind} "{name}" in the namespace "{namespace}"{hint}')
-    return [pod for pod in world.waiting() if pod.key in keys]
+    return keys
 
 
 def _names_of(pod: JsonObject) -> list[Named]:
