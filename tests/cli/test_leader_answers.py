@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from berth.cli import leader_answers
 from berth.cli.leader_answers import agrees
-from berth.explain.document import NOT_TRIED, Because, Explanation
+from berth.explain.document import NOT_TRIED, Because, Explanation, Fact, NodeKind, Verdict
 
 TOLD = Explanation(1, "default/p", "waiting", "", "", Because("group", subject="g"), message="one")
 
@@ -25,3 +25,11 @@ def test_the_copy_explains_a_pod_that_the_leader_has_not_tried(state: str, monke
     monkeypatch.setattr(leader_answers, "_ask", AsyncMock(return_value=told))
     monkeypatch.setattr(leader_answers, "read_sources", Mock())
     assert leader_answers.explain_live(Namespace(), Mock(), lambda _: TOLD) == TOLD
+
+
+def test_a_repair_may_give_a_member_another_cause_among_equal_verdicts() -> None:
+    nodes = tuple(NodeKind(1, (), (Verdict(each, "Unschedulable", (each,)),)) for each in ("taint", "devices"))
+    told = replace(TOLD, group=Fact("g", "4 pods"), because=Because("devices"), nodes=nodes)
+    assert agrees(replace(told, because=Because("taint")), told)
+    assert not agrees(replace(told, because=Because("taint"), nodes=nodes[:1]), told)
+    assert not agrees(replace(told, because=Because("group-quorum")), told)

@@ -70,9 +70,22 @@ def _combined(args: Namespace, named: Named, told: Explanation, copied: Explanat
 
 
 def agrees(copied: Explanation, told: Explanation) -> bool:
-    """A member's message depends on the order in which the members arrived, and lists do not show that order."""
-    is_equal = copied.because == told.because if told.group else copied.message == told.message
-    return is_equal and copied.state == told.state
+    """A member's message depends on the order in which the members arrived, and lists do not show that order.
+
+    Unless the group itself is the cause, the copy takes the cause from the node of its first repair.
+    """
+    if copied.state != told.state:
+        return False
+    if not told.group:
+        return copied.message == told.message
+    is_of_group = any(each.because.kind.startswith("group-") for each in (copied, told))
+    return copied.because == told.because or (
+        not is_of_group and bool(told.nodes) and _verdicts(copied) == _verdicts(told)
+    )
+
+
+def _verdicts(found: Explanation) -> list[tuple[int, list[tuple[str, ...]]]]:
+    return sorted((kind.count, [each.reasons for each in kind.no]) for kind in found.nodes)
 
 
 def _from_lists(args: Namespace, on_copy: Callable[[Snapshot], Explanation], reason: str) -> Explanation:
