@@ -55,3 +55,18 @@ def test_the_old_replica_set_of_a_gang_goes_if_none_of_its_pods_runs(
 
     assert patch.startswith("kubectl patch deployment/p ")
     assert rest == ["kubectl delete replicaset/p -n default --ignore-not-found"] * is_deleted
+
+
+def test_a_job_is_created_again_for_a_new_claim_template() -> None:
+    """Deleted pods would count against its backoffLimit."""
+    pod, job = owned(a_pod("p-1"), "p"), a_workload("Job", a_pod("p"))
+    pod["metadata"]["ownerReferences"] = [{"kind": "Job", "name": "p", "controller": True}]
+    template = {"kind": "ResourceClaimTemplate", "metadata": {"name": "gpus", "namespace": "default"}, "spec": {}}
+    changes = [Change("", "", {}, {}, edits=((template, lambda old: old | {"spec": {"spec": {}}}),))]
+
+    (command,) = commands_for([pod], changes, lambda kind, *_: job if kind == "Job" else None)
+
+    assert (
+        command.index("get resourceclaimtemplate/gpus") < command.index("get job/p") < command.index("replace --force")
+    )
+    assert commands_for([pod], changes, lambda *_: None)[1:] == ['# create "Job p" again']

@@ -76,11 +76,12 @@ def _of_members(members: Sequence[JsonObject], changes: Sequence[Change], get: L
             lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
         elif owner is None:
             anew.append((old, as_written(new)))
-        elif old == new:
+        elif old == new and owner["kind"] != "Job":  # a Job counts a deleted pod as failed
             deleted.append(old)
         elif (workload := _changed_workload(old, changes, get)) is None:
             maker = _json(f"{owner['kind']} {owner['name']}")
-            lines.append(f"# change {maker} so that it makes its pods with this patch: {_operations(old, new)}")
+            patch = f"change {maker} so that it makes its pods with this patch: {_operations(old, new)}"
+            lines.append(f"# {patch}" if old != new else f"# create {maker} again")
         elif workload[0]["kind"] == "Job":
             anew.append((workload[0], _without_job_uid(workload[1])))
         else:
