@@ -153,3 +153,15 @@ def test_replicas_do_not_spoil_each_others_repairs() -> None:
 
 def test_a_pod_that_fits_needs_no_search() -> None:
     assert _search(world_of(a_node("a"), a_pod("p"))) == ((), "")
+
+
+def test_a_missing_claim_is_tried_with_each_storage_class() -> None:
+    late = {"volumeBindingMode": "WaitForFirstConsumer"}
+    classes = [
+        an_object("storage.k8s.io/v1", "StorageClass", name, provisioner=provisioner, **late)
+        for name, provisioner in (("local", "kubernetes.io/no-provisioner"), ("ssd", "example.com/disk"))
+    ]
+    pod = a_pod("p", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+    assert _texts(world_of(a_node("a"), *classes, pod)) == [
+        "create the claim data, for example with 1Gi of the class ssd"
+    ]

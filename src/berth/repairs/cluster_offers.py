@@ -137,7 +137,8 @@ def _new_claims(namespace: str, names: Sequence[str], storage_class: str, _size:
     claims = tuple({**head, "metadata": {"name": name, "namespace": namespace}, "spec": spec} for name in names)
     text = f"create the claim{'s' * (len(names) > 1)} {', '.join(names)}, for example with {_CLAIM_SIZE}"
     text += f" of the class {storage_class}" if storage_class else ""
-    return Change(text, YOU, {"claim": len(names)}, {"claims": list(names)}, created=claims)
+    data = {"claims": list(names), **({"storageClassName": storage_class} if storage_class else {})}
+    return Change(text, YOU, {"claim": len(names)}, data, created=claims)
 
 
 def _devices(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
