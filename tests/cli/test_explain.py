@@ -6,12 +6,14 @@ from pathlib import Path
 import pytest
 import yaml
 from testkit.live.manifests import a_node, a_pod
+from testkit.live.repair_cases import owned
 from testkit.worlds import SIX_NODES
 
 from berth.api.json_objects import replaced
 from berth.cli.explain import explain
 from berth.cli.kubectl_completion import complete_berth
 from berth.cli.main import kubectl_berth
+from berth.config.types import API_VERSION, KIND
 from berth.testing import an_object
 
 Ask = Callable[[str], str]
@@ -198,3 +200,27 @@ def test_new_replicas_are_tried_together(ask: Ask, kind: str, replicas: int, sta
     Path("web.yaml").write_text(json.dumps(replaced(workload, ("spec", "replicas"), replicas)))
     (cause,) = json.loads(ask("-f web.yaml node.yaml -o json"))["causes"]
     assert (cause["example"]["state"], cause["example"]["limits"]) == (state, [f"Tried together: {note}."])
+
+
+@pytest.mark.parametrize(
+    ("profiles", "of_victims", "is_offered"),
+    [
+        ("berth", "default-scheduler", False),
+        ("berth", "berth", True),
+        ("berth default-scheduler", "default-scheduler", True),
+    ],
+)
+def test_a_second_scheduler_is_not_told_to_preempt_kube_schedulers_pods(
+    ask: Ask, profiles: str, of_victims: str, is_offered: bool
+) -> None:
+    config = {"apiVersion": API_VERSION, "kind": KIND, "profiles": [{"schedulerName": it} for it in profiles.split()]}
+    Path("config.yaml").write_text(json.dumps(config))
+    victims = [owned(a_pod(f"web-{it}", cpu="1500m", nodeName=it, schedulerName=of_victims)) for it in "ab"]
+
+    def answer(priority: int) -> str:
+        pod = replaced(a_pod("p", cpu="3", schedulerName="berth"), ("spec", "priority"), priority)
+        Path("p.yaml").write_text(yaml.safe_dump_all([*map(a_node, "ab"), *victims, pod]))
+        return ask("p p.yaml --config config.yaml --time 5m")
+
+    assert ("is evicted" in answer(0)) == is_offered
+    assert ("ignores the nomination" in answer(1)) == (of_victims != "berth")

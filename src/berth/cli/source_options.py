@@ -239,7 +239,9 @@ def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None)
     added = [replace(default, scheduler_name=name) for name in sorted(names - {it.scheduler_name for it in own})]
     note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default rules."
     notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else ()
-    return replace(effective, config=replace(effective.config, profiles=(*own, *added)), notes=notes)
+    return replace(
+        effective, config=replace(effective.config, profiles=(*own, *added)), notes=notes, is_second=bool(added)
+    )
 
 
 def _idle_scheduler(effective: EffectiveConfig) -> Scheduler:

@@ -28,6 +28,7 @@ class EffectiveConfig(msgspec.Struct, frozen=True):
     warnings: tuple[str, ...]
     user_plugins: Mapping[str, Any] = {}  # a `PluginClass` for each name
     notes: tuple[str, ...] = ()  # for the answers from a copy of the cluster
+    is_second: bool = False  # in a copy: the default profile stands for kube-scheduler, which is another process
 
 
 class ConfigLoader:

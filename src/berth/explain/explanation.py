@@ -22,6 +22,10 @@ from berth.scheduling.questions import Attempt, Questions
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
 _GATES: Final = "SchedulingGates"
 _MOST_PODS_READ: Final = 20_000  # a question must not hold up the leader
+_VICTIMS_MAY_RETURN: Final = (
+    "A victim has another schedulerName. A separate kube-scheduler ignores the nomination, "
+    "and may put each replacement into the same room."
+)
 _GROUP_ADVICE: Final = {
     "no_object": "create the group",
     "quorum": "create the missing members, or lower the group's minimum",
@@ -207,7 +211,9 @@ def _pending(questions: Questions, pod: Pod, repairs: Sequence[Repair], viewer: 
     message = "" if attempt.gated_by else attempt.status.message
     if attempt.nominated and not viewer.sees_nodes:
         message = message.replace(f"node {attempt.nominated},", "a node,")
-    return replace(_waits(pod, obstacle, repairs), message=message, nodes=survey.node_kinds(), preemption=preemption)
+    found = replace(_waits(pod, obstacle, repairs), message=message, nodes=survey.node_kinds(), preemption=preemption)
+    is_mixed = any(each.pod.spec.scheduler_name != pod.spec.scheduler_name for each in attempt.victims)
+    return replace(found, limits=(_VICTIMS_MAY_RETURN,)) if is_mixed else found
 
 
 def _without_profile(questions: Questions, pod: Pod) -> Obstacle:

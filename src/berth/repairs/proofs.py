@@ -9,12 +9,14 @@ import msgspec
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.cluster.pods import PodInfo
+from berth.config.types import DEFAULT_SCHEDULER_NAME
 from berth.repairs.changes import Change, changed_pod
 from berth.repairs.edits import with_spec
 from berth.repairs.move_offer import MOVE
 from berth.repairs.moves.move_plan import Move
 from berth.repairs.moves.room_search import RoomSearch
 from berth.scheduling.questions import Questions
+from berth.worlds.core_link import decoded
 from berth.worlds.snapshot import InputError
 from berth.worlds.world import ClusterWorld
 from berth.worlds.world_server import key_in_store
@@ -161,6 +163,8 @@ class Prover:
         nominated = [each.key for each in nominations.pods() if nominations.node_of(each.uid) == outcome.node]
         if outcome.breaks_budget or not all(each.metadata.controller_uid for each in outcome.displaced):
             return False
+        if self._victims_may_return(changes, outcome):
+            return False
         if not outcome.displaced and not (nominated and any("priority" in each.costs for each in changes)):
             return True
         with self.changed(changes, with_rivals=True):
@@ -172,6 +176,14 @@ class Prover:
                 [self._keys[0], *nominated]
             )
             return replaced.issuperset(victims) and len(victims) <= len(outcome.displaced) and not waits
+
+    def _victims_may_return(self, changes: Sequence[Change], outcome: Outcome) -> bool:
+        """kube-scheduler ignores the nominations of a second scheduler, and may fill the room again without end."""
+        return (
+            self.world.effective.is_second
+            and any(each.spec.scheduler_name == DEFAULT_SCHEDULER_NAME for each in outcome.displaced)
+            and decoded(changed_pod(self.members[0], changes), Pod).spec.scheduler_name != DEFAULT_SCHEDULER_NAME
+        )
 
 
 def _changes_cluster(changes: Sequence[Change]) -> bool:

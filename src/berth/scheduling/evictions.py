@@ -1,6 +1,6 @@
 """Evicts the victims of preemptions, and gives up nominations that cannot come true.
 
-Each preemption is a task. It writes `nominatedNodeName` before it deletes victims, so that no other scheduler takes the
+Each preemption is a task. It writes `nominatedNodeName` before it deletes victims, so that no other Berth takes the
 room. If a victim is not bound yet, its binding is cancelled. Otherwise the victim gets a DisruptionTarget condition and
 is deleted. If a deletion fails, the preemptor is retried after a backoff.
 
