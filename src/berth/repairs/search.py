@@ -111,7 +111,7 @@ class _Search:
         return f"No change{sizes} helps{where}."
 
     def _extended(self, sets: Iterable[Offers]) -> list[Offers]:
-        """Each set with one more offer. Changes of the pod alone come first, because their proofs are fast.
+        """Each set with one more offer. Sets with fewer changes of the cluster come first: they are few and fast.
 
         Moves are the last offer of a set, and such sets come last.
         """
@@ -121,10 +121,10 @@ class _Search:
                 if all(offer.subject != each.subject for each in offers) and can_combine((*offers, offer)):
                     longer.setdefault(frozenset((*offers, offer)), (*offers, offer))
 
-        def order(offers: Offers) -> tuple[bool, bool, float, float]:
+        def order(offers: Offers) -> tuple[bool, int, float, float]:
             changes = [self._smallest[each] for each in offers]
-            is_slow = not all(each.of_pod for each in changes)
-            return MOVE_OFFER in offers, is_slow, self._price(changes), sum(each.rank for each in offers)
+            of_cluster = sum(not each.of_pod for each in changes)
+            return MOVE_OFFER in offers, of_cluster, self._price(changes), sum(each.rank for each in offers)
 
         return sorted(filter(self._may_win, longer.values()), key=order)
 
