@@ -26,7 +26,7 @@ def test_a_template_leaves_room_for_an_injected_container() -> None:
     )
     path = "/spec/template/spec/containers/0/resources/requests/cpu"
     assert json.loads(shlex.split(patch)[-1]) == [{"op": "replace", "path": path, "value": "2400m"}]
-    assert delete == "kubectl delete pod/p-1 -n default --ignore-not-found"
+    assert delete == "kubectl delete pod/p-1 -n default --ignore-not-found --wait=false"
 
 
 def test_a_change_that_no_known_template_can_carry_is_only_described() -> None:
@@ -54,7 +54,7 @@ def test_the_old_replica_set_of_a_gang_goes_if_none_of_its_pods_runs(
     patch, *rest = commands_for(members, _LESS, lambda kind, *_: workloads[kind])
 
     assert patch.startswith("kubectl patch deployment/p ")
-    assert rest == ["kubectl delete replicaset/p -n default --ignore-not-found"] * is_deleted
+    assert rest == ["kubectl delete replicaset/p -n default --ignore-not-found --wait=false"] * is_deleted
 
 
 def test_a_job_is_created_again_for_a_new_claim_template() -> None:

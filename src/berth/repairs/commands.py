@@ -87,7 +87,8 @@ def _of_members(members: Sequence[JsonObject], changes: Sequence[Change], get: L
         else:
             lines.append(f"kubectl patch {_named(workload[0])} {_patch(*workload)}")
             deleted += _stuck_replica_set(old, members, get) if workload[0]["kind"] == "Deployment" else [old]
-    lines += [f"kubectl delete {_named(*deleted)} --ignore-not-found"] if deleted else []
+    # A StatefulSet uses the same names again, and kubectl may then wait for the new pods to go.
+    lines += [f"kubectl delete {_named(*deleted)} --ignore-not-found --wait=false"] if deleted else []
     return [*([_replacement(anew)] if anew else []), *dict.fromkeys(lines)]
 
 
