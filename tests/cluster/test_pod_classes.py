@@ -69,3 +69,9 @@ def test_the_victims_are_those_without_families(seed: int, monkeypatch: pytest.M
     monkeypatch.setattr(PodInfo, "family_key", lambda pod: pod.class_key)
     assert all(found)
     assert outcome(seed) == found
+
+
+def test_a_pod_with_only_an_index_label_is_not_in_the_family_of_pods_without_labels() -> None:
+    """A budget with a negative selector covers only the first."""
+    numbered, bare = (a_cluster().info(a_pod_with(labels=labels)) for labels in ({INDEX: "0"}, {}))
+    assert numbered.family_key() != bare.family_key()

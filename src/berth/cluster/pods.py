@@ -317,7 +317,8 @@ class PodInfo:
         namespace, labels = self.label_set
         if own := self.pod.metadata.labels.keys() & INDEX_LABELS:
             labels -= {(key, self.pod.metadata.labels[key]) for key in own}
-        return self._key((namespace, labels), self.uid if self.has_disks else bool(self.volumes))
+        has_labels = bool(self.pod.metadata.labels)  # no disruption budget covers a pod without labels
+        return has_labels, self._key((namespace, labels), self.uid if self.has_disks else bool(self.volumes))
 
     @property
     def has_disks(self) -> bool:
