@@ -5,13 +5,14 @@ from typing import Any
 
 import pytest
 from msgspec.structs import replace
-from testkit.builders.groups import a_group, members_of
+from testkit.builders.groups import a_group, a_member, members_of
 from testkit.builders.racks import GATES
 from testkit.drivers.group_search import SearchWorld, apart, near, nodes_with
 from testkit.drivers.recordings import Tape
 
 from berth.api.node import Node
 from berth.cluster.group_kinds import POD_GROUP
+from berth.scheduling.groups.group_search import GroupSearch
 from berth.testing.builders import a_node, a_pod
 
 IN_ONE_ZONE = {"schedulingConstraints": {"topology": [{"key": "zone"}]}}
@@ -104,3 +105,19 @@ def test_a_new_number_is_reported_soon() -> None:
     for after_s, expected in ((0, 1), (1, 2)):
         run(world, after_s)
         assert attempts(world) == expected
+
+
+def test_an_unexpected_exception_is_left_to_the_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = with_gang(nodes_with(100, 100))
+    monkeypatch.setattr(GroupSearch, "bounds", lambda *_: 1 // 0)
+    wake(world)
+    assert attempts(world) == 2
+
+
+@pytest.mark.parametrize("others", [0, 600], ids=["few pods", "many pods"])
+def test_a_terminating_member_does_not_tie_the_preemption_to_its_zone(others: int) -> None:
+    world, old = with_gang(nodes_with(100, 100, 1), **IN_ONE_ZONE), a_member("old", on="n2", priority=5)
+    world.add(old, *(a_pod(f"other-{i}", on="n2") for i in range(others))).terminate(old)
+    run(world)
+    run(world.delete(BLOCKER).add(a_pod("low", on="n0", cpu="10")))
+    assert len(list(world.cluster.nominations.pods())) == 200

@@ -146,7 +146,8 @@ class VictimSearch:
         codes, ranks, slots = column.codes_of(self._rows), self._ranks.min(axis=0), self._slots.sum(axis=0)
         order = np.lexsort((ranks, codes))
         order = order[(codes[order] != ABSENT) & (slots[order] > 0)]
-        placed = (self._table.row_of(each.node_name) for leaf in self._group.leaves for each in leaf.placed.values())
+        scheduled = (each for leaf in self._group.leaves for each in leaf.scheduled_members())
+        placed = (self._table.row_of(each.pod.spec.node_name) for each in scheduled)
         if (row := next((each for each in placed if each is not None), None)) is not None:
             order = order[codes[order] == codes[np.searchsorted(self._rows, row)]]
         found = []

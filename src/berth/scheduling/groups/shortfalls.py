@@ -3,6 +3,7 @@
 The bounds are calculated anew each time the gang is woken. So no change of the cluster can be missed.
 """
 
+import logging
 from typing import Final
 
 import numpy as np
@@ -18,6 +19,8 @@ from berth.scheduling.groups.decision import Decision, Leaf, RootDecision
 from berth.scheduling.groups.group_search import FEW_STEPS, GroupSearch
 from berth.scheduling.groups.post_filter import GroupWhatIf, may_make_room
 from berth.scheduling.groups.rests import FREE_STEPS, Rests
+
+_LOG = logging.getLogger(__name__)
 
 _RENEW_S: Final = 10.0  # only an attempt renews the messages
 _RENEW_PER_MEMBER_S: Final = 0.005  # if the number of fitting members has changed
@@ -41,6 +44,10 @@ class Shortfall:
         try:
             return self._check(GroupWhatIf(search, cluster.groups, leaf.group, failed, None, Progress((), {})))
         except (Unfinished, PluginError, CycleError):  # the attempt waits for the work, or reports the error
+            return None
+        except Exception:  # noqa: BLE001 - one group must not stop the others
+            _LOG.exception("%s: the check of the bounds raised an unexpected exception", leaf.group.key)
+            finder.forget()
             return None
         finally:
             self._rests.ran(leaf.group.namespace, now_s, search.greedy.elapsed_s)
