@@ -107,6 +107,7 @@ class UnfitGroup(Protocol):
         states: the states of the members that were tried.
         nominated: the nominated nodes of the members. They hold no room during the cycle.
         round: the preemption under way.
+        protected: the pods that must stay, because an extender has refused victims on their node.
         topology_key: the node label whose value all members must share, or empty.
     """
 
@@ -119,6 +120,7 @@ class UnfitGroup(Protocol):
     states: dict[PodUid, CycleState]
     nominated: dict[PodUid, str]
     round: PreemptionRound | None
+    protected: set[PodUid]
     topology_key: str
     progress: Progress | None
 

@@ -6,6 +6,7 @@ import pytest
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.extender_world import GPU, ExtenderWorld, with_extender
 from testkit.drivers.group_search import GROUPS_ON
+from testkit.drivers.recordings import Tape
 
 from berth.cluster.group_kinds import POD_GROUP
 from berth.scheduling.extenders.extender_calls import FilterReply
@@ -126,3 +127,17 @@ def test_a_changed_node_wakes_a_group_that_its_extender_has_kept_from_preempting
         world.reply(FilterReply([]))
     world.set_node(a_node("n1", cpu="1", labels={"seats": "1"}))
     assert world.asked()
+
+
+@pytest.mark.parametrize("verbs", [{"filterVerb": ""}, {"prioritizeVerb": "prioritize"}], ids=["preempt", "all verbs"])
+def test_the_free_room_beside_refused_victims_is_still_used(verbs: dict[str, Any]) -> None:
+    world = on_full_nodes(2, preemptVerb="preempt", **verbs)
+    world.set_node(a_node("n1", cpu="2", resources={GPU: "2"}))
+    tape = Tape(world.scheduler)
+    while world.asked():
+        call = world.calls[min(world.calls)]
+        accepted = {name: ([pod.uid for pod in it.pods], 0) for name, it in call.victims.items() if name == "n2"}
+        passed = FilterReply([node.metadata.name for node in call.nodes])
+        world.reply({"preempt": accepted, "filter": passed}.get(call.verb))
+    assert nominated(world) == {"n1", "n2"}
+    tape.check()

@@ -80,7 +80,9 @@ def _victim_search(
 ) -> VictimSearch | None:
     """None if no pod can be evicted."""
     ranking.catch_up(group.progress)
-    units = victim_units(cluster, group.groups, ranking, group.priority, frozenset(group.leaves))
+    units = victim_units(
+        cluster, group.groups, ranking, group.priority, frozenset(group.leaves), protected=group.protected
+    )
     if not len(units.ranked.pods):
         return None
     rows = map(cluster.table.row_of, (*group.nominated.values(), *(pod.pod.spec.node_name for pod in awaited)))

@@ -102,12 +102,18 @@ class VictimUnits(msgspec.Struct, frozen=True, eq=False):
 
 
 def victim_units(
-    cluster: Cluster, groups: Groups, ranking: Ranking, priority: int, spared: Collection[Group] = ()
+    cluster: Cluster,
+    groups: Groups,
+    ranking: Ranking,
+    priority: int,
+    spared: Collection[Group] = (),
+    *,
+    protected: Collection[PodUid] = (),
 ) -> VictimUnits:
-    """The units below *priority*, without members of the *spared* groups."""
+    """The units below *priority*, without members of the *spared* groups, and without the *protected* pods."""
     has_lower = any(group.spec.priority is not None and group.spec.priority < priority for group in groups)
-    stuck = cluster.preemptions.stuck
-    ranked = ranking.below(_ANY_PRIORITY if has_lower else priority, cluster.table.live_rows(), stuck)
+    excluded = {*cluster.preemptions.stuck, *protected}
+    ranked = ranking.below(_ANY_PRIORITY if has_lower else priority, cluster.table.live_rows(), excluded)
     pods, of_group = ranked.pods.by_family(), cache(partial(_membership, groups))
     owners = [groups.of(sample.pod) for sample in pods.samples]
     found = [of_group(owner, sample.priority) for owner, sample in zip(owners, pods.samples, strict=True)]

@@ -7,7 +7,7 @@ If the search ends with victims, the extenders are also asked about the full nod
 refusals join the answers, and the search runs again.
 """
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
@@ -27,6 +27,7 @@ from berth.scheduling.groups.bounds import shape_of
 
 _NOT_OFFERED: Final = unschedulable("node(s) had no room when the extenders were asked").by(EXTENDER)
 _VICTIMS_REFUSED: Final = unschedulable("node(s) had victims that an extender did not accept").by(EXTENDER)
+_ONLY_FREE_ROOM: Final = unschedulable("node(s) had too little room beside pods that an extender keeps").by(EXTENDER)
 _LIFTED_BY_EVICTIONS: Final = ("NodeResourcesFit", "NodePorts")
 _MOST_PLANS: Final = 8  # per attempt; each costs a search for victims
 
@@ -73,7 +74,7 @@ class GroupConsultation(Consultation):
             self._asked_about_full_nodes.add(member.uid)
         while self._unreviewed:
             self._turn_to(configured, self._unreviewed[-1][0], "victims")
-            self._ask_about_victims(members, *self._unreviewed[-1])
+            self._ask_about_victims(profile, members, *self._unreviewed[-1])
             self._unreviewed.pop()
 
     def review(self, configured: Sequence[Extender], members: Sequence[PodInfo], plan: GroupPostFilterResult) -> None:
@@ -102,9 +103,21 @@ class GroupConsultation(Consultation):
         """Shape (len(rows),): True where each of the *members* is rejected."""
         names = list(map(self._table.name, rows.tolist()))
         rejected = set(names)
-        for replies in {id(it): it for it in (self.replies.get(each.uid, {}) for each in members)}.values():
-            rejected = {name for name in rejected if isinstance(replies.get(name), Status)}
+        for replies in _distinct(self.replies.get(each.uid, {}) for each in members):
+            rejected = {name for name in rejected if self.is_rejection(replies.get(name))}
         return np.array([name in rejected for name in names], dtype=np.bool_)
+
+    def is_rejection(self, reply: int | Status | None) -> bool:
+        return isinstance(reply, Status) and not (self.is_what_if and reply == _ONLY_FREE_ROOM)
+
+    def protected_pods(self) -> set[PodUid]:
+        """The pods on the nodes of which members may use only the free room."""
+        all_replies = _distinct(self.replies.values()) if self._may_refuse_victims() else ()
+        names = {name for replies in all_replies for name, reply in replies.items() if reply == _ONLY_FREE_ROOM}
+        return {uid for row in map(self._table.row_of, names) if row is not None for uid in self._table.pods(row)}
+
+    def _may_refuse_victims(self) -> bool:
+        return any(each and each.preempts for each in self._members.values())
 
     def _turn_to(self, configured: Sequence[Extender], member: PodInfo, subject: str) -> None:
         if (asking := (member.uid, subject, self._num_plans)) != self._asking:
@@ -139,7 +152,9 @@ class GroupConsultation(Consultation):
         }
         self._store(member, {**known, **ruled_out})
 
-    def _ask_about_victims(self, members: Sequence[PodInfo], member: PodInfo, name: str, victims: Victims) -> None:
+    def _ask_about_victims(
+        self, profile: Profile, members: Sequence[PodInfo], member: PodInfo, name: str, victims: Victims
+    ) -> None:
         """The answer holds for all members of this spec. Other victims count as a refusal: they have no proof."""
         row, uids = self._table.row_of(name), _uids(victims.pods)
         is_outdated = row is None or not uids <= self._table.pods(row).keys()
@@ -153,9 +168,14 @@ class GroupConsultation(Consultation):
             self._accepted[member.spec_template, name] = uids
             return
         equal = {it.uid: self.replies[it.uid] for it in members if it.spec_template == member.spec_template}
-        shared = {id(replies): replies for replies in equal.values()}
-        changed = {key: {**replies, name: _VICTIMS_REFUSED} for key, replies in shared.items()}
-        self.replies.update({uid: changed[id(replies)] for uid, replies in equal.items()})
+        refusal = _ONLY_FREE_ROOM if row in self._suitable_rows(profile, member) else _VICTIMS_REFUSED
+        passing = (each for each in _distinct(equal.values()) if not isinstance(each.get(name), Status))
+        changed = {id(replies): {**replies, name: refusal} for replies in passing}
+        self.replies.update({uid: changed.get(id(replies), replies) for uid, replies in equal.items()})
+
+
+def _distinct(all_replies: Iterable[MemberReplies]) -> Iterable[MemberReplies]:
+    return {id(each): each for each in all_replies}.values()
 
 
 def _uids(pods: Sequence[PodInfo]) -> set[PodUid]:
@@ -177,8 +197,10 @@ class _Answered(Consultation):
         missing = _NOT_OFFERED if filters and not self._group.is_what_if else 0
         replies = {row: known.get(self._table.name(row), missing) for row in rows.tolist()}
         rejected = {row: reply for row, reply in replies.items() if isinstance(reply, Status)}
+        rejected = {row: reply for row, reply in rejected.items() if self._group.is_rejection(reply)}
         return np.array([row for row in replies if row not in rejected], dtype=np.intp), rejected
 
     def prioritize(self, rows: Rows) -> Scores:
         known = self._group.replies[self.pod.uid]
-        return np.array([known.get(self._table.name(row), 0) for row in rows.tolist()], dtype=np.int64)
+        replies = map(known.get, map(self._table.name, rows.tolist()))
+        return np.array([each if isinstance(each, int) else 0 for each in replies], dtype=np.int64)

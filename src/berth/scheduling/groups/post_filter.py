@@ -75,7 +75,8 @@ class GroupWhatIf:
         is_enforced = any(each.name == "TopologyPlacementGenerator" for each in self._profile.placement_generate)
         self.topology_key = root.spec.topology_key if is_enforced else ""
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
-        self.obstacles = set[str]()
+        self.protected = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
+        self.obstacles = {EXTENDER} if self.protected else set[str]()
 
     @property
     def steps(self) -> int:
