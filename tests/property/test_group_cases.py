@@ -304,3 +304,21 @@ def test_a_gang_preempts_as_soon_as_evictions_would_help(sim: GroupSimulation, f
     sim.put(a_pod("store", nodeName="n", priority=1000, labels={"app": "store"}))
     sim.run(SOON_S)
     assert sim.evicted == ["low"]
+
+
+@pytest.mark.parametrize("succeeded", [2, 4])
+def test_a_partly_bound_job_in_a_used_pod_group_goes_first(
+    sim: GroupSimulation, form: GroupForm, succeeded: int
+) -> None:
+    run_old_job(sim, form, succeeded)
+    *pods, replacement = pods_of_job(form, "new", 5)
+    sim.failing["new-3"] = WriteResult.REFUSED
+    sim.put(*pods)
+    sim.run(1)
+    sim.delete(pods[3])
+    for pod in (blocker := a_pod("blocker", cpu="1"), a_pod("filler", cpu="1"), replacement):
+        sim.put(pod)
+        sim.run(5)
+    sim.delete(blocker)
+    sim.run(SOON_S)
+    assert len(sim.bound("new-")) == 4

@@ -242,6 +242,8 @@ class Groups:
             group = self._ensure(*named)
             group.placed[new.info.uid] = new
             _count(group, new, 1)
+            if group.object is not None and not new.assumed:  # the other bindings may yet fail
+                _forget_earlier_runs(group, group.scheduled)
             self._touch(group)
         if before is not None:
             self._touch(before)
@@ -322,7 +324,7 @@ class Groups:
                 self._groups.pop(group.key, None)
         elif group.bound and group.bound + len(group.succeeded) >= group.spec.min_count:
             group.reached_count = group.spec.min_count
-            _forget_earlier_runs(group)
+            _forget_earlier_runs(group, group.bound)
         elif group.bound and group.succeeded:  # it has started before this process did
             group.reached_count = group.reached_count or group.spec.min_count
 
@@ -346,9 +348,9 @@ def _count_owner(group: Group, pod: Pod, delta: int) -> None:
         group.owners[owner] = total
 
 
-def _forget_earlier_runs(group: Group) -> None:
+def _forget_earlier_runs(group: Group, num_members: int) -> None:
     """The succeeded pods of an earlier Job must not make up for members that the present one loses."""
-    if group.succeeded and group.bound >= group.spec.min_count:
+    if group.succeeded and num_members >= group.spec.min_count:
         for owner in [each for each in group.succeeded_by_owner if each not in group.owners]:
             group.succeeded -= group.succeeded_by_owner.pop(owner)
 
