@@ -20,8 +20,7 @@ from berth.kube.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from berth.kube.event_recorder import PILED_UP, QUEUE_LIMIT, EventRecorder, cut_note, event_name
-from berth.kube.slow_calls import SLOW_AT_ONCE
+from berth.kube.event_recorder import PILED_UP, QUEUE_LIMIT, SLOW_EVENTS_AT_ONCE, EventRecorder, cut_note, event_name
 from berth.kube.transport import STRATEGIC_MERGE_PATCH
 
 EVENTS = "/apis/events.k8s.io/v1/namespaces/ns/events"
@@ -46,6 +45,11 @@ async def recording(
 
 def fail_scheduling(recorder: EventRecorder, note: str = "0/1 nodes", regarding: ObjectReference = WEB) -> None:
     recorder.event(regarding, "Warning", "FailedScheduling", "Scheduling", note, controller="default-scheduler")
+
+
+def fail_many(recorder: EventRecorder, namespace: str, numbers: range) -> None:
+    for number in numbers:
+        fail_scheduling(recorder, regarding=ObjectReference(kind="Pod", namespace=namespace, name=f"p{number}"))
 
 
 @in_virtual_time
@@ -317,16 +321,32 @@ def test_the_name_of_an_event_is_its_objects_and_the_time_in_hexadecimal() -> No
 
 
 @in_virtual_time
-async def test_events_that_hang_delay_only_those_of_their_namespace() -> None:
+async def test_events_that_hang_delay_only_those_of_their_namespace(caplog: pytest.LogCaptureFixture) -> None:
     api = ScriptedApi(takes_s=lambda sent: 10 if "/namespaces/slow/" in sent.path else 0.001)
     async with recording(api) as recorder:
-        for number in range(5000):
-            fail_scheduling(recorder, regarding=ObjectReference(kind="Pod", namespace="slow", name=f"p{number}"))
-        await asyncio.sleep(0.5)
+        for numbers in (range(QUEUE_LIMIT), range(QUEUE_LIMIT, QUEUE_LIMIT + 100)):
+            fail_many(recorder, "slow", numbers)
+            await asyncio.sleep(0.5)
         fail_scheduling(recorder)
         await asyncio.sleep(0.1)
         assert api.sent[-1].path == EVENTS
-        assert api.most_in_flight <= SLOW_AT_ONCE + 1
-        assert recorder.dropped > 0
+        assert api.most_in_flight <= SLOW_EVENTS_AT_ONCE + 1
+        assert recorder.dropped == 100 - SLOW_EVENTS_AT_ONCE
+        assert caplog.messages == ["events are dropped, 1 so far: too many wait for slow ones in the namespace slow"]
         await recorder.drain()
     assert len(recorder._gate) == 0
+
+
+@pytest.mark.parametrize("num_events", [400, QUEUE_LIMIT])
+@pytest.mark.parametrize("stall_s", [0.3, 5])
+def test_a_stall_of_the_api_server_loses_no_event(stall_s: float, num_events: int) -> None:
+    async def check() -> None:
+        loop = asyncio.get_running_loop()
+        ends_s = loop.time() + stall_s
+        api = ScriptedApi(takes_s=lambda _sent: max(0.001, ends_s - loop.time()))
+        async with recording(api) as recorder:
+            fail_many(recorder, "ns", range(num_events))
+            await recorder.drain()
+        assert (recorder.posted, recorder.dropped) == (num_events, 0)
+
+    run_in_virtual_time(check())

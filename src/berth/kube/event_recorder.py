@@ -36,6 +36,7 @@ _LOG = logging.getLogger(__name__)
 
 QUEUE_LIMIT = 10_000  # mass preemption causes several thousand events within seconds
 PILED_UP = 2_000  # from this queue length on, events no longer yield to other writes
+SLOW_EVENTS_AT_ONCE = 16  # if the whole server is slow, more would delay the bindings
 NOTE_LIMIT_BYTES = 1024
 _NOTE_END = b" ..."
 _NAME_LIMIT = 253
@@ -45,6 +46,7 @@ _LONGEST_YIELD_S = 1.0
 _MAX_TRIES = 12
 _RETRY_S = 10.0
 _RETRY_JITTER = 0.25
+_WARN_EVERY_S = 60.0
 _RESEND_S = 30 * 60.0
 _FINISH_S = 6 * 60.0
 
@@ -177,9 +179,9 @@ class EventRecorder:
         self._session = session
         self._hostname = hostname
         self._pace = TokenBucket(qps, burst, clock=clock)
-        self._clock = clock
+        self._clock, self._next_warning_s = clock, clock.monotonic()
         self._workers, self._busy = workers, busy
-        self._gate, self._slots = CallGate(), asyncio.Semaphore(workers)
+        self._gate, self._slots = CallGate(SLOW_EVENTS_AT_ONCE), asyncio.Semaphore(workers)
         self._tasks: asyncio.TaskGroup | None = None
         self._queue: asyncio.Queue[_Occurrence | _Job] = asyncio.Queue(QUEUE_LIMIT)
         self._retries: set[asyncio.Task[None]] = set()
@@ -250,7 +252,13 @@ class EventRecorder:
         try:
             self._queue.put_nowait(item)
         except asyncio.QueueFull:
-            self.dropped += 1
+            self._drop("the queue is full")
+
+    def _drop(self, reason: str) -> None:
+        self.dropped += 1
+        if (now_s := self._clock.monotonic()) >= self._next_warning_s:
+            self._next_warning_s = now_s + _WARN_EVERY_S
+            _LOG.warning("events are dropped, %d so far: %s", self.dropped, reason)
 
     # -- workers ------------------------------------------------------------------------------------------------
 
@@ -314,11 +322,11 @@ class EventRecorder:
     async def _try(self, job: _Job, replace: Callable[[], None]) -> None:
         """Write one event. If it failed but may succeed later, queue it again.
 
-        If too many events of a namespace are slow, its other events are dropped.
+        Events of a slow namespace wait outside the queue. All such namespaces share room for `QUEUE_LIMIT` events.
         """
         path = _path(job.event)
-        if self._gate.is_crowded(path):
-            self.dropped += 1
+        if self._gate.is_crowded(path, QUEUE_LIMIT):
+            self._drop(f"too many wait for slow ones in the namespace {job.event.metadata.namespace}")
             return
         job.tries += 1
         try:

@@ -40,13 +40,14 @@ class _Group:
     Args:
         name: see `group_of`.
         slow_groups: the names of all groups with slow calls. Shared; each group adds and removes itself.
+        slow_at_once: the number of calls that these groups share.
     """
 
-    __slots__ = ("_slow", "_slow_groups", "_waiting", "callers", "name", "under_way")
+    __slots__ = ("_slow", "_slow_at_once", "_slow_groups", "_waiting", "callers", "name", "under_way")
 
-    def __init__(self, name: str, slow_groups: set[str]) -> None:
+    def __init__(self, name: str, slow_groups: set[str], slow_at_once: int) -> None:
         self.callers = self.under_way = 0
-        self.name, self._slow_groups = name, slow_groups
+        self.name, self._slow_groups, self._slow_at_once = name, slow_groups, slow_at_once
         self._slow = 0
         self._waiting: deque[asyncio.Future[None]] = deque()
 
@@ -56,9 +57,8 @@ class _Group:
         return self._slow > 0 or bool(self._waiting)
 
     @property
-    def has_waiting(self) -> bool:
-        """True if calls of this group wait for slow ones."""
-        return bool(self._waiting)
+    def num_waiting(self) -> int:
+        return len(self._waiting)
 
     def count_slow(self, change: int) -> None:
         """Count a call that became slow (1), or a slow call that ended (-1)."""
@@ -67,7 +67,7 @@ class _Group:
 
     def changed(self) -> None:
         """Start waiting calls, up to this group's share."""
-        share = max(1, SLOW_AT_ONCE // max(1, len(self._slow_groups)))
+        share = max(1, self._slow_at_once // max(1, len(self._slow_groups)))
         while self._waiting and self.under_way < share:
             waiter = self._waiting.popleft()
             if not waiter.done():
@@ -168,7 +168,8 @@ class CallGate:
         watched: running calls that are not slow yet, with the loop time at which they will be; oldest first.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, slow_at_once: int = SLOW_AT_ONCE) -> None:
+        self._slow_at_once = slow_at_once
         self.watched: dict[GatedCall, float] = {}
         self._is_watching = False
         self._groups: dict[str, _Group] = {}
@@ -189,13 +190,13 @@ class CallGate:
         name = group_of(path)
         group = self._groups.get(name)
         if group is None:
-            group = self._groups[name] = _Group(name, self._slow_groups)
+            group = self._groups[name] = _Group(name, self._slow_groups, self._slow_at_once)
         return GatedCall(self, group, slots, step_aside)
 
-    def is_crowded(self, path: str) -> bool:
-        """True if calls of the same group as *path* already wait for slow ones."""
+    def is_crowded(self, path: str, most_waiting: int) -> bool:
+        """True if the group of *path* has used up its equal share of *most_waiting* calls that wait for slow ones."""
         group = self._groups.get(group_of(path))
-        return group is not None and group.has_waiting
+        return group is not None and group.num_waiting * len(self._slow_groups) >= most_waiting
 
     def forget(self, group: _Group) -> None:
         """Drop a group without calls."""
