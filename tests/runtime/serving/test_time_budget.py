@@ -6,7 +6,7 @@ from collections.abc import Generator
 import pytest
 from testkit.fakes.virtual_time import VirtualTimeLoop, in_virtual_time, loop_clock
 
-from berth.runtime.serving.time_budget import MOST_QUESTIONS, OverBudgetError, TimeBudget
+from berth.runtime.serving.time_budget import MOST_QUESTIONS, REQUEST_S, SHARE, OverBudgetError, TimeBudget
 
 
 def work(steps: int, step_s: float = 0.001) -> Generator[None, None, float]:
@@ -44,7 +44,15 @@ async def test_a_long_step_is_paid_for_afterwards() -> None:
     budget = a_budget()
     with pytest.raises(OverBudgetError, match="within 10 s"):
         await budget.run(work(1, step_s=0.35))
-    assert await budget.run(work(0)) == pytest.approx(15)
+    assert await budget.run(work(0)) == pytest.approx(15 + REQUEST_S / SHARE)
+
+
+@in_virtual_time
+async def test_quick_questions_pay_for_their_requests() -> None:
+    budget = a_budget()
+    ends_s = [await budget.run(work(0)) for _ in range(101)]
+    assert ends_s[10] == 0
+    assert ends_s[100] - ends_s[50] == pytest.approx(50 * REQUEST_S / SHARE)
 
 
 @in_virtual_time

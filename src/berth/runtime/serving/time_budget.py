@@ -12,6 +12,7 @@ AT_ONCE_S: Final = 0.05
 SHARE: Final = 0.02
 IDLE_SHARE: Final = 0.25
 SLICE_S: Final = 0.002
+REQUEST_S: Final = 0.003  # for the work outside the slices: TLS, HTTP, rights, and the hand-over between threads
 MOST_QUESTIONS: Final = 16
 _PATIENCE_S: Final = 10.0
 
@@ -54,6 +55,7 @@ class TimeBudget:
             raise OverBudgetError(f"the time for questions did not suffice within {patience_s:g} s") from None
         finally:
             self._questions -= 1
+            self._charge(REQUEST_S)
             steps.close()
 
     async def _wait_for_time(self) -> None:
@@ -69,4 +71,7 @@ class TimeBudget:
             while self._clock.monotonic() < began_s + SLICE_S:
                 next(steps)
         finally:
-            self._left_s -= (self._clock.monotonic() - began_s) * (1 if self._is_busy() else SHARE / IDLE_SHARE)
+            self._charge(self._clock.monotonic() - began_s)
+
+    def _charge(self, spent_s: float) -> None:
+        self._left_s -= spent_s * (1 if self._is_busy() else SHARE / IDLE_SHARE)
