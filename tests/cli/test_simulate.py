@@ -49,6 +49,16 @@ def test_the_exit_code_tells_if_a_pod_waits_with_any_configuration() -> None:
     printed(f"{ANEW} --fail-if-waiting --config pack.yaml --config default", code=3)
 
 
+@pytest.mark.parametrize(("label", "has_note"), [("scheduling.x-k8s.io/pod-group", True), ("app", False)])
+def test_a_member_that_is_placed_without_its_group_gets_a_note(label: str, has_note: bool) -> None:
+    member = {
+        **an_object("v1", "Pod", "member"),
+        "metadata": {"name": "member", "labels": {label: "job"}},
+        "spec": {"containers": [{"name": "main", "image": "worker"}]},
+    }
+    assert ("no profile enables Coscheduling" in printed("now.yaml", member)) is has_note
+
+
 def test_yaml_has_the_versioned_document() -> None:
     assert yaml.safe_load(printed("indexer.yaml -o yaml"))["version"] == 1
 

@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.api.groups import GROUP_LABEL
 from berth.apiserver.kinds.served_resources import ServedResource
 from berth.apiserver.storage.store import Entry
 from berth.cluster.cache import Cluster
@@ -27,6 +28,10 @@ from berth.worlds.world_server import WorldServer, naming
 
 _NO_VERBS: Final = dict.fromkeys(("filter_verb", "preempt_verb", "prioritize_verb", "bind_verb"), "")
 _NOT_RUN: Final = ("run", "pre_bind", "bind")
+_NO_COSCHEDULING: Final = (
+    "The PodGroups of scheduling.x-k8s.io have no effect: no profile enables Coscheduling. "
+    "If your scheduler does, pass its configuration with --config."
+)
 _LOOK_S: Final = 2**-17  # about one step of a search for devices; its multiples are exact
 _LONGEST_BINDING_S: Final = 901.0  # the limit of a wait in Permit
 _LONGEST_REST_S: Final = 120.0  # of a group
@@ -80,8 +85,9 @@ class WorldCore:
             for entry in sorted(entries, key=queue_order) if resource is pods else entries:
                 with naming(entry.obj, places):
                     self.inform(resource, None, entry)
-        if server.all(CUSTOM_POD_GROUP.name) and CUSTOM_POD_GROUP not in self.scheduler.kinds:
-            server.note("The PodGroups of scheduling.x-k8s.io have no effect: no profile enables Coscheduling.")
+        has_members = any(GROUP_LABEL in pod.metadata.labels for pod in self.cluster.unscheduled.values())
+        if (has_members or server.all(CUSTOM_POD_GROUP.name)) and CUSTOM_POD_GROUP not in self.scheduler.kinds:
+            server.note(_NO_COSCHEDULING)
 
     def inform(self, resource: ServedResource, old: Entry | None, new: Entry | None) -> None:
         for event in self._informers.events(
