@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+import numpy as np
 import pytest
 from testkit.builders.objects import a_cluster, a_handle, rows_of
 from testkit.builders.storage import (
@@ -22,10 +23,11 @@ from testkit.drivers.single_plugin import hinted, judged, pre_filtered, what_if_
 
 from berth.api.pod import Pod, Volume
 from berth.api.storage import PersistentVolumeClaim
-from berth.cluster.node_view import NodeView
+from berth.cluster.node_view import MovablePods, NodeView, WhatIf
 from berth.framework.cycle_state import CycleState
 from berth.framework.events import ASSIGNED_POD_DELETE, NODE_ADD, Action, ClusterEvent, Hint, Resource
 from berth.framework.status import SKIP, SUCCESS, PluginError, unresolvable, unschedulable
+from berth.plugins.default_preemption.ranking import Ranking
 from berth.plugins.volume_restrictions import VolumeRestrictions
 from berth.testing.builders import a_node, a_pod
 
@@ -114,6 +116,27 @@ def test_a_what_if_frees_a_claim_only_on_the_node_of_its_user() -> None:
     for added, want in (([], [2, 0]), ([unrelated], [2, 0]), ([holder], [2, 2])):
         assert plugin.filter(state, info, what_if_view(cluster, added=added, removed=[holder])).tolist() == want
     assert plugin.filter(state, info, NodeView(rows_of(cluster))).tolist() == [2, 2]
+
+
+@pytest.mark.parametrize("is_serial_outdated", [False, True])
+def test_preemption_counts_each_pod_that_names_the_claim(is_serial_outdated: bool) -> None:
+    pods = [
+        a_pod_with(claim("data"), name="holder", on="n0"),
+        a_pod_with(claim("data"), name="namesake", namespace="other", on="n1"),
+        a_pod_with(claim("logs"), name="unrelated", on="n2"),
+    ]
+    cluster = with_objects(a_cluster([a_node(f"n{i}") for i in range(3)], pods), a_claim("data", modes=ALONE))
+    plugin, state, info = VolumeRestrictions(a_handle(cluster)), CycleState(), cluster.info(a_pod_with(claim("data")))
+    ranked, first, each = Ranking(cluster.table).below(1, rows_of(cluster)), np.arange(1), np.arange(3)
+    if is_serial_outdated:
+        cluster.hide(ranked.pods.pod(0))
+        cluster.show(ranked.pods.pod(0))
+    what_if = WhatIf(ranked.rows, ranked.pods + MovablePods(first, first, [info], lambda _: info))
+    plugin.pre_filter(state, info)
+    what_if.move(each, -1)
+    assert plugin.filter(state, info, what_if.at(each)).tolist() == [0, 0, 2]
+    what_if.move(np.array([3]), 1)
+    assert plugin.filter(state, info, what_if.at(each)).tolist() == [2, 0, 2]
 
 
 def test_filter_out_of_turn_is_an_error() -> None:

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 import numpy as np
 
-from berth.cluster.columns import Amounts, Indices, Rows
+from berth.cluster.columns import Amounts, Indices, Mask, Rows
 from berth.cluster.pods import PodInfo
 
 T = TypeVar("T")
@@ -66,6 +66,14 @@ class NodeView:
         """The weight of the added pods minus that of the removed pods. None if this is no what-if."""
         del key, weigh, by_family
         return None
+
+    def change_of_users(self, key: Hashable, weigh: Weigh, may_use: Callable[[Amounts], Mask]) -> Amounts:
+        """Like `change`, for a weight that only the users of some volumes have. Zeros if this is no what-if.
+
+        *may_use* takes `MovablePods.serials`. The pods that it rules out are not weighed.
+        """
+        del key, weigh, may_use
+        return np.zeros(len(self.rows), dtype=np.int64)
 
     def num_volumes(
         self, key: Hashable, count: Callable[[Rows], Amounts], links: "Callable[[WhatIf], VolumeLinks]"
@@ -172,6 +180,15 @@ class MovablePods(msgspec.Struct, frozen=True, eq=False):
         pods = self.by_family() if by_family else self
         return np.fromiter(map(weigh, pods.samples), dtype=np.int64, count=len(pods.samples))[pods.classes]
 
+    def weights_of_users(self, weigh: Weigh, may_use: Callable[[Amounts], Mask]) -> Amounts:
+        """Like `weights`. A pod counts as 0 if it has no volumes, or if *may_use* rules out its serial."""
+        weights = self.weights(lambda pod: bool(pod.volumes), by_family=True)
+        if self.serials is not None:
+            weights *= may_use(self.serials)
+        chosen = np.flatnonzero(weights)
+        weights[chosen] = [weigh(self.pod(index)) for index in chosen.tolist()]
+        return weights
+
 
 class WhatIf:
     """Sums per node that follow the moves of pods. At first, no pod is moved.
@@ -204,9 +221,9 @@ class WhatIf:
         value: T = self._cache[key]
         return value
 
-    def track_total(self, sums: Amounts, weigh: Weigh, *, by_family: bool = False) -> Amounts:
-        """Apply all past and future moves to *sums*."""
-        nodes, weights = self.pods.nodes, self.pods.weights(weigh, by_family=by_family)
+    def track_total(self, sums: Amounts, weights: Amounts) -> Amounts:
+        """Apply all past and future moves to *sums*. *weights* has the shape (pods,)."""
+        nodes = self.pods.nodes
         if np.count_nonzero(weights):
             np.add.at(sums, nodes, weights * self.signs)
             self._updates.append(lambda pods, sign: np.add.at(sums, nodes[pods], sign * weights[pods]))
@@ -251,9 +268,20 @@ class _WhatIfView(NodeView):
         self, key: Hashable, count: Callable[[Rows], Amounts], weigh: Weigh, *, by_family: bool = False
     ) -> Amounts:
         what_if = self._what_if
-        return what_if.cached(key, lambda: what_if.track_total(count(what_if.rows), weigh, by_family=by_family))[
-            self._indices
-        ]
+
+        def track() -> Amounts:
+            return what_if.track_total(count(what_if.rows), what_if.pods.weights(weigh, by_family=by_family))
+
+        return what_if.cached(key, track)[self._indices]
+
+    def change_of_users(self, key: Hashable, weigh: Weigh, may_use: Callable[[Amounts], Mask]) -> Amounts:
+        what_if = self._what_if
+
+        def track() -> Amounts:
+            sums = np.zeros(len(what_if.rows), dtype=np.int64)
+            return what_if.track_total(sums, what_if.pods.weights_of_users(weigh, may_use))
+
+        return what_if.cached(key, track)[self._indices]
 
     def change(self, key: Hashable, weigh: Weigh, *, by_family: bool = False) -> Amounts:
         return self.total(key, lambda rows: np.zeros(len(rows), dtype=np.int64), weigh, by_family=by_family)

@@ -5,12 +5,15 @@ Source: k8s pkg/scheduler/framework/types.go, ``NodeInfo.PVCRefCounts``.
 
 import logging
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
+import numpy as np
+
 from berth.api.meta import PodUid
 from berth.api.pod import Pod, Volume
-from berth.cluster.columns import Mask
+from berth.cluster.columns import Amounts, Mask
 from berth.cluster.feeds import Feed
 from berth.cluster.pods import PodInfo
 
@@ -55,7 +58,7 @@ class VolumeUse:
 
     def __init__(self) -> None:
         self._pods: dict[int, dict[PodUid, PodInfo]] = {}
-        self._users: dict[str, dict[PodOnRow, bool]] = {}
+        self._users: dict[str, dict[str, dict[PodOnRow, bool]]] = {}  # by namespace and claim
         self._serials: dict[tuple[int, PodUid], int] = {}
         self._last_serial = 0
         self.with_disks: dict[PodOnRow, PodInfo] = {}
@@ -71,13 +74,26 @@ class VolumeUse:
         """A number for this stay of the pod on the row, which is never used again. 0 if the pod is not in the index."""
         return self._serials.get((row, uid), 0)
 
-    def users(self, claim: str) -> Iterable[PodOnRow]:
-        """The pods that use a claim, given as ``namespace/name``."""
-        return self._users.get(claim, _NO_USERS)
+    def users(self, claim: str) -> Mapping[PodOnRow, bool]:
+        """The pods that use a claim, given as ``namespace/name``. A value is True if the pod's spec names it."""
+        namespace, _, name = claim.partition("/")
+        return self._users.get(namespace, {}).get(name, _NO_USERS)
+
+    def may_use(self, names: frozenset[str], serials: Amounts) -> Mask:
+        """For each serial: True if it is unknown, or if its pod uses a claim of these *names*, in any namespace."""
+        users = [
+            self._serials[user]
+            for claims in self._users.values()
+            for name in (names if len(names) < len(claims) else filter(names.__contains__, claims))
+            for user in claims.get(name, ())
+        ]
+        known = np.sort(np.fromiter(chain((-1,), self._serials.values()), dtype=np.int64))
+        is_unknown: Mask = known[known.searchsorted(serials, side="right") - 1] != serials
+        return is_unknown | np.isin(serials, np.array(users, dtype=np.int64))
 
     def is_mounted(self, claim: str, live: Mask) -> bool:
         """True if a pod on an existing node names the claim in its spec."""
-        return any(named and live[user.row] for user, named in self._users.get(claim, _NO_USERS).items())
+        return any(named and live[user.row] for user, named in self.users(claim).items())
 
     def add(self, row: int, info: PodInfo) -> None:
         self._pods.setdefault(row, {})[info.uid] = info
@@ -86,9 +102,9 @@ class VolumeUse:
         self._serials[user] = row << 40 | self._last_serial  # pods in the order of rows are then quick to look up
         if info.has_disks:
             self.with_disks[user] = info
-        for key, named in _claim_keys(info):
-            users = self._users.setdefault(key, {})
-            users[user] = users.get(user, False) or named
+        for use in claims_of(info.pod, info.volumes):
+            users = self._users.setdefault(info.pod.metadata.namespace, {}).setdefault(use.name, {})
+            users[user] = users.get(user, False) or not use.is_ephemeral
         self._publish(None, user, info)
 
     def remove(self, row: int, info: PodInfo) -> None:
@@ -99,12 +115,15 @@ class VolumeUse:
         user = PodOnRow(row, info.uid)
         del self._serials[user]
         self.with_disks.pop(user, None)
-        for key, _ in _claim_keys(info):
-            users = self._users.get(key)
+        claims = self._users.get(namespace := info.pod.metadata.namespace, {})
+        for use in claims_of(info.pod, info.volumes):
+            users = claims.get(use.name)
             if users is not None:
                 users.pop(user, None)
                 if not users:
-                    del self._users[key]
+                    del claims[use.name]
+        if not claims:
+            self._users.pop(namespace, None)
         self._publish(user, None, info)
 
     def faults(self, pods: Iterable[tuple[int, PodInfo]]) -> list[str]:
@@ -129,10 +148,3 @@ class VolumeUse:
 
 def _uids(use: VolumeUse) -> dict[int, frozenset[PodUid]]:
     return {row: frozenset(pods) for row, pods in use.rows().items()}
-
-
-def _claim_keys(info: PodInfo) -> Iterator[tuple[str, bool]]:
-    """The keys of the pod's claims, and whether its spec names them."""
-    namespace = info.pod.metadata.namespace
-    for use in claims_of(info.pod, info.volumes):
-        yield f"{namespace}/{use.name}", not use.is_ephemeral

@@ -77,12 +77,8 @@ class _Exclusive(msgspec.Struct, frozen=True):
         return self.disks.conflict_with(disks_of(other))
 
     def shared_with(self, other: PodInfo) -> int:
-        """The number of the claims that *other* names too."""
-        count = 0
-        for volume in other.volumes:  # preemption asks this of every pod, and a generator takes much longer
-            if (source := volume.persistent_volume_claim) and source.claim_name in self.claims:
-                count += 1
-        return count
+        """The number of the claims that *other* names too. Upstream ignores the namespace here."""
+        return sum(name in self.claims for name in _named_claims(other))
 
 
 _STATE: Final = StateKey[_Exclusive]("PreFilterVolumeRestrictions", missing='cannot read "{}" from cycleState')
@@ -168,13 +164,10 @@ class VolumeRestrictions:
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
         del pod
         wanted = state.read(_STATE)
-        claim_users = nodes.total(
-            (self, _CLAIM),
-            lambda rows: np.full(len(rows), wanted.num_in_use),
-            wanted.shared_with,
-            by_family=not wanted.claims,
-        )
-        codes = (claim_users > 0) * np.int16(_CLAIM)
+        codes: Rejections = np.zeros(len(nodes.rows), dtype=np.int16)
+        if wanted.claims:
+            may_use = partial(self._table.volumes.may_use, wanted.claims)
+            codes[wanted.num_in_use + nodes.change_of_users((self, _CLAIM), wanted.shared_with, may_use) > 0] = _CLAIM
         if wanted.disks.named:
             disk_users = nodes.total(
                 (self, _DISK), partial(_num_conflicts, self._table, wanted), wanted.conflicts_with, by_family=True

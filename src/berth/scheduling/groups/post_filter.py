@@ -130,9 +130,8 @@ class GroupWhatIf:
         requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
         for resource, amount in requests.items():
             free = free_amounts(self._table, resource, rows)
-            slots = np.minimum(
-                slots, what_if.track_total(free, partial(_negated_share, resource), by_family=True) // amount
-            )
+            shares = what_if.pods.weights(partial(_negated_share, resource), by_family=True)
+            slots = np.minimum(slots, what_if.track_total(free, shares) // amount)
         return slots
 
     def may_repel(self, pod: PodInfo) -> bool:
