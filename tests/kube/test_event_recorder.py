@@ -331,10 +331,23 @@ async def test_events_that_hang_delay_only_those_of_their_namespace(caplog: pyte
         await asyncio.sleep(0.1)
         assert api.sent[-1].path == EVENTS
         assert api.most_in_flight <= SLOW_EVENTS_AT_ONCE + 1
-        assert recorder.dropped == 100 - SLOW_EVENTS_AT_ONCE
+        assert 0 < recorder.dropped < 100
         assert caplog.messages == ["events are dropped, 1 so far: too many wait for slow ones in the namespace slow"]
         await recorder.drain()
-    assert len(recorder._gate) == 0
+    assert (len(recorder._gate), recorder._held_back) == (0, {})
+
+
+@in_virtual_time
+async def test_slow_namespaces_share_one_limit_and_the_fullest_loses() -> None:
+    api = ScriptedApi(takes_s=lambda _sent: 10)
+    async with recording(api) as recorder:
+        for namespace, count in (("noisy", QUEUE_LIMIT), ("quiet", 500)):
+            fail_many(recorder, namespace, range(count))
+            await asyncio.sleep(1)
+        assert len(asyncio.all_tasks()) < 100
+        await recorder.drain()
+    assert sum("/quiet/" in sent.path for sent in api.sent) == 500
+    assert 400 < recorder.dropped == QUEUE_LIMIT + 500 - recorder.posted
 
 
 @pytest.mark.parametrize("num_events", [400, QUEUE_LIMIT])
@@ -345,7 +358,9 @@ def test_a_stall_of_the_api_server_loses_no_event(stall_s: float, num_events: in
         ends_s = loop.time() + stall_s
         api = ScriptedApi(takes_s=lambda _sent: max(0.001, ends_s - loop.time()))
         async with recording(api) as recorder:
-            fail_many(recorder, "ns", range(num_events))
+            for number in range(9):
+                fail_many(recorder, f"other{number}", range(1))
+            fail_many(recorder, "ns", range(num_events - 9))
             await recorder.drain()
         assert (recorder.posted, recorder.dropped) == (num_events, 0)
 

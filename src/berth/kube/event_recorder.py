@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import uuid
+from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple, TypeAlias
 
@@ -184,6 +185,8 @@ class EventRecorder:
         self._gate, self._slots = CallGate(SLOW_EVENTS_AT_ONCE), asyncio.Semaphore(workers)
         self._tasks: asyncio.TaskGroup | None = None
         self._queue: asyncio.Queue[_Occurrence | _Job] = asyncio.Queue(QUEUE_LIMIT)
+        self._held_back: dict[str, deque[_Job]] = {}  # by path: the events that wait for slow ones of their namespace
+        self._num_held_back = 0
         self._retries: set[asyncio.Task[None]] = set()
         self._known: dict[_Key, _PostedEvent] = {}
 
@@ -263,14 +266,17 @@ class EventRecorder:
     # -- workers ------------------------------------------------------------------------------------------------
 
     async def _work(self, *, yields: bool) -> None:
-        """Write one event after the other. If an event is slow, a new worker starts, and this one ends after it."""
+        """Write one event after the other.
+
+        If an event is slow, a new worker starts. This one then writes the held-back events of that namespace, and ends.
+        """
         is_replaced = False
 
         def replace() -> None:
             nonlocal is_replaced
-            is_replaced = True
-            if self._tasks is not None:
+            if self._tasks is not None and not is_replaced:
                 self._tasks.create_task(self._work(yields=yields))
+            is_replaced = True
 
         while not is_replaced:
             item = await self._queue.get()
@@ -278,10 +284,31 @@ class EventRecorder:
                 if yields:
                     await self._yield_to_urgent_writes()
                 job = item if isinstance(item, _Job) else self._job_for(item)
-                if job is not None:
-                    await self._try(job, replace)
+                if job is None:
+                    continue
+                if self._gate.is_crowded(path := _path(job.event)):
+                    self._hold_back(job, path)
+                    continue
+                await self._try(job, path, replace)
+                while is_replaced and path in self._held_back:
+                    await self._try(self._take_held_back(path), path, replace)
             finally:
                 self._queue.task_done()
+
+    def _hold_back(self, job: _Job, path: str) -> None:
+        """Above `QUEUE_LIMIT` events in all, the namespace with the most loses its oldest."""
+        self._held_back.setdefault(path, deque()).append(job)
+        self._num_held_back += 1
+        if self._num_held_back > QUEUE_LIMIT:
+            lost = self._take_held_back(max(self._held_back, key=lambda each: len(self._held_back[each])))
+            self._drop(f"too many wait for slow ones in the namespace {lost.event.metadata.namespace}")
+
+    def _take_held_back(self, path: str) -> _Job:
+        job = self._held_back[path].popleft()
+        self._num_held_back -= 1
+        if not self._held_back[path]:
+            del self._held_back[path]
+        return job
 
     async def _yield_to_urgent_writes(self) -> None:
         waited_s = 0.0
@@ -319,15 +346,8 @@ class EventRecorder:
             type=seen.type,
         )
 
-    async def _try(self, job: _Job, replace: Callable[[], None]) -> None:
-        """Write one event. If it failed but may succeed later, queue it again.
-
-        Events of a slow namespace wait outside the queue. All such namespaces share room for `QUEUE_LIMIT` events.
-        """
-        path = _path(job.event)
-        if self._gate.is_crowded(path, QUEUE_LIMIT):
-            self._drop(f"too many wait for slow ones in the namespace {job.event.metadata.namespace}")
-            return
+    async def _try(self, job: _Job, path: str, replace: Callable[[], None]) -> None:
+        """Write one event. If it failed but may succeed later, queue it again."""
         job.tries += 1
         try:
             async with self._gate.call(path, self._slots, replace) as call:

@@ -57,8 +57,9 @@ class _Group:
         return self._slow > 0 or bool(self._waiting)
 
     @property
-    def num_waiting(self) -> int:
-        return len(self._waiting)
+    def has_waiting(self) -> bool:
+        """True if calls of this group wait for slow ones."""
+        return bool(self._waiting)
 
     def count_slow(self, change: int) -> None:
         """Count a call that became slow (1), or a slow call that ended (-1)."""
@@ -193,10 +194,10 @@ class CallGate:
             group = self._groups[name] = _Group(name, self._slow_groups, self._slow_at_once)
         return GatedCall(self, group, slots, step_aside)
 
-    def is_crowded(self, path: str, most_waiting: int) -> bool:
-        """True if the group of *path* has used up its equal share of *most_waiting* calls that wait for slow ones."""
+    def is_crowded(self, path: str) -> bool:
+        """True if calls of the same group as *path* already wait for slow ones."""
         group = self._groups.get(group_of(path))
-        return group is not None and group.num_waiting * len(self._slow_groups) >= most_waiting
+        return group is not None and group.has_waiting
 
     def forget(self, group: _Group) -> None:
         """Drop a group without calls."""
