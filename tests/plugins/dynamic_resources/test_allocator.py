@@ -600,3 +600,11 @@ def test_nothing_is_counted_where_a_selector_fails(caplog: pytest.LogCaptureFixt
     allocator = Scene([a_slice("own", "d", on="n1")]).allocator
     assert allocator.count_devices(a_device_class(cel=['device.attributes["x"].y']), a_node("n1")) == (0, 0)
     assert "devices of node n1 are not counted: class gpu: selector #0" in caplog.text
+
+
+def test_the_limit_of_the_mode_all_is_checked_on_each_node() -> None:
+    allocator = Scene([GPU, many(40), a_slice("few", "a", on="n2", pool="few")]).allocator
+    wanted = allocator.requests_of([a_claim(an_exact(allocation_mode=ALL))])
+    assert allocator.allocate(a_node("n2"), wanted)
+    with pytest.raises(AllocationError, match="exceeds the claim limit"):
+        allocator.allocate(NODE, wanted)

@@ -45,7 +45,7 @@ def of_pool(each: ResourceSlice, *, generation: int = 1, count: int = 1) -> Reso
 def seen(index: SliceIndex, node: Node) -> list[str]:
     """The devices, or the state, of each pool."""
     states = []
-    for pool in index.pools_of(node).pools:
+    for pool in index.pools_of(node).by_id.values():
         state = "incomplete" if pool.is_incomplete else "invalid" if pool.is_invalid else ""
         states.append(f"{pool.id.pool}: {state or ' '.join(info.id.device for info in pool.devices)}")
     return states
@@ -112,11 +112,11 @@ def test_devices_can_choose_their_nodes() -> None:
         Device(name="nowhere"),
     )
     index = index_of(a_slice("s", *devices, per_device_node_selection=True))
-    (pool,) = index.pools_of(a_node("n1")).pools
+    (pool,) = index.pools_of(a_node("n1")).by_id.values()
     assert {device.device for device in pool.unreachable} == {"zone", "nowhere"}
-    (pool,) = index.pools_of(a_node("n2", labels={"zone": "a"})).pools
+    (pool,) = index.pools_of(a_node("n2", labels={"zone": "a"})).by_id.values()
     assert {device.device for device in pool.unreachable} == {"own", "nowhere"}
-    assert index.pools_of(a_node("n3")).pools == ()
+    assert index.pools_of(a_node("n3")).by_id == {}
 
 
 def test_a_slice_without_node_selection_belongs_to_no_node() -> None:

@@ -41,7 +41,7 @@ class AllocatedState:
         self.consumed = ConsumedCapacity()
         self._shares: Counter[tuple[DeviceId, str]] = Counter()
         self._shared: Counter[DeviceId] = Counter()
-        self._versions: defaultdict[PoolId, int] = defaultdict(int)
+        self._versions: defaultdict[tuple[str, str], int] = defaultdict(int)
 
     def change(self, old: ResourceClaim | None, new: ResourceClaim | None) -> set[PoolId]:
         """Replace a version of a claim. Returns the affected pools."""
@@ -62,7 +62,7 @@ class AllocatedState:
         """True if a claim has the device or a share of it."""
         return device in self.exclusive or device in self._shared
 
-    def versions(self, pools: Iterable[PoolId]) -> tuple[int, ...]:
+    def versions(self, pools: Iterable[tuple[str, str]]) -> tuple[int, ...]:
         """A number per pool that grows when one of its devices is allocated or released."""
         return tuple(map(self._versions.__getitem__, pools))
 

@@ -151,7 +151,7 @@ class Allocator:
         """The *rows* that need a search."""
         self._follow_nodes()
         rows = rows[results.scores[rows] == UNKNOWN]
-        unknown: list[int] = rows[self._table.live[rows]].tolist()
+        unknown: list[int] = rows[self._table.live[rows]].tolist() if len(rows) else []
         return unknown
 
     def search_rows(
@@ -164,9 +164,9 @@ class Allocator:
                 yield
             spent_s = 0.0
             while table.live[row]:
-                pools = self._slices.pools_of(table.node(row))
+                pools = self._slices.pools_of(node := table.node(row))
                 if (cached := self._cached(pools, wanted)) is None:
-                    spent_s = yield from self._search(table.node(row), wanted, limit, spent_s)
+                    spent_s = yield from self._search(node, wanted, limit, spent_s)
                     continue
                 _, score, chosen = cached
                 results.scores[row] = INVALID_POOLS if score == NO_DEVICES and pools.has_invalid else score
@@ -209,7 +209,7 @@ class Allocator:
         selectors, owner = device_class.spec.selectors, f"class {device_class.metadata.name}"
         free = [
             info
-            for _, info in self._slices.pools_of(self._table.node(row)).devices
+            for info in self._slices.pools_of(self._table.node(row)).devices
             if info.id not in self._allocated.exclusive and selects(selectors, info, owner, detailed=True)
         ]
         return None if any(info.is_shareable for info in free) else len(free)
@@ -230,14 +230,14 @@ class Allocator:
     def _cached(self, pools: NodePools, wanted: ClaimRequests) -> tuple[object, int, list[list[ChosenDevice]]] | None:
         """The versions of the pools, the score or `NO_DEVICES`, and the devices by claim."""
         cached = pools.searches.get(wanted.key)
-        return cached if cached and cached[0] == self._allocated.versions(pools.ids) else None
+        return cached if cached and cached[0] == self._allocated.versions(pools.by_id) else None
 
     def _search(
         self, node: Node, wanted: ClaimRequests, limit: TimeLimit, spent_s: float
     ) -> Generator[None, None, float]:
         """Cache a result, unless the devices change during a pause. Returns *spent_s* plus its own time."""
         pools, stopwatch = self._slices.pools_of(node), limit.stopwatch
-        versions = self._allocated.versions(pools.ids)
+        versions = self._allocated.versions(pools.by_id)
         search, start_s = DeviceSearch(wanted, self._slices, pools, self._allocated), stopwatch()
         for steps, _ in enumerate(search.run(), start=_FREE_STEPS if spent_s else 0):
             if (step_s := stopwatch() - start_s) < _STEP_S:
@@ -246,7 +246,7 @@ class Allocator:
             if spent_s > limit.seconds and steps >= _FREE_STEPS:
                 raise AllocationError(f"node {node.metadata.name}: {REASON_TIMED_OUT}")
             yield
-            if self._slices.pools_of(node) is not pools or self._allocated.versions(pools.ids) != versions:
+            if self._slices.pools_of(node) is not pools or self._allocated.versions(pools.by_id) != versions:
                 return spent_s
             start_s = stopwatch()
         if len(pools.searches) >= _MAX_CACHED:
@@ -316,8 +316,8 @@ def subrequest_score(rank: int) -> int:
 
 
 def _score(chosen: Iterable[ChosenDevice]) -> int:
-    requests = {each.request for each in chosen}
-    return sum(subrequest_score(each.rank) for each in requests if each.rank is not None)
+    ranks = {each.request: each.request.rank for each in chosen if each.request.rank is not None}
+    return sum(map(subrequest_score, ranks.values()))
 
 
 def _by_claim(wanted: ClaimRequests, chosen: Iterable[ChosenDevice]) -> list[list[ChosenDevice]]:

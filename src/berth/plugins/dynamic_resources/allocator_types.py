@@ -110,6 +110,7 @@ class ClaimRequests(msgspec.Struct, frozen=True, eq=False):
     claims: tuple[ResourceClaim, ...]
     requests: list[list[list[RequestInfo]]]  # by claim, request and subrequest; an exact request is a list of one
     key: bytes  # claims with equal keys get the same devices
+    valid: set[int] = msgspec.field(default_factory=set)  # indices of claims whose checks pass on every node
 
     def without_first(self, count: int) -> "ClaimRequests":
         """The same claims without the first *count* subrequests of each request. The last subrequest always stays."""

@@ -70,9 +70,8 @@ class DeviceSearch:
         self.chosen: list[ChosenDevice] | None = None
         self._wanted, self._slices, self._allocated = wanted, slices, allocated
         self._features, self._pools = slices.features, pools
-        self._claim_keys = [claim.key for claim in wanted.claims]
         self._constraints: list[list[AttributeConstraint]] = []  # by claim
-        self._all_devices: dict[RequestInfo, list[tuple[Pool, DeviceInfo]]] = {}  # for the mode All
+        self._all_devices: dict[RequestInfo, list[DeviceInfo]] = {}  # for the mode All
         self._stack: list[_Frame] = []
         self._position = _Frame(0, 0)
         self._counts = [0] * len(wanted.claims)
@@ -86,7 +85,8 @@ class DeviceSearch:
     def run(self) -> Iterator[None]:
         """Yields after each step. A step runs at most one of a claim's selectors. Raises `AllocationError`."""
         for claim in range(len(self._wanted.claims)):
-            yield from self._check_requests(claim)
+            if claim not in self._wanted.valid:
+                yield from self._check_requests(claim)
             self._constraints.append(self._constraints_of(claim))
         outcome = self._advance()
         while outcome is not _Outcome.FOUND:
@@ -119,14 +119,16 @@ class DeviceSearch:
             total += least
         if total > MAX_RESULTS:
             fault = f"number of requested devices {total} exceeds the claim limit of {MAX_RESULTS}"
-            raise AllocationError(f"claim {self._claim_keys[claim]}: {fault}")
+            raise AllocationError(f"claim {self._wanted.claims[claim].key}: {fault}")
+        if not self._all_devices:  # only the mode All depends on the node
+            self._wanted.valid.add(claim)
 
     def _num_wanted(self, request: RequestInfo) -> int:
         return len(self._all_devices[request]) if request in self._all_devices else request.spec.count
 
     def _list_all_devices(self, request: RequestInfo) -> Iterator[None]:
-        selected: list[tuple[Pool, DeviceInfo]] = []
-        for pool in self._pools.pools:
+        selected: list[DeviceInfo] = []
+        for pool in self._pools.by_id.values():
             if pool.is_incomplete or pool.is_invalid:
                 state = f"resource pool {pool.id} is currently {'being updated' if pool.is_incomplete else 'invalid'}"
                 raise self._error(request.claim, f"request {request.name}: asks for all devices, but {state}")
@@ -134,23 +136,25 @@ class DeviceSearch:
                 while (is_selected := self._is_selected(request, pool, info)) is None:
                     yield
                 if is_selected:
-                    selected.append((pool, info))
+                    selected.append(info)
                 yield
         self._all_devices[request] = []
-        for pool, info in selected:
+        for info in selected:
             if self._has_room(request, info):
-                self._all_devices[request].append((pool, info))
+                self._all_devices[request].append(info)
             yield
 
     def _constraints_of(self, claim: int) -> list[AttributeConstraint]:
         constraints = self._wanted.claims[claim].spec.devices.constraints
+        if not constraints:
+            return []
         for index, each in enumerate(constraints):
             if each.match_attribute is None and each.distinct_attribute is None:
                 raise self._error(claim, f"constraint #{index}: empty constraint (unsupported constraint type?)")
         return [AttributeConstraint(each, self._features) for each in constraints]
 
     def _error(self, claim: int, text: str) -> AllocationError:
-        return AllocationError(f"claim {self._claim_keys[claim]}, {text}")
+        return AllocationError(f"claim {self._wanted.claims[claim].key}, {text}")
 
     # -- forward and back --------------------------------------------------------------------------------------------
 
@@ -189,11 +193,12 @@ class DeviceSearch:
         devices = everything or self._pools.devices
         end = frame.num_chosen + 1 if everything else len(devices)  # the mode All may not skip a device
         while frame.next < end:
-            pool, info = devices[frame.next]
+            info = devices[frame.next]
             frame.next += 1
             if self._is_in_use(request, info):
                 self._next_selector = 0
                 continue
+            pool = self._pools.by_id[info.id.driver, info.id.pool]
             fits = everything or (self._is_selected(request, pool, info) and self._has_room(request, info))
             if fits is None:
                 frame.next -= 1
@@ -239,10 +244,11 @@ class DeviceSearch:
         if spec.selectors and (cel := spec.selectors[index].cel) and info.cel.compile_step(cel.expression):
             return None
         self._next_selector = 0
-        of_class, claim = request.device_class.spec.selectors, f"claim {self._claim_keys[request.claim]}"
-        if not index and not selects(of_class, info, f"class {spec.device_class_name}", detailed=detailed):
+        of_class, own = () if index else request.device_class.spec.selectors, spec.selectors[index : index + 1]
+        if of_class and not selects(of_class, info, f"class {spec.device_class_name}", detailed=detailed):
             return False
-        if not selects(spec.selectors[index : index + 1], info, claim, detailed=detailed, first_index=index):
+        claim = self._wanted.claims[request.claim]
+        if own and not selects(own, info, f"claim {claim.key}", detailed=detailed, first_index=index):
             return False
         if index + 1 < len(spec.selectors):
             self._next_selector = index + 1
@@ -250,7 +256,7 @@ class DeviceSearch:
         return info.id not in pool.unreachable
 
     def _has_room(self, request: RequestInfo, info: DeviceInfo) -> bool:
-        if not self._features.consumable_capacity:
+        if not (self._features.consumable_capacity and (info.device.capacity or request.spec.capacity)):
             return True
         wanted = self._consumption(request, info)
         used = self._allocated.consumed.get(info.id, {}), self._consumed.get(info.id, {})
@@ -294,9 +300,9 @@ class DeviceSearch:
         return device in self._allocated.consumed or device in self._consumed
 
     def _tolerates(self, request: RequestInfo, info: DeviceInfo) -> bool:
-        if not self._features.device_taints:
+        if not (self._features.device_taints and (taints := self._slices.taints(info))):
             return True
-        taints = [taint for taint in self._slices.taints(info) if taint.effect in DO_NOT_SCHEDULE]
+        taints = [taint for taint in taints if taint.effect in DO_NOT_SCHEDULE]
         return not taints or tolerates_all(request.spec.tolerations, taints)
 
     def _add_to_constraints(self, request: RequestInfo, info: DeviceInfo) -> bool:

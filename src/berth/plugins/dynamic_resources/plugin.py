@@ -235,7 +235,7 @@ class DynamicResources:
         for indices, classes in self._by_missing_resources(claims, rows, codes == 0):
             extended = extended_requests(pod.pod, classes) if classes else None
             codes[indices] = self._filter_unallocated(state, extended, nodes.at(indices))
-        fitting = np.flatnonzero(codes == 0)
+        (fitting,) = (codes == 0).nonzero()
         for index, each in enumerate(claims.named):
             if each.claim.status.allocation and len(rejected := fitting[self._is_unavailable(each, rows[fitting])]):
                 claims.unavailable.add(index)
@@ -260,7 +260,7 @@ class DynamicResources:
     def _by_missing_resources(self, claims: PodClaims, rows: Rows, fits: Mask) -> Iterator[tuple[Rows, dict[str, str]]]:
         """Groups of indices into *rows*, each with the resources that its nodes do not offer, and their classes."""
         if claims.extended is None:
-            yield np.flatnonzero(fits), {}
+            yield fits.nonzero()[0], {}
             return
         classes = [(resource, name) for resource, name in claims.classes.items() if name]
         missing = np.zeros(len(rows), dtype=np.int64)  # a bit per resource

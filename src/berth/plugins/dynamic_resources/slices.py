@@ -27,11 +27,13 @@ ANY_NODE: Final = ""  # stands for the node of a slice without nodeName
 
 _encode = msgspec.json.Encoder(order="deterministic").encode
 _MAX_NODES: Final = 20_000  # deleted nodes stay in the cache until it is full
+_NO_IDS: Final = frozenset[DeviceId]()  # shared, because each empty set takes 216 bytes
 _GATHER_FAILED: Final = "gather pool information: failed to perform node selection for"
 
 
 class _Slice(NamedTuple):
     name: str
+    pool_id: PoolId
     spec: ResourceSliceSpec
     devices: tuple[DeviceInfo, ...]
     unreachable: frozenset[DeviceId] = frozenset()  # from the node in question
@@ -52,13 +54,16 @@ class Pool(msgspec.Struct, frozen=True, eq=False):
 class NodePools:
     """The pools that some nodes see, and their devices, both in the order of the search."""
 
-    __slots__ = ("devices", "has_invalid", "ids", "pools", "searches")
+    __slots__ = ("by_id", "devices", "has_invalid", "searches")
 
-    def __init__(self, pools: Iterable[Pool]) -> None:
-        self.pools = tuple(sorted(pools, key=_search_order))
-        self.ids = tuple(pool.id for pool in self.pools)
-        self.devices = tuple((pool, info) for pool in self.pools for info in pool.devices)
-        self.has_invalid = any(pool.is_invalid for pool in self.pools)
+    def __init__(self, pools: Sequence[Pool]) -> None:
+        self.by_id: dict[tuple[str, str], Pool] = {}
+        self.devices: list[DeviceInfo] = []
+        self.has_invalid = False
+        for pool in sorted(pools, key=_search_order) if len(pools) > 1 else pools:
+            self.by_id[pool.id] = pool
+            self.devices += pool.devices
+            self.has_invalid |= pool.is_invalid
         self.searches: dict[bytes, Any] = {}  # the allocator's cache; it must end with this object
 
 
@@ -82,10 +87,11 @@ class SliceIndex:
             _discard(self._by_pool, _pool_id(old.spec), old.metadata.name)
             _discard(self._by_node, old.spec.node_name or ANY_NODE, old.metadata.name)
         if new is not None:
-            added = _Slice(new.metadata.name, new.spec, tuple(self._info(new, each) for each in new.spec.devices))
-            self._by_pool.setdefault(_pool_id(new.spec), {})[added.name] = added
+            devices = tuple(self._info(new, each) for each in new.spec.devices)
+            added = _Slice(new.metadata.name, _pool_id(new.spec), new.spec, devices)
+            self._by_pool.setdefault(added.pool_id, {})[added.name] = added
             self._by_node.setdefault(new.spec.node_name or ANY_NODE, {})[added.name] = added
-            nodes |= self.nodes_of(_pool_id(new.spec))
+            nodes |= self.nodes_of(added.pool_id)
         self._invalidate(nodes)
         return nodes
 
@@ -111,11 +117,11 @@ class SliceIndex:
         cached = self._pools_of.get(name)
         if cached is not None and (cached[0] is node or ANY_NODE not in self._by_node):
             return cached[1]
-        shared = list(self._shared_slices(node))
+        shared = list(self._shared_slices(node)) if ANY_NODE in self._by_node else []
         gathered = self._gathered.setdefault(name if name in self._by_node else ANY_NODE, {})
-        key = tuple((each.name, each.unreachable) for each in shared)
+        key = tuple((each.name, each.unreachable) for each in shared) if shared else ()
         if key not in gathered:
-            gathered[key] = NodePools(self._gather([*self._supported_slices(name), *shared]))
+            gathered[key] = NodePools(list(self._gather([*self._supported_slices(name), *shared])))
         if len(self._pools_of) >= _MAX_NODES:
             self._pools_of.clear()
         self._pools_of[name] = node, gathered[key]
@@ -174,7 +180,7 @@ class SliceIndex:
     def _gather(self, slices: Iterable[_Slice]) -> Iterator[Pool]:
         by_pool: dict[PoolId, list[_Slice]] = {}
         for each in slices:
-            by_pool.setdefault(_pool_id(each.spec), []).append(each)
+            by_pool.setdefault(each.pool_id, []).append(each)
         for pool_id, all_generations in by_pool.items():
             seen = _newest(all_generations)
             pool = seen[0].spec.pool
@@ -188,17 +194,17 @@ class SliceIndex:
 
     def _complete_pool(self, pool_id: PoolId, seen: Sequence[_Slice], whole: Sequence[_Slice]) -> Pool:
         devices: list[DeviceInfo] = []
-        unreachable: set[DeviceId] = set()
+        unreachable: list[DeviceId] = []
         sets: list[CounterSet] = []
         for each in seen:
             sets += each.spec.shared_counters
             if not each.spec.shared_counters:
                 devices += each.devices
-                unreachable |= each.unreachable
-        has_duplicates = len({info.id for info in devices}) < len(devices)
+                unreachable += each.unreachable
+        has_duplicates = len({info.device.name for info in devices}) < len(devices)
         if has_duplicates or (self.features.partitionable_devices and not _counters_are_valid(sets, whole)):
             return Pool(pool_id, is_invalid=True)
-        pool = Pool(pool_id, devices=tuple(devices), unreachable=frozenset(unreachable))
+        pool = Pool(pool_id, devices=tuple(devices), unreachable=frozenset(unreachable) or _NO_IDS)
         if not sets:
             return pool
         names = {each.name for each in seen}
@@ -212,13 +218,17 @@ class SliceIndex:
 def _counters_are_valid(sets: Sequence[CounterSet], slices: Iterable[_Slice]) -> bool:
     """True if the sets have distinct names, and devices consume only counters that exist."""
     names = {each.name: each.counters.keys() for each in sets}
-    uses = (use for each in slices for device in each.spec.devices for use in device.consumes_counters)
-    return len(names) == len(sets) and all(
-        use.counter_set in names and use.counters.keys() <= names[use.counter_set] for use in uses
-    )
+    for each in slices:
+        for device in each.spec.devices:
+            for use in device.consumes_counters:
+                if use.counter_set not in names or not use.counters.keys() <= names[use.counter_set]:
+                    return False
+    return len(names) == len(sets)
 
 
-def _newest(slices: Sequence[_Slice]) -> list[_Slice]:
+def _newest(slices: list[_Slice]) -> list[_Slice]:
+    if len(slices) == 1:
+        return slices
     generation = max(each.spec.pool.generation for each in slices)
     return [each for each in slices if each.spec.pool.generation == generation]
 
