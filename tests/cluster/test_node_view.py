@@ -1,5 +1,7 @@
 """The sums of a what-if equal a recount, whenever they are first read."""
 
+from unittest.mock import patch
+
 import numpy as np
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -15,6 +17,7 @@ ROWS = [2, 5, 6]
 PODS = st.tuples(st.integers(0, len(ROWS) - 1), st.sets(st.sampled_from("abc")), st.booleans())
 
 
+@patch("berth.cluster.node_view._PODS_AT_ONCE", 4)
 @given(specs=st.lists(PODS, min_size=6, max_size=6), moves=st.lists(st.integers(0, 5)), first_read=st.integers(0, 3))
 @settings(deadline=None)
 def test_sums_follow_the_moves(specs: list[tuple[int, set[str], bool]], moves: list[int], first_read: int) -> None:

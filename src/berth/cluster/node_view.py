@@ -7,7 +7,7 @@ not touch the node table. Its nodes are independent: a pod that leaves one node 
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
 import numpy as np
@@ -16,6 +16,8 @@ from berth.cluster.columns import Amounts, Indices, Mask, Rows
 from berth.cluster.pods import PodInfo
 
 T = TypeVar("T")
+
+_PODS_AT_ONCE: Final = 8192  # larger temporary arrays need fresh pages, which cost more than the calculation
 
 Weigh = Callable[[PodInfo], int]
 """A pod's share in a number. It is called once per class of pods, so it may read only what such pods have in common.
@@ -233,22 +235,29 @@ class WhatIf:
         """Like `track_total`. A sum changes when a volume gets its first user on the node, or loses its last one."""
         if not len(links.pods):
             return sums
-        order, sizes = np.argsort(links.pods, kind="stable"), np.bincount(links.pods, minlength=len(self.pods))
-        ends, nodes, mounts = np.cumsum(sizes), self.pods.nodes[links.pods[order]], links.mounts[order]
+        nodes, mounts = self.pods.nodes, links.mounts[np.argsort(links.pods, kind="stable")]
+        sizes = np.bincount(links.pods, minlength=len(nodes))
+        ends = np.cumsum(sizes)
         users, last_link = np.empty((2, mounts.max() + 1), dtype=np.int64)
         users[links.mounts] = links.users
 
         def update(pods: Indices, sign: int) -> None:
             counts = sizes[pods]
-            moved = np.repeat(ends[pods] - np.cumsum(counts), counts) + np.arange(counts.sum())
+            if counts.min(initial=1) == counts.max(initial=1):  # each pod has one link
+                moved = ends[pods] - 1
+            else:
+                moved = np.repeat(ends[pods] - np.cumsum(counts), counts) + np.arange(counts.sum())
+                pods = np.repeat(pods, counts)
             touched = mounts[moved]
             was_used = users[touched] > 0
             np.add.at(users, touched, sign)
             last_link[touched] = moved  # if several of the pods share a mount, only one of them changes the sum
-            np.add.at(sums, nodes[moved[(was_used != (users[touched] > 0)) & (last_link[touched] == moved)]], sign)
+            np.add.at(sums, nodes[pods[(was_used != (users[touched] > 0)) & (last_link[touched] == moved)]], sign)
 
         for sign in (1, -1):
-            update(np.flatnonzero(self.signs == sign), sign)
+            for start in range(0, len(nodes), _PODS_AT_ONCE):
+                if len(pods := np.flatnonzero(self.signs[start : start + _PODS_AT_ONCE] == sign)):
+                    update(start + pods, sign)
         self._updates.append(update)
         return sums
 

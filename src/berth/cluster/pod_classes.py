@@ -62,7 +62,9 @@ class PodClasses:
         used = np.zeros(len(self.samples), dtype=np.bool_)
         used[numbers] = True
         samples = compress(self.samples, used.tobytes())
-        return (np.cumsum(used) - 1)[numbers], LazySamples(int(used.sum()), lambda: samples) if lazy else list(samples)
+        count = int(np.count_nonzero(used))
+        renumbered = numbers if count == len(used) else (np.cumsum(used) - 1)[numbers]
+        return renumbered, LazySamples(count, lambda: samples) if lazy else list(samples)
 
     def _begin(self, number: int, pod: PodInfo) -> None:
         self.samples[number] = pod

@@ -72,23 +72,23 @@ class Ranking:
     def below(self, priority: int, rows: Rows, excluded: Collection[PodUid] = ()) -> RankedPods:
         """The pods of *rows* with a lower priority. The result is valid until the cluster changes."""
         self._update()
-        nodes, ranks = np.nonzero(self._evictable(priority, rows))
+        is_evictable = self._evictable(priority, rows)
+        width: int = self._priorities.shape[1]
+        nodes, cells = np.divmod(np.flatnonzero(is_evictable), is_evictable.shape[1])
+        cells += (rows * width)[nodes]  # row * width + rank: one index is faster than two
         if excluded:
-            pairs = zip(rows[nodes].tolist(), ranks.tolist(), strict=True)
-            included = np.flatnonzero([self._pods[row][rank].uid not in excluded for row, rank in pairs])
-            nodes, ranks = nodes[included], ranks[included]
-        at = rows[nodes]
-        families = self.classes.families(numbers := self._numbers[at, ranks])
+            uids = (self._pods[cell // width][cell % width].uid for cell in cells.tolist())
+            included = np.flatnonzero([uid not in excluded for uid in uids])
+            nodes, cells = nodes[included], cells[included]
+
+        def pod(index: int) -> PodInfo:
+            cell: int = cells.item(index)
+            return self._pods[cell // width][cell % width]
+
+        families = self.classes.families(numbers := self._numbers.take(cells))
         classes, samples = self.classes.compact(numbers, lazy=families is not None)
-        pods = MovablePods(
-            nodes,
-            classes,
-            samples,
-            lambda index: self._pods[at.item(index)][ranks.item(index)],
-            families,
-            self._serials[at, ranks],
-        )
-        return RankedPods(rows, pods, self._priorities[at, ranks], self._starts_us[at, ranks])
+        pods = MovablePods(nodes, classes, samples, pod, families, self._serials.take(cells))
+        return RankedPods(rows, pods, self._priorities.take(cells), self._starts_us.take(cells))
 
     def _evictable(self, priority: int, rows: Rows, /) -> Mask:
         return self._priorities[rows] < priority

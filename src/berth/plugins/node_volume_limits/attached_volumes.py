@@ -47,7 +47,10 @@ class _Links(NamedTuple):
     others: list[CountedVolume]
 
     def where(self, of_counted: Mask, of_others: list[bool]) -> VolumeLinks:
-        chosen = np.flatnonzero(np.concatenate((of_counted, np.array(of_others, dtype=np.bool_))))
+        is_chosen = np.concatenate((of_counted, np.array(of_others, dtype=np.bool_)))
+        if is_chosen.all():
+            return self.all
+        chosen = np.flatnonzero(is_chosen)
         return VolumeLinks(*(each[chosen] for each in self.all))
 
 
@@ -156,32 +159,32 @@ class AttachedVolumes:
                 countable_volumes(self._objects, pod, migrated=True, is_new=False)
 
     def _links(self, pods: MovablePods, rows: Rows) -> _Links:
-        chosen = np.flatnonzero(pods.weights(lambda pod: bool(pod.volumes), by_family=True))
-        owners, mounts, uncounted = self._recorded(pods, chosen, rows)
+        owners, mounts, uncounted = self._recorded(pods, rows)
         others, more, unknown = [], list[int](), dict[tuple[CountedVolume, int], int]()
         for pod in uncounted.tolist():  # such as nominated pods
             row = rows.item(pods.nodes.item(pod))
             for volume in self._volumes_on(pods.pod(pod), row):
                 others.append(volume)
                 more += pod, *self._mounts.find(volume, row, unknown)
-        columns = zip(
-            (owners, mounts, self._mounts.users(mounts)), np.array(more, dtype=np.intp).reshape(-1, 3).T, strict=True
-        )
-        return _Links(VolumeLinks(*map(np.concatenate, columns)), self._mounts.drivers(mounts), others)
+        links = VolumeLinks(owners, mounts, self._mounts.users(mounts))
+        if more:
+            columns = zip(links, np.array(more, dtype=np.intp).reshape(-1, 3).T, strict=True)
+            links = VolumeLinks(*map(np.concatenate, columns))
+        return _Links(links, self._mounts.drivers(mounts), others)
 
-    def _recorded(self, pods: MovablePods, chosen: Indices, rows: Rows) -> tuple[Indices, Indices, Indices]:
-        """Pod and mount of each link in the records of the *chosen* pods, and those of them that have no record."""
+    def _recorded(self, pods: MovablePods, rows: Rows) -> tuple[Indices, Indices, Indices]:
+        """Pod and mount of each link in the records of the *pods*, and the pods with volumes that have no record."""
+        chosen = np.flatnonzero(pods.weights(lambda pod: bool(pod.volumes), by_family=True))
         if pods.serials is None or not len(chosen):
             return chosen[:0], chosen[:0], chosen
+        chosen = chosen[np.argsort(pods.serials[chosen], kind="stable")]  # the fastest kind if nearly sorted
         records = np.frombuffer(b"".join(map(self._of_row.__getitem__, rows.tolist())), dtype=np.int64)
-        is_head = records < 0
-        chosen = chosen[np.argsort(pods.serials[chosen])]
-        wanted, present = pods.serials[chosen], -records[is_head]
-        at = wanted.searchsorted(present).clip(max=len(wanted) - 1)
-        is_wanted = wanted[at] == present
-        record_of = np.cumsum(is_head) - 1
-        links = np.flatnonzero(is_wanted[record_of] & ~is_head)
-        return chosen[at[record_of[links]]], records[links], np.delete(chosen, at[is_wanted])
+        at = _indices_in(pods.serials[chosen], -records.compress(records < 0))  # by record
+        uncounted = np.delete(chosen, at[at >= 0])
+        links = np.flatnonzero(records >= 0)
+        at = at[links - np.arange(1, len(links) + 1)]  # by link: all else before it is one serial per record
+        links, at = links[at >= 0], at[at >= 0]
+        return chosen[at], records[links], uncounted
 
     def _volumes_on(self, pod: PodInfo, row: int) -> Collection[CountedVolume]:
         try:
@@ -317,6 +320,13 @@ class AttachedVolumes:
             self._of_pod[row][uid] = array("q", [-self._table.volumes.serial(row, uid), *mounts]).tobytes()
         self._mounts.remove(array("q", before)[1:], row)
         self._of_row[row] = b"".join(self._of_pod[row].values())
+
+
+def _indices_in(ascending: Amounts, values: Amounts) -> Indices:
+    """The index of each value, or -1. *ascending* must not be empty."""
+    indices = ascending.searchsorted(values)
+    indices[ascending.take(indices, mode="clip") != values] = -1
+    return indices
 
 
 def _claim_fields(claim: PersistentVolumeClaim) -> tuple[Any, ...]:
