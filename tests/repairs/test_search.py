@@ -4,7 +4,7 @@ from typing import Any
 import pytest
 from suites.cheapest_repairs import compare
 from testkit.live.manifests import a_node, a_pod, a_taint
-from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups, members
 from testkit.live.repair_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned
 from testkit.worlds import a_workload, six_nodes, world_of
 
@@ -56,6 +56,37 @@ def test_brute_force_finds_nothing_cheaper(depth: int) -> None:
     kinds, faults = zip(*(compare(seed, depth) for seed in range(6)), strict=True)
     assert not any(faults)
     assert len(set(kinds)) > 2
+
+
+@pytest.mark.parametrize(
+    ("feature", "seed"),
+    [
+        pytest.param("volumes", 3, id="volumes have zones and limits"),
+        pytest.param("devices", 79, id="with still fewer devices the pod would preempt between two moves"),
+        pytest.param("devices", 136, id="a replacement evens out the spread"),
+        pytest.param("gang", 12, id="a replacement evens out the spread of a gang"),
+    ],
+)
+def test_brute_force_agrees_if(feature: str, seed: int) -> None:
+    kind, fault = compare(seed, 2, [feature])
+    assert kind not in ("", "none")
+    assert not fault
+
+
+def _with_gang(*objects: Any, count: int = 2, **fields: Any) -> ClusterWorld:
+    gang = BuiltInGroups().group("p", count), *members(BuiltInGroups(), "p", count, **fields)
+    return world_of(*objects, *gang, gates={"GenericWorkload": True})
+
+
+def test_a_repair_changes_no_node_that_it_does_not_add() -> None:
+    world = _with_gang(a_node("a"), a_pod("small", cpu="1", nodeName="a"), cpu="3", nodeSelector={"x": "y"})
+    assert "one more node like a, and put the label x=y on new-1, a" in _texts(world)
+
+
+def test_a_gang_gets_the_nodes_that_it_needs_from_several_kinds() -> None:
+    nodes = a_node("largest", cpu="9", pods=1), a_node("c", labels={"x": "c"}), a_node("d", labels={"x": "d"})
+    world = _with_gang(*nodes, count=4, cpu="2", nodeSelector={"x": "y"})
+    assert _texts(world, depth=1)[-1] == "put the label x=y on c, d"
 
 
 def test_a_search_leaves_the_objects_as_they_were() -> None:

@@ -26,6 +26,7 @@ class Change(msgspec.Struct, frozen=True):
         created: new objects.
         fails: the amount of the next smaller size.
         fails_text: words to append if that size was tried in vain.
+        on_nodes: for an edit of nodes, gives the same change of only some of them.
     """
 
     text: str
@@ -37,6 +38,7 @@ class Change(msgspec.Struct, frozen=True):
     created: tuple[JsonObject, ...] = ()
     fails: int | None = None
     fails_text: str = ""
+    on_nodes: "Callable[[list[str]], Change] | None" = None
 
 
 class Offer(msgspec.Struct, frozen=True, eq=False):
@@ -63,6 +65,10 @@ def pod_offer(kind: str, subject: str, text: str, edit: Edit, data: JsonObject, 
 
 def changed_pod(obj: JsonObject, changes: Iterable[Change]) -> JsonObject:
     return reduce(lambda done, change: change.of_pod(done) if change.of_pod else done, changes, obj)
+
+
+def added_nodes(changes: Iterable[Change]) -> list[str]:
+    return [obj["metadata"]["name"] for each in changes for obj in each.created if obj["kind"] == "Node"]
 
 
 def unit_of(resource: str) -> int:

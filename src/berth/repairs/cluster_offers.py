@@ -1,84 +1,33 @@
-"""Changes of nodes, of other pods, of claims and of the priority that may help a waiting pod."""
+"""Changes of other pods, of claims and of the priority that may help a waiting pod."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final
 
-import msgspec
-
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
-from berth.api.selectors import DOES_NOT_EXIST, EXISTS, IN, NOT_IN
 from berth.cluster.groups import Form
 from berth.cluster.pods import PodInfo
 from berth.cluster.volumes import claims_of
 from berth.controllers.state import controller_of
-from berth.explain.words import amount_text, counted, taint_text, workload_of
+from berth.explain.words import amount_text, counted, workload_of
 from berth.plugins.default_preemption.plugin import NEVER
-from berth.repairs.changes import OPERATOR, YOU, Change, Offer, lowered, tenths_less, units_in
+from berth.repairs.changes import YOU, Change, Offer, lowered, tenths_less, units_in
 from berth.repairs.edits import (
-    Edit,
     amount_in,
     as_granted,
     exact_text,
-    with_cordon,
-    with_label,
     with_priority,
     with_request,
-    without_taint,
 )
-from berth.repairs.pod_offers import lasting_taints, unmet_labels, unmet_requirements
 from berth.repairs.rejections import Rejection, waiting_members
 from berth.worlds.world import ClusterWorld
 
 _MOST_WORKLOADS: Final = 3  # to resize, for each node and resource
-_MOST_VALUES: Final = 3  # of one requirement
-_MOST_NODES: Final = 256  # to change for one group
-_MOST_NAMED: Final = 3
 _HIGHEST_USER_PRIORITY: Final = 1_000_000_000
-_FACTS: Final = ("kubernetes.io/", "beta.kubernetes.io/", "node.kubernetes.io/", "topology.kubernetes.io/")
 _CLAIM_SIZE: Final = "1Gi"
-
-
-def _node_offer(world: ClusterWorld, no: Rejection, kind: str, words: str, edit: Edit, data: JsonObject) -> Offer:
-    """The size is the number of nodes. Their names follow the *words*."""
-    nodes = [node for name in no.nodes[:_MOST_NODES] if (node := world.get("Node", "", name))]
-
-    def at(size: int) -> Change:
-        names = list(no.nodes[:size])
-        named = ", ".join(names) if size <= _MOST_NAMED else f"{size} nodes, such as {names[0]}"
-        edits, fails = tuple((node, edit) for node in nodes[:size]), size - 1 or None
-        return Change(f"{words} {named}", OPERATOR, {kind: size}, {**data, "nodes": names}, edits=edits, fails=fails)
-
-    return Offer(kind, f"{kind} {no.nodes[0]} {data.get('key', data)}", at, len(nodes), no.nodes[0])
-
-
-def _cordons(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
-    if no.node.spec.unschedulable:
-        yield _node_offer(world, no, "uncordon", "uncordon", partial(with_cordon, is_cordoned=False), {})
-
-
-def _taints(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
-    for taint in lasting_taints(no):
-        words, data = f"take the taint {taint_text(taint)} off", {"taint": msgspec.to_builtins(taint)}
-        yield _node_offer(world, no, "untaint", words, partial(without_taint, taint=taint), data)
-
-
-def _labels(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
-    """Labels such as the zone or the architecture state facts, so they are never changed."""
-    wanted: list[tuple[str, str | None]] = [*unmet_labels(no)]
-    for each in unmet_requirements(no):
-        if each.operator in (IN, EXISTS):
-            wanted += [(each.key, value) for value in sorted(each.values)[:_MOST_VALUES] or ["true"]]
-        elif each.operator in (NOT_IN, DOES_NOT_EXIST):
-            wanted.append((each.key, None))
-    for key, value in wanted:
-        if not key.startswith(_FACTS):
-            words = f"take the label {key} off" if value is None else f"put the label {key}={value} on"
-            edit = partial(with_label, key=key, value=value)
-            yield _node_offer(world, no, "label", words, edit, {"key": key, "to": value})
 
 
 def _resizes(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
@@ -181,16 +130,13 @@ def _fewer_devices(objects: Sequence[JsonObject], request: str, count: int, size
 
 _BY_FILTER: Final[Mapping[str, Callable[[ClusterWorld, Rejection], Iterator[Offer]]]] = {
     "DynamicResources": _devices,
-    "NodeAffinity": _labels,
     "NodeResourcesFit": _resizes,
     "VolumeBinding": _claims,
 }
 
 
 def offers_of_cluster(world: ClusterWorld, no: Rejection) -> list[Offer]:
-    """Even if the pod tolerates a cordon or a taint, its removal may give an evicted pod a node."""
-    sources = _cordons, _taints, *(_BY_FILTER[plugin] for plugin in no.plugins if plugin in _BY_FILTER)
-    return [offer for source in sources for offer in source(world, no)]
+    return [offer for plugin in no.plugins if plugin in _BY_FILTER for offer in _BY_FILTER[plugin](world, no)]
 
 
 def priority_offers(world: ClusterWorld, members: Sequence[Pod]) -> Iterator[Offer]:

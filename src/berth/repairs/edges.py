@@ -9,12 +9,14 @@ Sizes = tuple[int, ...]
 SizedAttempt = Callable[[Sizes], Outcome]
 
 
-def with_size(sizes: Sizes, index: int, size: int) -> Sizes:
+def _with_size(sizes: Sizes, index: int, size: int) -> Sizes:
     return (*sizes[:index], size, *sizes[index + 1 :])
 
 
 def edges(most: Sizes, attempt: SizedAttempt) -> Iterator[Sizes]:
     """If two offers have several sizes, less of one may need more of the other. All such edges are found."""
+    while max(most) > 1 and attempt(most).may_need_less:
+        most = tuple(-(-size // 2) for size in most)
     *others, last = [index for index, size in enumerate(most) if size > 1] or [0]
     while min(most) > 0 and attempt(most).node:
         needed = 0
@@ -26,20 +28,20 @@ def edges(most: Sizes, attempt: SizedAttempt) -> Iterator[Sizes]:
             yield least
         if not others:
             return
-        most = with_size(most, others[0], needed - 1)
+        most = _with_size(most, others[0], needed - 1)
 
 
 def _steps(most: Sizes, index: int, attempt: SizedAttempt) -> Iterator[Sizes]:
     """The least size that helps, then each larger one that displaces other pods, until one displaces none."""
 
     def differs(other: int) -> bool:
-        return attempt(with_size(most, index, other)).key != outcome.key
+        return attempt(_with_size(most, index, other)).key != outcome.key
 
     size = 1
     while size <= most[index]:
-        outcome = attempt(with_size(most, index, size))
+        outcome = attempt(_with_size(most, index, size))
         if outcome.node:
-            yield with_size(most, index, size)
+            yield _with_size(most, index, size)
             if not outcome.displaced or not differs(most[index]):
                 return
         size = bisect_left(range(most[index] + 1), True, size + 1, key=differs)
@@ -47,6 +49,6 @@ def _steps(most: Sizes, index: int, attempt: SizedAttempt) -> Iterator[Sizes]:
 
 def _lowered(sizes: Sizes, index: int, attempt: SizedAttempt) -> Sizes:
     def is_same(size: int) -> bool:
-        return attempt(with_size(sizes, index, size)).key == attempt(sizes).key
+        return attempt(_with_size(sizes, index, size)).key == attempt(sizes).key
 
-    return with_size(sizes, index, bisect_left(range(sizes[index]), True, 1, key=is_same))
+    return _with_size(sizes, index, bisect_left(range(sizes[index]), True, 1, key=is_same))

@@ -37,6 +37,7 @@ class Outcome(msgspec.Struct, frozen=True):
         breaks_budget: True if evicting them exceeds a disruption budget.
         neighbours: the pods that are on the node already.
         moves: the proven moves of the displaced pods. Without them, these are victims.
+        may_need_less: True if a preemption has spoilt the moves. After a smaller change, the pod may wait for them.
     """
 
     node: str = ""
@@ -45,6 +46,7 @@ class Outcome(msgspec.Struct, frozen=True):
     breaks_budget: bool = False
     neighbours: tuple[PodInfo, ...] = ()
     moves: tuple[Move, ...] = ()
+    may_need_less: bool = False
 
     @property
     def costs(self) -> dict[str, float]:
@@ -148,7 +150,7 @@ class Prover:
             plan = None if self._has_new_waiting() else search.plan_for(members[0])
             self.left_out_moves |= search.is_cut_short
             if plan is None:
-                return Outcome()
+                return Outcome(may_need_less=search.met_preemption)
             moved = tuple(filter(None, (self.world.pod(each.key) for each in plan.moves)))
             return Outcome(plan.pods[0].to, 1, moved, moves=plan.moves)
 

@@ -17,13 +17,14 @@ from berth.api.pod import Pod
 from berth.explain.document import Repair
 from berth.explain.explanation import last_message
 from berth.explain.words import counted, workload_of
-from berth.repairs.changes import Change, Offer
+from berth.repairs.changes import Change, Offer, added_nodes
 from berth.repairs.cluster_offers import offers_of_cluster, priority_offers
 from berth.repairs.commands import commands_for
-from berth.repairs.edges import Sizes, edges, with_size
+from berth.repairs.edges import Sizes, edges
 from berth.repairs.limit_ranges import breaks_limit_range
 from berth.repairs.move_offer import MOVE_OFFER, can_combine, move_commands, with_moves
 from berth.repairs.new_nodes import node_offers, smallest_node
+from berth.repairs.node_edits import FEW_NODES, node_edit_offers, on_existing_nodes, with_one_node_less
 from berth.repairs.pod_offers import offers_before_filters, offers_of_pod
 from berth.repairs.prices import DEFAULT_PRICES, Prices, price_of
 from berth.repairs.proofs import Outcome, OutOfTimeError, Prover
@@ -131,7 +132,7 @@ class _Search:
     def _offers_after(self, offers: Offers) -> list[Offer]:
         prover, world = self._prover, self._prover.world
         changes = _at(offers, self._most(offers))
-        added = [obj["metadata"]["name"] for each in changes for obj in each.created if obj["kind"] == "Node"]
+        added = added_nodes(changes)
         nodes = [*added, *(each.node for each in offers if each.node)]
         only = nodes[0] if nodes and len(prover.members) == 1 else ""
         try:
@@ -141,6 +142,7 @@ class _Search:
                 for no in rejections:
                     found += offers_of_pod(no)
                     found += (it for it in offers_of_cluster(world, no) if it.kind != "resize" or it.node not in added)
+                found += node_edit_offers(world, rejections)
                 if not nodes:
                     found += node_offers(world, rejections, len(members) + len(prover.rivals))
         except InputError:  # as in `Prover.attempt`
@@ -150,7 +152,8 @@ class _Search:
 
     def _shared(self, offer: Offer) -> Offer:
         change = offer.at(1)
-        shared = self._known.setdefault(f"{offer.kind} {offer.most} {change.data}", offer)
+        data = offer.at(min(offer.most, FEW_NODES)).data if change.on_nodes else change.data
+        shared = self._known.setdefault(f"{offer.kind} {offer.most} {data}", offer)
         self._smallest.setdefault(shared, change)
         return shared
 
@@ -173,6 +176,8 @@ class _Search:
         """For each offer, the largest size that is cheap enough."""
 
         def is_too_dear(offer: Offer, size: int) -> bool:
+            if self._smallest[offer].on_nodes and offer.most <= FEW_NODES:  # some of these nodes may be spared later
+                return False
             return self._price(it.at(size) if it is offer else self._smallest[it] for it in offers) >= limit
 
         limit = self._limit(offers)
@@ -183,19 +188,33 @@ class _Search:
             return
         attempt = cache(lambda sizes: self._prover.attempt(_at(offers, sizes)))
         for sizes in edges(self._most(offers), attempt):
-            changes, outcome = _at(offers, sizes), attempt(sizes)
+            if not (changes := on_existing_nodes(self._prover.world, _at(offers, sizes))):
+                continue
+            changes, outcome = self._on_fewer_nodes(changes, attempt(sizes))
             price = self._price(changes, outcome.costs)
             if price >= self._limit(offers) or breaks_limit_range(self._prover.world, self._prover.members, changes):
                 continue
             if not self._prover.does_no_harm(changes, outcome):
                 continue
             for index, size in enumerate(sizes):
-                if changes[index].fails is not None and attempt(with_size(sizes, index, size - 1)).node:
-                    changes[index] = replace(changes[index], fails=None, fails_text="")
+                if (change := changes[index]).fails is None:
+                    continue
+                less = change.on_nodes(change.data["nodes"][:-1]) if change.on_nodes else offers[index].at(size - 1)
+                if self._prover.attempt([*changes[:index], less, *changes[index + 1 :]]).node:
+                    changes[index] = replace(change, fails=None, fails_text="")
             self._keep(offers, changes, outcome, price)
             if [each.kind for each in offers] == ["node"]:
                 smallest = smallest_node(changes[0], lambda it: self._prover.attempt([it]))
                 self._keep(offers, [smallest], outcome, price)
+
+    def _on_fewer_nodes(self, changes: list[Change], outcome: Outcome) -> tuple[list[Change], Outcome]:
+        """The nearest nodes need not be those that a group can use."""
+        for fewer in with_one_node_less(changes):
+            other = self._prover.attempt(fewer)
+            is_cheaper = self._price(fewer, other.costs) < self._price(changes, outcome.costs)
+            if other.node and is_cheaper and self._prover.does_no_harm(fewer, other):
+                return self._on_fewer_nodes(fewer, other)
+        return changes, outcome
 
     def _keep(self, offers: Offers, changes: Sequence[Change], outcome: Outcome, price: float) -> None:
         kinds = sorted(each.kind for each in offers)

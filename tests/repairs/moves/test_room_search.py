@@ -3,6 +3,7 @@ from itertools import combinations
 from typing import Any
 
 import pytest
+from testkit.generators.repair_clusters import Facts, world_from
 from testkit.live.device_claims import a_device_class, a_slice
 from testkit.live.manifests import a_node, a_pod, a_taint, keep_apart_from
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, GROUP_LABEL, BuiltInGroups, CustomGroups, GroupForm, members
@@ -109,6 +110,19 @@ def test_no_plan_causes_a_preemption() -> None:
     assert search.failure.endswith("default/low would be preempted")
 
 
+def test_a_less_important_pod_moves_before_the_waiting_pod_can_preempt_it() -> None:
+    pods = _running("high", "a", "1500m", priority=9), _running("low", "a", "500m", priority=-1)
+    assert _moves(ended(*TWO_NODES, *pods, BIG)) == ["low: a > b", "high: a > b"]
+
+
+def test_no_pod_moves_for_a_gang_that_preempts_anyway() -> None:
+    form, pods = CustomGroups(), (_running("w", "a"), _running("low", "c", "4", priority=-1))
+    world = _with_groups(form, a_node("a"), a_node("b", cpu="1"), a_node("c"), *pods)
+    for each in (form.group("g", 2), *members(form, "g", 2, cpu="2")):
+        world.apply(each)
+    assert _moves(world) == []
+
+
 def test_a_held_node_is_left_alone() -> None:
     held, big = (
         a_node("a", taints=[a_taint(HOLD_KEY, "x")]),
@@ -177,6 +191,21 @@ def test_a_plan_holds_all_nodes_of_a_gang(form: GroupForm) -> None:
     assert plan is not None
     assert sorted(plan.nodes) == sorted(each.to for each in plan.pods) == ["a", "c", "empty"]
     assert [each.to for each in plan.moves] == ["b", "b"]
+
+
+def test_one_move_makes_room_for_two_members() -> None:
+    form, apart = BuiltInGroups(), keep_apart_from("w", "kubernetes.io/hostname")
+    cluster = *TWO_NODES, a_node("c", cpu="1"), _running("w1", "a", "500m"), _running("w2", "b", "100m")
+    gang = form.group("g", 2), *members(form, "g", 2, cpu="2", affinity=apart)
+    assert _moves(_with_groups(form, *cluster, *gang)) == ["w1: a > b"]
+
+
+def test_smaller_pods_free_the_devices_if_the_largest_cannot_both_move() -> None:
+    node = {"memory": 9, "zone": "x", "disk": "ssd", "cordon": False, "devices": 3}
+    pod = {"app": "w", "memory": 1, "has_template": True, "age": 0}
+    facts: Facts = {"a": {**node, "cpu": 20}, "b": {**node, "cpu": 3}, "p": {**pod, "on": "", "cpu": 4, "devices": 2}}
+    facts |= {f"w{it}": {**pod, "on": "a", "cpu": it + 1, "devices": 1, "first_device": it} for it in range(3)}
+    assert _moves(world_from(facts)) == ["w1: a > b", "w0: a > b"]
 
 
 def test_a_gang_gets_the_rack_with_the_fewest_moves() -> None:

@@ -36,6 +36,7 @@ _ANY_PRIORITY: Final = 2**31
 _NODES_PER_BATCH: Final = 64
 _NODES_PER_DEVICE_BATCH: Final = 8
 _SETS_PER_SIZE: Final = 500  # all sets of 11 pods, or all pairs of 32
+_FEW_PODS: Final = 5  # with devices, each set costs a trial
 _DEVICES: Final = "DynamicResources"
 # If a pod leaves its node, these filters still give the same result for all other nodes.
 _LOCAL_FILTERS: Final = ("NodeUnschedulable", "TaintToleration", "NodeAffinity", "NodePorts", "NodeResourcesFit")
@@ -175,8 +176,19 @@ class Clearings:
                 for spared in reversed(movable):
                     fewer = tuple(each for each in needed if each is not spared)
                     needed = fewer if self._fits_without(pod, fewer) else needed
-                found += needed, *((it,) for it in movable if self._has_devices(it) and self._fits_without(pod, (it,)))
+                found += needed, *self._small_sets_with_devices(pod, movable)
         return found
+
+    def _small_sets_with_devices(self, pod: Pod, movable: Clearing) -> list[Clearing]:
+        """Leaves out a set if a part of it is enough."""
+        found: dict[frozenset[str], Clearing] = {}
+        for size in range(1, len(movable) if len(movable) <= _FEW_PODS else 2):
+            for pods in combinations(movable, size):
+                uids = frozenset(each.uid for each in pods)
+                is_new = not any(map(uids.issuperset, found))
+                if is_new and any(map(self._has_devices, pods)) and self._fits_without(pod, pods):
+                    found[uids] = pods
+        return list(found.values())
 
     def _fits_without(self, pod: Pod, clearing: Clearing) -> bool:
         if not clearing or self._is_late():

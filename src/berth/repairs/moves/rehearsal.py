@@ -21,6 +21,10 @@ class PlanError(InputError):
         self.node = node
 
 
+class PreemptingPlanError(PlanError):
+    """After a move, the replacement or the waiting pod preempts."""
+
+
 def rehearse(world: ClusterWorld, plan: MovePlan, *, with_budgets: bool) -> MovePlan:
     """Returns the plan with the nodes that its pods got. Raises `PlanError`."""
     for move in plan.moves:  # before any time passes, because a world lets new pods get ready
@@ -93,7 +97,7 @@ def _play(world: ClusterWorld, move: Move, hold: Taint, with_budgets: bool) -> M
     world.run()
     events = world.history[start:]
     if victims := [each.pod for each in events if each.what == "preempted"]:
-        raise PlanError(f"after the eviction of {move.key}, {victims[0]} would be preempted", move.source)
+        raise PreemptingPlanError(f"after the eviction of {move.key}, {victims[0]} would be preempted", move.source)
     nodes = [_node_of(world, each.pod) for each in events if each.replaces == move.key]
     if not nodes or nodes[0] in ("", move.source):
         raise PlanError(f"the replacement of {move.key} would find no other node", move.source)

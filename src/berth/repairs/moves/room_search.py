@@ -1,6 +1,7 @@
 """`RoomSearch`: drafts plans, the shortest first, until one passes its rehearsal."""
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from math import inf
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -9,20 +10,25 @@ from berth.api.groups import GROUP_LABEL
 from berth.api.json_objects import JsonObject, section
 from berth.api.pod import Pod
 from berth.cluster.groups import Form
+from berth.cluster.pods import PodInfo
 from berth.repairs.edits import with_label, with_spec, with_toleration
 from berth.repairs.moves.clearings import Clearing, Clearings, kind_of, node_of
+from berth.repairs.moves.looser_spread import counted_by_spread, extra_skews, with_extra_skew
 from berth.repairs.moves.move_plan import Move, MovePlan, PlannedPod
-from berth.repairs.moves.rehearsal import PlanError, copies_of, hold_node, rehearse, stored
+from berth.repairs.moves.rehearsal import PlanError, PreemptingPlanError, copies_of, hold_node, rehearse, stored
 from berth.repairs.moves.staying import manifest_in
 from berth.worlds.core_link import decoded
 from berth.worlds.world import ClusterWorld
 
 _MOST_REHEARSALS: Final = 64
+_FEW_PODS: Final = 8
+_STARTS: Final = 3  # of the greedy choice for few pods
 
 
 class _Draft(NamedTuple):
     nodes: tuple[str, ...]
     clearings: tuple[Clearing, ...]
+    places_all: bool = True
 
 
 class RoomSearch:
@@ -32,37 +38,61 @@ class RoomSearch:
         is_cut_short: True if it ended at a limit, with candidates left.
         staying: by pod, the reason why it could not be moved.
         failure: the reason why the last rehearsal failed.
+        met_preemption: True if a preemption has spoilt a rehearsal.
     """
 
     def __init__(self, world: ClusterWorld, is_late: Callable[[], bool]) -> None:
         self._world, self._is_late = world, is_late
-        self.is_cut_short, self.staying, self.failure = False, dict[str, str](), ""
+        self.is_cut_short, self.staying, self.failure, self.met_preemption = False, dict[str, str](), "", False
 
     def plan_for(self, pod: Pod, count: int = 1) -> MovePlan | None:
         """A proven plan for the pod's gang, or for *count* pods like it. If they fit anyway, it has no moves."""
-        world, self.is_cut_short, self.failure = self._world, False, ""
+        world, self.is_cut_short, self.failure, self.met_preemption = self._world, False, "", False
         if pod.spec.scheduler_name not in world.scheduler.profiles or pod.spec.scheduling_gates:
             return None
         pods = [PlannedPod(it.metadata.namespace, it.metadata.name, it.uid) for it in self._with_others(pod, count)]
         goal = MovePlan(pods=tuple(pods), copies=max(count - len(pods), 0))
-        clearings, failed = Clearings(world, goal, self._is_late), set[Hashable]()
+        clearings, best = Clearings(world, goal, self._is_late), None
         self.staying = clearings.staying
-        for tried, draft in enumerate(self._drafts(pod, goal, clearings, failed)):
+        for extra_skew in extra_skews(pod):
+            most_moves = len(best.moves) - 1 if best else inf
+            if extra_skew <= most_moves:
+                best = self._first_plan(pod, goal, clearings, extra_skew, most_moves) or best
+        self.is_cut_short = best is None and (self.is_cut_short or self._is_late())
+        return best
+
+    def _first_plan(
+        self, pod: Pod, goal: MovePlan, clearings: Clearings, extra_skew: int, most_moves: float
+    ) -> MovePlan | None:
+        failed = set[Hashable]()
+        for tried, draft in enumerate(self._drafts(pod, goal, clearings, failed, extra_skew)):
             if tried == _MOST_REHEARSALS or self._is_late():
                 self.is_cut_short = True
                 return None
             moved = sorted((it for each in draft.clearings for it in each), key=clearings.size, reverse=True)
-            moves = tuple(_move_of(each.pod) for each in moved)
+            blamed = draft.clearings
             try:
-                return rehearse(
-                    world, replace(goal, nodes=draft.nodes if moves else (), moves=moves), with_budgets=True
-                )
+                if len(moved) <= most_moves and (not extra_skew or counted_by_spread(pod, moved) >= extra_skew):
+                    return self._rehearse(replace(goal, nodes=draft.nodes if moved else ()), moved, pod.priority)
             except PlanError as error:
                 self.failure = str(error)
-                blamed = [each for each in draft.clearings if node_of(each) == error.node] or draft.clearings
-                failed.update(map(kind_of, blamed[-1:]))
-        self.is_cut_short = self._is_late()
+                self.met_preemption |= isinstance(error, PreemptingPlanError)
+                blamed = tuple(each for each in blamed if node_of(each) == error.node) or blamed
+            failed.update(map(kind_of, blamed[-1:]))
         return None
+
+    def _rehearse(self, plan: MovePlan, moved: Sequence[PodInfo], priority: int) -> MovePlan:
+        """If their order fails, the pods below *priority* go first: the waiting pod would preempt them at the end."""
+
+        def in_order(pods: Sequence[PodInfo]) -> MovePlan:
+            return rehearse(self._world, replace(plan, moves=tuple(_move_of(it.pod) for it in pods)), with_budgets=True)
+
+        try:
+            return in_order(moved)
+        except PreemptingPlanError:
+            if (reordered := sorted(moved, key=lambda each: each.priority >= priority)) == moved:
+                raise
+            return in_order(reordered)
 
     def _with_others(self, pod: Pod, count: int) -> list[Pod]:
         """The pod, then the members that its gang lacks, or else other waiting pods of its controller."""
@@ -80,19 +110,27 @@ class RoomSearch:
             members += [each for each in others if each.uid in leaf.pending][: max(leaf.missing - (leaf is group), 0)]
         return members
 
-    def _drafts(self, pod: Pod, goal: MovePlan, clearings: Clearings, failed: set[Hashable]) -> Iterator[_Draft]:
+    def _drafts(
+        self, pod: Pod, goal: MovePlan, clearings: Clearings, failed: set[Hashable], extra_skew: int
+    ) -> Iterator[_Draft]:
         """The caller adds a clearing of each failed draft to *failed*."""
-        if goal.size == 1 and self._world.cluster.group_of(pod) is None:
+        is_member = self._world.cluster.group_of(pod) is not None
+        is_single = goal.size == 1 and not is_member
+        if is_single or (is_member and not goal.copies and not pod.spec.node_name):
             attempt = None if pod.spec.node_name else self._world.scheduler.questions().attempt(pod)
             if attempt is None or attempt.node_name or attempt.nominated:
                 yield _Draft((), ())
-            else:
-                yield from (_Draft((node_of(each),), (each,)) for each in clearings.of(pod))
+                return
+        if is_single:
+            looser = decoded(with_extra_skew(manifest_in(self._world, pod), extra_skew), Pod) if extra_skew else pod
+            yield from (_Draft((node_of(each),), (each,)) for each in clearings.of(looser))
             return
         selectors = self._domains(pod)
         while selectors:
-            drafts = [(draft, it) for it in selectors if (draft := self._one_by_one(goal, it, clearings, failed))]
-            yield from sorted((draft for draft, _ in drafts), key=lambda each: sum(map(len, each.clearings)))
+            drafts = [
+                (draft, it) for it in selectors if (draft := self._shortest(goal, it, clearings, failed, extra_skew))
+            ]
+            yield from sorted((draft for draft, _ in drafts), key=_count_moves)
             selectors = [selector for draft, selector in drafts if draft.clearings]
 
     def _domains(self, pod: Pod) -> list[dict[str, str]]:
@@ -106,17 +144,30 @@ class RoomSearch:
         values = {section(each["metadata"], "labels").get(keys[-1], "") for each in self._world.all("Node")}
         return [{keys[-1]: each} for each in sorted(values) if each]
 
-    def _one_by_one(
-        self, goal: MovePlan, selector: dict[str, str], clearings: Clearings, failed: set[Hashable]
+    def _shortest(
+        self, goal: MovePlan, selector: dict[str, str], clearings: Clearings, failed: set[Hashable], extra_skew: int
     ) -> _Draft | None:
+        """The first clearing is the cheapest for one pod, but another may make room for several."""
+        drafts, avoided = list[_Draft](), set(failed)
+        for _ in range(_STARTS if goal.size <= _FEW_PODS else 1):
+            drafts.append(draft := self._one_by_one(goal, selector, clearings, avoided, extra_skew))
+            if not draft.clearings or (draft.places_all and len(draft.clearings) == 1):
+                break
+            avoided.add(kind_of(draft.clearings[0]))
+        return min((each for each in drafts if each.places_all), key=_count_moves, default=None)
+
+    def _one_by_one(
+        self, goal: MovePlan, selector: dict[str, str], clearings: Clearings, failed: set[Hashable], extra_skew: int
+    ) -> _Draft:
         """Place the pods without their group. If one finds no node, remove the first clearing for it."""
         world, nodes, chosen = self._world, dict[str, None](), list[Clearing]()
         waiting = [obj for each in goal.pods if not (obj := stored(world, each))["spec"].get("nodeName")]
         with world.trial():
             for obj in (*waiting, *copies_of(world, goal)):
                 if self._is_late():
-                    return None
-                pod, node = self._schedule(with_toleration(self._alone(obj, selector), goal.hold))
+                    return _Draft((), (), places_all=False)
+                alone = with_extra_skew(self._alone(obj, selector), extra_skew)
+                pod, node = self._schedule(with_toleration(alone, goal.hold))
                 if not node and (clearing := next((it for it in clearings.of(pod) if kind_of(it) not in failed), None)):
                     chosen.append(clearing)
                     hold_node(world, node_of(clearing), goal.hold)
@@ -124,7 +175,7 @@ class RoomSearch:
                         world.remove(manifest_in(world, each.pod))
                     node = self._schedule(manifest_in(world, pod))[1] and node_of(clearing)
                 if not node:
-                    return None
+                    return _Draft(tuple(nodes), tuple(chosen), places_all=False)
                 hold_node(world, node, goal.hold)
                 nodes[node] = None
         return _Draft(tuple(nodes), tuple(chosen))
@@ -141,6 +192,10 @@ class RoomSearch:
         self._world.schedule()
         placed = self._world.cluster.placed(pod.uid)
         return self._world.pod(pod.key) or pod, placed.node_name if placed else ""
+
+
+def _count_moves(draft: _Draft) -> int:
+    return sum(map(len, draft.clearings))
 
 
 def _move_of(pod: Pod) -> Move:

@@ -1,0 +1,36 @@
+"""A replacement may fill the emptiest domain of a spread constraint. The mere removal of a pod does not show that.
+
+So plans are also drafted with a higher ``maxSkew``. Their rehearsal has the true one.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from berth.api.json_objects import JsonObject, items
+from berth.api.pod import Pod, TopologySpreadConstraint
+from berth.api.selectors import compile_label_selector
+from berth.cluster.pods import PodInfo
+from berth.plugins.pod_topology_spread.constraints import HARD
+from berth.repairs.edits import with_spec
+
+_SPREAD: Final = "topologySpreadConstraints"
+_MOST_EXTRA_SKEW: Final = 2
+
+
+def extra_skews(pod: Pod) -> range:
+    return range(1 + _MOST_EXTRA_SKEW * bool(_hard_constraints(pod)))
+
+
+def with_extra_skew(obj: JsonObject, extra: int) -> JsonObject:
+    looser = [{**each, "maxSkew": each.get("maxSkew", 0) + extra} for each in items(obj["spec"], _SPREAD)]
+    return with_spec(obj, {_SPREAD: looser}) if looser else obj
+
+
+def counted_by_spread(pod: Pod, moved: Sequence[PodInfo]) -> int:
+    """Each of these pods can make up for one step of skew."""
+    selectors = [compile_label_selector(each.label_selector) for each in _hard_constraints(pod)]
+    return sum(any(it.matches(each.pod.metadata.labels) for it in selectors) for each in moved)
+
+
+def _hard_constraints(pod: Pod) -> list[TopologySpreadConstraint]:
+    return [each for each in pod.spec.topology_spread_constraints if each.when_unsatisfiable == HARD]

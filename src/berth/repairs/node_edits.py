@@ -1,0 +1,111 @@
+"""Offers to change the cordons, taints and labels of nodes."""
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import Final, NamedTuple
+
+import msgspec
+
+from berth.api.json_objects import JsonObject
+from berth.api.selectors import DOES_NOT_EXIST, EXISTS, IN, NOT_IN
+from berth.explain.words import taint_text
+from berth.repairs.changes import OPERATOR, Change, Offer, added_nodes
+from berth.repairs.edits import Edit, with_cordon, with_label, without_taint
+from berth.repairs.pod_offers import lasting_taints, unmet_labels, unmet_requirements
+from berth.repairs.rejections import Rejection
+from berth.worlds.world import ClusterWorld
+
+FEW_NODES: Final = 8  # a change of up to so many nodes is tried without each of them
+_MOST_VALUES: Final = 3  # of one requirement
+_MOST_NODES: Final = 256  # to change for one group
+_MOST_NAMED: Final = 3
+_FACTS: Final = ("kubernetes.io/", "beta.kubernetes.io/", "node.kubernetes.io/", "topology.kubernetes.io/")
+
+
+class _NodeEdit(NamedTuple):
+    """The names of the nodes follow the *words*."""
+
+    kind: str
+    words: str
+    edit: Edit
+    data: JsonObject
+
+
+def node_edit_offers(world: ClusterWorld, rejections: Sequence[Rejection]) -> Iterator[Offer]:
+    """The size is the number of nodes. For a group, one more offer joins the nodes of small kinds.
+
+    Even if the pod tolerates a cordon or a taint, its removal may give an evicted pod a node.
+    """
+    joined = dict[str, tuple[_NodeEdit, dict[str, None]]]()
+    for no in rejections:
+        for edit in (*_cordons(no), *_taints(no), *_labels(no)):
+            yield _offer(world, edit, list(no.nodes[:_MOST_NODES]))
+            if no.is_group and len(no.nodes) < FEW_NODES:
+                joined.setdefault(edit.words, (edit, {}))[1].update(dict.fromkeys(no.nodes))
+    for edit, names in joined.values():
+        yield _offer(world, edit, list(names)[:FEW_NODES])
+
+
+def _offer(world: ClusterWorld, edit: _NodeEdit, candidates: list[str]) -> Offer:
+    nodes = {name: world.get("Node", "", name) or {} for name in candidates}
+
+    def on_nodes(names: list[str]) -> Change:
+        named = ", ".join(names) if len(names) <= _MOST_NAMED else f"{len(names)} nodes, such as {names[0]}"
+        return Change(
+            f"{edit.words} {named}",
+            OPERATOR,
+            {edit.kind: len(names)},
+            {**edit.data, "nodes": names},
+            edits=tuple((nodes[name], edit.edit) for name in names),
+            fails=len(names) - 1 or None,
+            on_nodes=on_nodes,
+        )
+
+    subject = f"{edit.kind} {candidates[0]} {edit.data.get('key', edit.data)}"
+    return Offer(edit.kind, subject, lambda size: on_nodes(candidates[:size]), len(candidates), candidates[0])
+
+
+def _cordons(no: Rejection) -> Iterator[_NodeEdit]:
+    if no.node.spec.unschedulable:
+        yield _NodeEdit("uncordon", "uncordon", partial(with_cordon, is_cordoned=False), {})
+
+
+def _taints(no: Rejection) -> Iterator[_NodeEdit]:
+    for taint in lasting_taints(no):
+        words, data = f"take the taint {taint_text(taint)} off", {"taint": msgspec.to_builtins(taint)}
+        yield _NodeEdit("untaint", words, partial(without_taint, taint=taint), data)
+
+
+def _labels(no: Rejection) -> Iterator[_NodeEdit]:
+    """Labels such as the zone or the architecture state facts, so they are never changed."""
+    if "NodeAffinity" not in no.plugins:
+        return
+    wanted: list[tuple[str, str | None]] = [*unmet_labels(no)]
+    for each in unmet_requirements(no):
+        if each.operator in (IN, EXISTS):
+            wanted += [(each.key, value) for value in sorted(each.values)[:_MOST_VALUES] or ["true"]]
+        elif each.operator in (NOT_IN, DOES_NOT_EXIST):
+            wanted.append((each.key, None))
+    for key, value in wanted:
+        if not key.startswith(_FACTS):
+            words = f"take the label {key} off" if value is None else f"put the label {key}={value} on"
+            edit = partial(with_label, key=key, value=value)
+            yield _NodeEdit("label", words, edit, {"key": key, "to": value})
+
+
+def on_existing_nodes(world: ClusterWorld, changes: Sequence[Change]) -> list[Change]:
+    """Offers are collected with the most new nodes, and a repair may add fewer. Empty if a change has no node left."""
+    added, kept = added_nodes(changes), list(changes)
+    for index, change in enumerate(changes):
+        if change.on_nodes:
+            if not (names := [it for it in change.data["nodes"] if it in added or world.get("Node", "", it)]):
+                return []
+            kept[index] = change.on_nodes(names)
+    return kept
+
+
+def with_one_node_less(changes: Sequence[Change]) -> Iterator[list[Change]]:
+    for index, change in enumerate(changes):
+        if change.on_nodes and 1 < len(names := change.data["nodes"]) <= FEW_NODES:
+            for spared in reversed(names):
+                yield [*changes[:index], change.on_nodes([it for it in names if it != spared]), *changes[index + 1 :]]
