@@ -290,7 +290,7 @@ class EventRecorder:
                     self._hold_back(job, path)
                     continue
                 await self._try(job, path, replace)
-                while is_replaced and path in self._held_back:
+                while path in self._held_back:
                     await self._try(self._take_held_back(path), path, replace)
             finally:
                 self._queue.task_done()
