@@ -16,7 +16,11 @@ from e2e.scenarios.logs_and_events import Warnings, describe
 from e2e.scenarios.workloads import Workloads
 
 INSTALLATIONS: dict[str, type[Installation]] = {"second": Second, "replacement": Replacement, "static": StaticPod}
-TRANSIENT = re.compile(r"Unhealthy: (Startup|Readiness) probe failed|FailedMount: .* failed to sync configmap cache")
+TRANSIENT = re.compile(
+    r"Unhealthy: (Startup|Readiness) probe failed|FailedMount: .* failed to sync configmap cache"
+    # Like kube-scheduler, Berth waits for the claim's annotation. The kubelet reads the phase, which is written later.
+    r"|FailedMount: .*: PVC is not bound"
+)
 """Warnings of a kubelet about a pod that starts or stops. They depend on timing, so they are only listed."""
 LISTED = pytest.StashKey[list[str]]()
 
