@@ -2,6 +2,8 @@
 
 import asyncio
 import re
+import subprocess
+import sys
 from collections.abc import Generator
 from typing import TypeVar
 
@@ -110,6 +112,11 @@ async def test_each_refusal_has_its_status() -> None:
         reviews.allows()
         assert await status(user=ANONYMOUS) == 403
         assert await asyncio.gather(*(status() for _ in range(MOST_QUESTIONS + 1))) == [404] * MOST_QUESTIONS + [429]
+
+
+def test_a_plain_question_does_not_import_the_code_of_worlds() -> None:
+    code = f"import sys, {question_pages.__name__}; assert 'berth.apiserver' not in sys.modules"
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 MANY = {"tolerations": [{"key": f"k{i}", "operator": "Exists"} for i in range(1001)]}

@@ -1,9 +1,15 @@
-"""The pages that ask the core: ``/explain/``, ``/dump`` and ``/ui/``. The first request imports this module."""
+"""The pages that ask the core: ``/explain/``, ``/dump`` and ``/ui/``. The first request imports this module.
 
+Repairs and the web page bring the code of worlds, which takes longer to import than all the rest. So they are imported
+only for a request that needs them.
+"""
+
+import asyncio
 from collections.abc import Callable, Generator
 from functools import partial
+from importlib import import_module
 from itertools import islice
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -16,7 +22,6 @@ from berth.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.records.capture import capture, header_of, recorded_kinds
 from berth.records.encoding import LineEncoder
 from berth.records.segments import compress
-from berth.repairs.own_changes import own_repairs
 from berth.runtime.process import Process
 from berth.runtime.serving.authorization import Authorizer
 from berth.runtime.serving.callers import Caller, MissingRightError
@@ -24,9 +29,13 @@ from berth.runtime.serving.delegation import ReviewError
 from berth.runtime.serving.messages import JSON, Request, Response
 from berth.runtime.serving.server import NO_SNIFFING, status_response
 from berth.runtime.serving.time_budget import OverBudgetError, TimeBudget
-from berth.runtime.serving.ui_pages import UiPages
 from berth.scheduling.scheduler import Scheduler
 
+if TYPE_CHECKING:
+    from berth.runtime.serving.ui_pages import UiPages
+
+_REPAIRS: Final = "berth.repairs.own_changes"
+_UI_PAGES: Final = "berth.runtime.serving.ui_pages"
 _DUMP_PATIENCE_S: Final = 50.0  # the connection ends after a minute
 _FRAME_BYTES: Final = 256 << 10
 _CUT_SHORT: Final = "A search for devices reached its time limit, so some nodes may be judged wrongly."
@@ -39,8 +48,7 @@ class QuestionPages:
     def __init__(self, process: Process, authorizer: Authorizer, minor: str) -> None:
         self._process, self._scheduler, self._authorizer, self._minor = process, process.scheduler, authorizer, minor
         self._budget = TimeBudget(lambda: self._scheduler.has_work or bool(self._scheduler.parts.tasks.binding_writes))
-        decisions = process.decisions
-        self._ui_pages = UiPages(process, decisions, minor, self._budget, self._for_ui) if decisions else None
+        self._ui_pages: UiPages | None = None
 
     async def answer(self, request: Request) -> Response:
         if request.method != "GET":
@@ -65,7 +73,9 @@ class QuestionPages:
         sees_all, visible = await caller.may("list", POD), {namespace: True}
         viewer = Viewer(lambda each: sees_all or visible.setdefault(each, False), await caller.may("list", NODE))
         find_pod = partial(self._process.informers.pods.store.get, (namespace, name))
-        steps = partial(explanation_steps, self._scheduler, find_pod, viewer, with_repairs="repairs" in request.query)
+        if with_repairs := "repairs" in request.query:
+            await asyncio.to_thread(import_module, _REPAIRS)
+        steps = partial(explanation_steps, self._scheduler, find_pod, viewer, with_repairs=with_repairs)
         found = await self._budget.run(steps())
         mentioned = list(islice(visible, 1, 1 + _MOST_NAMESPACES))
         if allowed := {each: True for each in mentioned if await caller.may("list", POD, each)}:
@@ -77,9 +87,14 @@ class QuestionPages:
         return Response(msgspec.json.encode(found), content_type=JSON, headers=NO_SNIFFING)
 
     async def _ui(self, request: Request, caller: Caller) -> Response:
-        if self._ui_pages is None:
+        if (decisions := self._process.decisions) is None:
             return status_response(404, "the web page is off; start Berth with --ui")
         await caller.require("list", (POD, NODE))
+        if self._ui_pages is None:
+            _, module = await asyncio.to_thread(list, map(import_module, (_REPAIRS, _UI_PAGES)))
+            self._ui_pages = self._ui_pages or module.UiPages(
+                self._process, decisions, self._minor, self._budget, self._for_ui
+            )
         return await self._ui_pages.answer(request)
 
     def _for_ui(self, find_pod: Callable[[], Pod | None], repairs: bool) -> Generator[None, None, Explanation | None]:
@@ -122,6 +137,8 @@ def explanation_steps(
                 return msgspec.structs.replace(before, limits=(*before.limits, _CUT_SHORT))
             if not with_repairs or before.state != "waiting" or not before.nodes or before.because.kind == "preemption":
                 return before
+            from berth.repairs.own_changes import own_repairs  # noqa: PLC0415 - see the module's docstring
+
             repairs, searched = yield from own_repairs(questions, pod, sees_nodes=viewer.sees_nodes)
             if find_pod() is pod:
                 after = explain(questions, pod, repairs=repairs, searched=searched, viewer=viewer)
