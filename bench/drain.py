@@ -38,6 +38,7 @@ class Measurement:
     pods_per_s_since_start: float  # from the start of the process to the last
     cpu_ms_per_pod: float  # of the scheduler and its children, from the first pod to the last
     rss_mib: float  # at the end
+    servers_cpu_ms_per_pod: float = 0.0  # of the API server and etcd; it shows the speed of the machine in this run
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,6 +50,7 @@ class Target:
     ca_file: Path
     process_group: int  # for the scheduler
     timeout_s: float
+    server_pids: tuple[int, ...] = ()
 
     @classmethod
     def of(cls, plane: ControlPlane, timeout_s: float = 0.0) -> Self:
@@ -58,15 +60,17 @@ class Target:
             ca_file=plane.ca_file,
             process_group=plane.process_group,
             timeout_s=timeout_s,
+            server_pids=tuple(plane.pids.values()),
         )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mark:
-    """A time, and the scheduler's resource usage at that time."""
+    """A time, and the resource usage of the scheduler and of the servers at that time."""
 
     at_s: float
     usage: Usage
+    servers_cpu_s: float
 
 
 class Drain:
@@ -76,13 +80,16 @@ class Drain:
         session: requests to the API server.
         workload: defines the measured pods, and when they are done.
         process: the scheduler, just started.
+        server_pids: the API server and etcd.
     """
 
-    def __init__(self, session: aiohttp.ClientSession, workload: Workload, process: Process) -> None:
-        self._session, self._workload, self._process = session, workload, process
+    def __init__(
+        self, session: aiohttp.ClientSession, workload: Workload, process: Process, server_pids: Sequence[int]
+    ) -> None:
+        self._session, self._workload, self._process, self._server_pids = session, workload, process, server_pids
         self._seen: set[str] = set()
         self._start_s = time.monotonic()
-        self._first = self._last = Mark(at_s=self._start_s, usage=usage_of(process.pid))
+        self._first = self._last = self._mark()
         # A watch of the bound pods alone spares both sides the events of all others.
         self._selector = {"fieldSelector": "spec.nodeName!="} if workload.done is Done.BOUND else {}
 
@@ -132,7 +139,8 @@ class Drain:
             self._last = self._mark()
 
     def _mark(self) -> Mark:
-        return Mark(at_s=time.monotonic(), usage=usage_of(self._process.pid))
+        servers_cpu_s = sum(usage_of(each).cpu_s for each in self._server_pids)
+        return Mark(at_s=time.monotonic(), usage=usage_of(self._process.pid), servers_cpu_s=servers_cpu_s)
 
     def _measurement(self) -> Measurement:
         pods, first, last = self._workload.pods, self._first, self._last
@@ -141,6 +149,7 @@ class Drain:
             pods_per_s_since_start=pods / (last.at_s - self._start_s),
             cpu_ms_per_pod=(last.usage.cpu_s - first.usage.cpu_s) * 1000 / pods,
             rss_mib=last.usage.rss_kib / 1024,
+            servers_cpu_ms_per_pod=(last.servers_cpu_s - first.servers_cpu_s) * 1000 / pods,
         )
 
 
@@ -155,7 +164,7 @@ async def measure(workload: Workload, command: Sequence[str], target: Target, lo
         await _fill(session, workload)
         version = await version_now(session, PODS)
         async with running(command, target, log) as process:
-            return await Drain(session, workload, process).run(version, target.timeout_s)
+            return await Drain(session, workload, process, target.server_pids).run(version, target.timeout_s)
 
 
 @asynccontextmanager

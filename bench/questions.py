@@ -3,6 +3,9 @@
     python -m bench.questions --nodes 5000 --pods 5000 --rounds 5
 
 One client asks for explanations without a pause, so the time budget of questions is always used up.
+
+The speed of a shared machine changes between runs by more than this cost. The servers do the same work for each pod, so
+their CPU time shows that speed. The second result is corrected by it.
 """
 
 import argparse
@@ -10,6 +13,7 @@ import asyncio
 import dataclasses
 import json
 import sys
+from collections.abc import Callable
 
 import aiohttp
 from bench import workload as workloads
@@ -21,6 +25,10 @@ from testkit.servers.controlplane import ControlPlane, free_ports
 from berth.runtime.asyncio_tasks import end
 
 RETRY_S = 0.2
+RATES: dict[str, Callable[[Measurement], float]] = {
+    "rate lost": lambda it: it.pods_per_s,
+    "at an equal speed of the machine": lambda it: it.pods_per_s * it.servers_cpu_ms_per_pod,
+}
 
 
 async def keep_asking(url: str, token: str, states: list[str]) -> None:
@@ -64,8 +72,9 @@ def main() -> None:
                 rounds[name].append(asyncio.run(measured(plane, workload, is_on=name == "on")))
                 print(f"round {number + 1}, {row(name, dataclasses.asdict(rounds[name][-1]))}", file=sys.stderr)
     print(report(rounds))
-    lost, error = rate_lost(*([each.pods_per_s for each in rounds[name]] for name in ("off", "on")))
-    print(f"rate lost: {lost:.1f} %, standard error {error:.1f}")
+    for title, rate in RATES.items():
+        lost, error = rate_lost(*(list(map(rate, rounds[name])) for name in ("off", "on")))
+        print(f"{title}: {lost:.1f} %, standard error {error:.1f}")
 
 
 if __name__ == "__main__":
