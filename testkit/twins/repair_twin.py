@@ -5,7 +5,7 @@ playing the world to its end.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import combinations, permutations, product
+from itertools import combinations, dropwhile, permutations, product
 from math import inf
 from typing import Any, NamedTuple, TypeVar
 
@@ -25,7 +25,6 @@ from testkit.generators.repair_clusters import (
 from berth.worlds.world import ClusterWorld
 
 _AMOUNTS = (*RESOURCES, "devices")
-_MOST_PERMUTED = 3
 _T = TypeVar("_T")
 
 
@@ -119,14 +118,6 @@ def _may_find_nodes(facts: Facts, moved: Sequence[str]) -> bool:
     )
 
 
-def _orders(facts: Facts, moved: Sequence[str]) -> list[Sequence[str]]:
-    """All orders of a few pods. Of more, the largest or the least important go first."""
-    if len(moved) <= _MOST_PERMUTED:
-        return list(permutations(moved))
-    by_size = sorted(moved, key=lambda it: -sum(facts[it][r] / facts[facts[it]["on"]][r] for r in RESOURCES))
-    return [by_size, sorted(by_size, key=lambda it: facts[it]["priority"] >= facts["p"].get("priority", 0))]
-
-
 def _victims(world: ClusterWorld, facts: Facts, steps: Sequence[Step]) -> float:
     """Infinite if the steps are no repair."""
     changed, members = {"p": facts["p"]}, len(member_names(facts["p"]))
@@ -142,26 +133,41 @@ def _victims(world: ClusterWorld, facts: Facts, steps: Sequence[Step]) -> float:
         or not _may_find_nodes(after, moved)
     ):
         return inf
-    for order in _orders(facts, moved):
+    dead_ends: set[Sequence[str]] = set()
+    for order in permutations(moved):
+        if any(order[:length] in dead_ends for length in range(len(order))):
+            continue
         with world.trial():
             for obj in (obj for name in sorted(changed, key="p".__eq__) for obj in manifests(name, changed[name])):
                 world.put(obj)
-            if (victims := _play(world, facts, order, nodes)) < inf:
-                return victims
+            if (victims := _play(world, facts, order, nodes, dead_ends)) < inf:
+                # The replacement of a resized pod would have the old size.
+                resized = (name for each in steps if each.kind == "resize" for name in each.facts)
+                return victims if all(world.pod(f"default/{name}") for name in resized) else inf
     return inf
 
 
-def _play(world: ClusterWorld, facts: Facts, moved: Sequence[str], nodes: Sequence[str]) -> float:
-    """The number of victims. Infinite if a pod waits at the end, or if a victim preempts another pod in its turn."""
+def _play(
+    world: ClusterWorld, facts: Facts, moved: Sequence[str], nodes: Sequence[str], dead_ends: set[Sequence[str]]
+) -> float:
+    """The number of victims. Infinite if a pod waits at the end, or if a victim preempts another pod in its turn.
+
+    If the first moves fail already, they are added to *dead_ends*.
+    """
 
     def victims() -> int:
         return sum(each.what == "preempted" for each in world.history)
 
     world.schedule()
     allowed = 0 if moved else victims()
+    replacements = {each.pod for each in world.history if each.replaces}
+    later = dropwhile(lambda it: it.what != "unschedulable" or it.pod not in replacements, world.history)
+    if any(each.what == "preempted" for each in later):
+        return inf
     world.run()
-    for name in moved:
+    for done, name in enumerate(moved):
         if victims() or len(world.waiting()) != len(member_names(facts["p"])):
+            dead_ends.add(moved[:done])
             return inf
         world.delete(world.get("Pod", "default", name) or {})
         world.run()

@@ -65,6 +65,8 @@ def test_brute_force_finds_nothing_cheaper(depth: int) -> None:
         pytest.param("devices", 79, id="with still fewer devices the pod would preempt between two moves"),
         pytest.param("devices", 136, id="a replacement evens out the spread"),
         pytest.param("gang", 12, id="a replacement evens out the spread of a gang"),
+        pytest.param("gang", 35, id="the greedy moves for a gang fail"),
+        pytest.param("volumes", 76, id="the replacement of a victim would preempt in its turn"),
     ],
 )
 def test_brute_force_agrees_if(feature: str, seed: int) -> None:
@@ -148,6 +150,27 @@ def test_a_priority_is_a_repair_only_if_it_harms_no_pod(obstacle: str) -> None:
     )
     found = [each.partition(":")[0] for each in _texts(world, depth=1) if "priority" in each]
     assert found == ([] if obstacle else ["the priority class c10"])
+
+
+@pytest.mark.parametrize(
+    ("db", "text"),
+    [
+        pytest.param({"cpu": "2"}, "1 instead of 2 CPU", id="the pod lacks the same resource"),
+        pytest.param({"memory": "7Gi"}, "6Gi instead of 7Gi memory", id="only the victim lacks it"),
+    ],
+)
+def test_a_resize_makes_room_for_a_victim(db: dict[str, Any], text: str) -> None:
+    web, other = a_pod("web", cpu="2", memory="2Gi", nodeName="a"), a_pod("db", nodeName="b", priority=9, **db)
+    world = world_of(a_node("a"), a_node("b", cpu="3"), owned(web), other, a_pod("p", cpu="4"))
+    assert [each.partition(":")[0] for each in _texts(world) if "priority" in each] == [
+        f"a priority above 0, and db asks for {text}, in its pod on b"
+    ]
+
+
+def test_a_victim_is_not_resized_because_its_replacement_has_the_old_size() -> None:
+    web = owned(a_pod("web", cpu="2", nodeName="a"))
+    world = world_of(a_node("a"), a_node("b", cpu="1500m"), web, a_pod("p", cpu="4"))
+    assert [each for each in _texts(world) if "priority" in each] == []
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
@@ -22,9 +24,11 @@ from berth.repairs.edits import (
     with_priority,
     with_request,
 )
-from berth.repairs.rejections import Rejection, waiting_members
+from berth.repairs.rejections import Rejection, nearest_rejections, waiting_members
+from berth.scheduling.questions import Questions
 from berth.worlds.world import ClusterWorld
 
+_RESIZABLE: Final = (CPU, MEMORY)
 _MOST_WORKLOADS: Final = 3  # to resize, for each node and resource
 _HIGHEST_USER_PRIORITY: Final = 1_000_000_000
 _CLAIM_SIZE: Final = "1Gi"
@@ -32,7 +36,7 @@ _CLAIM_SIZE: Final = "1Gi"
 
 def _resizes(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
     node = no.node.metadata.name
-    for resource in (each for each in (CPU, MEMORY) if each in no.short):
+    for resource in (each for each in _RESIZABLE if each in no.short):
         workloads = defaultdict[tuple[str, int], list[Pod]](list)
         for other in world.cluster.table.pods(no.row).values():
             if _is_resizable(other):
@@ -46,6 +50,13 @@ def _resizes(world: ClusterWorld, no: Rejection) -> Iterator[Offer]:
                 yield Offer(
                     "resize", resource, partial(_resize, workload_of(pods[0]), found, resource, asked), most, node
                 )
+
+
+def resizes_for_victims(world: ClusterWorld, questions: Questions, victims: Sequence[Pod]) -> list[Offer]:
+    """Victims compete with each other and with the preemptor. So a node may lack a resource that each finds alone."""
+    pending = [replace(each, spec=replace(each.spec, node_name="")) for each in victims]
+    rejections = (replace(no, short=_RESIZABLE) for no in nearest_rejections(questions, pending)[0])
+    return [offer for no in rejections for offer in _resizes(world, no)]
 
 
 def _is_resizable(pod: PodInfo) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from math import inf
 from typing import Final
 
 import msgspec
@@ -38,6 +39,7 @@ class Outcome(msgspec.Struct, frozen=True):
         neighbours: the pods that are on the node already.
         moves: the proven moves of the displaced pods. Without them, these are victims.
         may_need_less: True if a preemption has spoilt the moves. After a smaller change, the pod may wait for them.
+        does_harm: True if `Prover.does_no_harm` was asked, and said no.
     """
 
     node: str = ""
@@ -47,6 +49,7 @@ class Outcome(msgspec.Struct, frozen=True):
     neighbours: tuple[PodInfo, ...] = ()
     moves: tuple[Move, ...] = ()
     may_need_less: bool = False
+    does_harm: bool = False
 
     @property
     def costs(self) -> dict[str, float]:
@@ -54,9 +57,9 @@ class Outcome(msgspec.Struct, frozen=True):
         return {"move": len(self.moves) - 1} if self.moves else {"victim": len(self.displaced)}
 
     @property
-    def key(self) -> tuple[bool, frozenset[str]]:
+    def key(self) -> tuple[bool, bool, frozenset[str]]:
         """Outcomes with equal keys have the same price and the same side effects."""
-        return bool(self.node), frozenset(each.key for each in self.displaced)
+        return bool(self.node), self.does_harm, frozenset(each.key for each in self.displaced)
 
 
 class Prover:
@@ -122,11 +125,11 @@ class Prover:
                 world.put(changed_pod(each, changes))
             yield [world.cluster.unscheduled[key] for key in self._keys]
 
-    def attempt(self, changes: Sequence[Change]) -> Outcome:
+    def attempt(self, changes: Sequence[Change], most_moves: float = inf) -> Outcome:
         """Run the whole cycle of the pod or its group."""
         try:
             if MOVE in changes:
-                return self._attempt_with_moves(changes)
+                return self._attempt_with_moves(changes, most_moves)
             outcome = self._attempt(changes, with_rivals=False)
         except InputError:  # the API server would refuse the change too, for example the name of a claim
             return Outcome()
@@ -144,10 +147,10 @@ class Prover:
             victims = tuple(each.pod for each in attempt.victims)
             return Outcome(node, attempt.fits, victims, attempt.violations > 0, tuple(table.pods(row).values()))
 
-    def _attempt_with_moves(self, changes: Sequence[Change]) -> Outcome:
+    def _attempt_with_moves(self, changes: Sequence[Change], most_moves: float) -> Outcome:
         with self.changed(changes, with_rivals=True) as members:
             search = RoomSearch(self.world, self._is_late)
-            plan = None if self._has_new_waiting() else search.plan_for(members[0])
+            plan = None if self._has_new_waiting() else search.plan_for(members[0], most_moves=most_moves)
             self.left_out_moves |= search.is_cut_short
             if plan is None:
                 return Outcome(may_need_less=search.met_preemption)
@@ -165,7 +168,7 @@ class Prover:
         nominated = [each.key for each in nominations.pods() if nominations.node_of(each.uid) == outcome.node]
         if outcome.breaks_budget or not all(each.metadata.controller_uid for each in outcome.displaced):
             return False
-        if self._victims_may_return(changes, outcome):
+        if self._victims_may_return(changes, outcome) or _evicts_resized_pod(changes, outcome):
             return False
         if not outcome.displaced and not (nominated and any("priority" in each.costs for each in changes)):
             return True
@@ -186,6 +189,12 @@ class Prover:
             and any(each.spec.scheduler_name == DEFAULT_SCHEDULER_NAME for each in outcome.displaced)
             and decoded(changed_pod(self.members[0], changes), Pod).spec.scheduler_name != DEFAULT_SCHEDULER_NAME
         )
+
+
+def _evicts_resized_pod(changes: Sequence[Change], outcome: Outcome) -> bool:
+    """Its replacement comes from the template, and has the old size."""
+    resized = {key_in_store(obj) for each in changes for obj, _ in each.edits if obj["kind"] == "Pod"}
+    return any((each.metadata.namespace, each.metadata.name) in resized for each in outcome.displaced)
 
 
 def _changes_cluster(changes: Sequence[Change]) -> bool:

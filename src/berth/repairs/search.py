@@ -7,7 +7,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial
 from itertools import combinations
-from math import inf
+from math import ceil, inf
 from typing import Final
 
 import msgspec
@@ -18,7 +18,7 @@ from berth.explain.document import Repair
 from berth.explain.explanation import last_message
 from berth.explain.words import counted, workload_of
 from berth.repairs.changes import Change, Offer, added_nodes
-from berth.repairs.cluster_offers import offers_of_cluster, priority_offers
+from berth.repairs.cluster_offers import offers_of_cluster, priority_offers, resizes_for_victims
 from berth.repairs.commands import commands_for
 from berth.repairs.edges import Sizes, edges
 from berth.repairs.limit_ranges import breaks_limit_range
@@ -89,6 +89,7 @@ class _Search:
         self.best: dict[tuple[str, ...], Repair] = {}
         self._known: dict[str, Offer] = {}  # equal offers are one object, so that a set is tried in one order only
         self._smallest: dict[Offer, Change] = {}
+        self._harmed: dict[Offers, dict[str, Pod]] = {}  # the victims for whose sake a set was refused
         self._left_out_nodes = False
 
     def run(self) -> str:
@@ -143,6 +144,9 @@ class _Search:
                     found += offers_of_pod(no)
                     found += (it for it in offers_of_cluster(world, no) if it.kind != "resize" or it.node not in added)
                 found += node_edit_offers(world, rejections)
+                if victims := list(self._harmed.get(offers, {}).values()):
+                    resizes = resizes_for_victims(world, prover.questions, victims)
+                    found += (it for it in resizes if it.node not in added and only in ("", it.node))
                 if not nodes:
                     found += node_offers(world, rejections, len(members) + len(prover.rivals))
         except InputError:  # as in `Prover.attempt`
@@ -183,29 +187,50 @@ class _Search:
         limit = self._limit(offers)
         return tuple(bisect_left(range(it.most + 1), True, 2, key=partial(is_too_dear, it)) - 1 for it in offers)
 
+    def _most_moves(self, offers: Offers) -> float:
+        """With more moves, even the smallest sizes are too dear."""
+        spare = self._limit(offers) - self._price(map(self._smallest.__getitem__, offers))
+        return ceil(spare / price) if (price := self._options.prices["move"]) and spare < inf else inf
+
     def _try(self, offers: Offers) -> None:
+        """If victims find no node, a larger change may make room for them too. Only then, each size is judged."""
         if not self._may_win(offers):
             return
-        attempt = cache(lambda sizes: self._prover.attempt(_at(offers, sizes)))
+        most_moves = self._most_moves(offers)
+        attempt = cache(lambda sizes: self._prover.attempt(_at(offers, sizes), most_moves))
+
+        @cache
+        def judged(sizes: Sizes) -> Outcome:
+            outcome = attempt(sizes)
+            is_harmless = not outcome.displaced or self._prover.does_no_harm(_at(offers, sizes), outcome)
+            return outcome if is_harmless else replace(outcome, does_harm=True)
+
         for sizes in edges(self._most(offers), attempt):
-            if not (changes := on_existing_nodes(self._prover.world, _at(offers, sizes))):
+            self._try_edge(offers, sizes, attempt(sizes))
+        if offers in self._harmed and any(each.most > 1 for each in offers):
+            for sizes in edges(self._most(offers), judged):
+                self._try_edge(offers, sizes, judged(sizes))
+
+    def _try_edge(self, offers: Offers, sizes: Sizes, outcome: Outcome) -> None:
+        prover = self._prover
+        if outcome.does_harm or not (changes := on_existing_nodes(prover.world, _at(offers, sizes))):
+            return
+        changes, outcome = self._on_fewer_nodes(changes, outcome)
+        price = self._price(changes, outcome.costs)
+        if price >= self._limit(offers) or breaks_limit_range(prover.world, prover.members, changes):
+            return
+        if not prover.does_no_harm(changes, outcome):
+            self._harmed.setdefault(offers, {}).update((each.key, each) for each in outcome.displaced)
+            return
+        for index, size in enumerate(sizes):
+            if (change := changes[index]).fails is None:
                 continue
-            changes, outcome = self._on_fewer_nodes(changes, attempt(sizes))
-            price = self._price(changes, outcome.costs)
-            if price >= self._limit(offers) or breaks_limit_range(self._prover.world, self._prover.members, changes):
-                continue
-            if not self._prover.does_no_harm(changes, outcome):
-                continue
-            for index, size in enumerate(sizes):
-                if (change := changes[index]).fails is None:
-                    continue
-                less = change.on_nodes(change.data["nodes"][:-1]) if change.on_nodes else offers[index].at(size - 1)
-                if self._prover.attempt([*changes[:index], less, *changes[index + 1 :]]).node:
-                    changes[index] = replace(change, fails=None, fails_text="")
-            self._keep(offers, changes, outcome, price)
-            if [each.kind for each in offers] == ["node"]:
-                smallest = smallest_node(changes[0], lambda it: self._prover.attempt([it]))
-                self._keep(offers, [smallest], outcome, price)
+            less = change.on_nodes(change.data["nodes"][:-1]) if change.on_nodes else offers[index].at(size - 1)
+            if prover.attempt([*changes[:index], less, *changes[index + 1 :]]).node:
+                changes[index] = replace(change, fails=None, fails_text="")
+        self._keep(offers, changes, outcome, price)
+        if [each.kind for each in offers] == ["node"]:
+            self._keep(offers, [smallest_node(changes[0], lambda it: prover.attempt([it]))], outcome, price)
 
     def _on_fewer_nodes(self, changes: list[Change], outcome: Outcome) -> tuple[list[Change], Outcome]:
         """The nearest nodes need not be those that a group can use."""

@@ -11,6 +11,8 @@ from testkit.worlds import a_budget, a_workload, ended, six_nodes
 
 from berth.api.json_objects import JsonObject, merge_patch
 from berth.repairs.edits import with_spec
+from berth.repairs.moves import every_draft, room_search
+from berth.repairs.moves.clearings import SMALL_CLUSTER
 from berth.repairs.moves.move_plan import HOLD_KEY, MovePlan
 from berth.repairs.moves.room_search import RoomSearch
 from berth.testing import an_object
@@ -113,6 +115,30 @@ def test_no_plan_causes_a_preemption() -> None:
 def test_a_less_important_pod_moves_before_the_waiting_pod_can_preempt_it() -> None:
     pods = _running("high", "a", "1500m", priority=9), _running("low", "a", "500m", priority=-1)
     assert _moves(ended(*TWO_NODES, *pods, BIG)) == ["low: a > b", "high: a > b"]
+
+
+def _choosy_pod_beside_a_large_one(more_nodes: int = 0) -> ClusterWorld:
+    nodes = a_node("a", labels={"x": ""}), a_node("b", cpu="2500m", labels={"x": ""}), a_node("c", cpu="2")
+    tiny = (a_node(f"tiny-{each}", cpu="1m") for each in range(more_nodes))
+    return ended(*nodes, *tiny, _running("large", "a", "2"), _running("small", "a", nodeSelector={"x": ""}), BIG)
+
+
+def test_a_small_pod_moves_first_if_the_large_one_would_take_its_only_node() -> None:
+    assert _moves(_choosy_pod_beside_a_large_one()) == ["small: a > b", "large: a > c"]
+
+
+def test_a_large_cluster_gets_only_the_greedy_orders() -> None:
+    assert _moves(_choosy_pod_beside_a_large_one(SMALL_CLUSTER)) is None
+
+
+@pytest.mark.parametrize(
+    ("module", "limit"), [(room_search, "_MOST_ORDERS"), (every_draft, "_MOST_CHOICES"), (every_draft, "_MOST_TRIALS")]
+)
+def test_a_search_of_all_plans_says_that_it_ended_at(module: object, limit: str, monkeypatch: Any) -> None:
+    monkeypatch.setattr(module, limit, 0)
+    world = _choosy_pod_beside_a_large_one()
+    search = RoomSearch(world, lambda: False)
+    assert (search.plan_for(world.waiting()[0]), search.is_cut_short) == (None, True)
 
 
 def test_no_pod_moves_for_a_gang_that_preempts_anyway() -> None:

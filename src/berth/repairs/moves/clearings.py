@@ -32,6 +32,7 @@ from berth.worlds.world import ClusterWorld
 
 Clearing = tuple[PodInfo, ...]  # the largest pod first, because it is the hardest to place
 
+SMALL_CLUSTER: Final = 8  # nodes; all plans are tried in it
 _ANY_PRIORITY: Final = 2**31
 _NODES_PER_BATCH: Final = 64
 _NODES_PER_DEVICE_BATCH: Final = 8
@@ -48,7 +49,10 @@ def node_of(clearing: Clearing) -> str:
 
 def kind_of(clearing: Clearing) -> Hashable:
     """Equal for sets of interchangeable pods."""
-    return node_of(clearing), *((each.pod.metadata.controller_uid, each.class_key) for each in clearing)
+    return tuple(
+        (it.pod.spec.node_name, it.pod.metadata.controller_uid, it.class_key, it.pod.spec.resource_claims and it.uid)
+        for it in clearing
+    )
 
 
 class Clearings:
@@ -68,7 +72,7 @@ class Clearings:
         for budget in world.all("PodDisruptionBudget"):
             if section(budget, "status").get("disruptionsAllowed", 0) <= 0:
                 self._budgets.setdefault(budget["metadata"]["namespace"], []).append(covers(budget))
-        self._places: dict[bytes, set[str]] = {}  # by spec: up to two nodes
+        self._places: dict[bytes, set[str]] = {}  # by spec
         self.staying: dict[str, str] = {}
 
     def of(self, pod: Pod) -> Iterator[Clearing]:
@@ -94,6 +98,16 @@ class Clearings:
         known = ((table.resource_index(name), amount) for name, amount in pod.taken.items())
         return sum(amount / max(int(table.allocatable[at, row]), 1) for at, amount in known if at is not None)
 
+    def movable(self) -> dict[str, Clearing]:
+        """By each node that may be held, the pods that may leave it."""
+        self._places.clear()
+        table = self._world.cluster.table
+        names = sorted(set(map(table.name, table.live_rows().tolist())) - self._taken)
+        return {name: self._movable_on(name) for name in names}
+
+    def _movable_on(self, name: str) -> Clearing:
+        return tuple(sorted(filter(self._may_move, self._pods_on(name)), key=self.size, reverse=True))
+
     def _cost(self, clearing: Clearing) -> tuple[int, int, float, str, list[str]]:
         priority, size = max(each.priority for each in clearing), sum(map(self.size, clearing))
         return len(clearing), priority, size, node_of(clearing), [each.key for each in clearing]
@@ -105,19 +119,21 @@ class Clearings:
         reason = reason_to_stay(self._world, obj, self._hold)
         if not reason and any(covered(obj) for covered in self._budgets.get(pod.pod.metadata.namespace, ())):
             reason = "has a disruption budget with nothing left"
-        if not reason and not self._places_for(pod.pod) - {pod.pod.spec.node_name}:
+        if not reason and not self.places_for(pod.pod) - {pod.pod.spec.node_name}:
             reason = "fits on no other node"
         if reason:
             self.staying[pod.key] = reason
         return not reason
 
-    def _places_for(self, pod: Pod) -> set[str]:
+    def places_for(self, pod: Pod) -> set[str]:
+        """Up to `SMALL_CLUSTER` nodes that may accept a replacement."""
         pending = replace(pod, spec=replace(pod.spec, node_name="", volumes=(), resource_claims=()))
         spec = self._world.cluster.info(pending).spec_template
         if spec not in self._places:
             verdicts = self._world.scheduler.questions().verdicts(pending)
             codes = [verdicts.codes.get(each, np.zeros(len(verdicts.rows))) for each in _LOCAL_FILTERS]
-            self._places[spec] = set(map(verdicts.table.name, verdicts.rows[~np.any(codes, axis=0)][:2].tolist()))
+            rows = verdicts.rows[~np.any(codes, axis=0)][:SMALL_CLUSTER]
+            self._places[spec] = set(map(verdicts.table.name, rows.tolist()))
         return self._places[spec]
 
     # -- what-ifs ---------------------------------------------------------------------------------------------------
@@ -171,7 +187,7 @@ class Clearings:
     def _by_removal(self, pod: Pod, names: Sequence[str]) -> list[Clearing]:
         found: list[Clearing] = []
         for name in names:
-            needed = movable = tuple(sorted(filter(self._may_move, self._pods_on(name)), key=self.size, reverse=True))
+            needed = movable = self._movable_on(name)
             if self._fits_without(pod, movable):
                 for spared in reversed(movable):
                     fewer = tuple(each for each in needed if each is not spared)

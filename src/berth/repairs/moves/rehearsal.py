@@ -14,11 +14,11 @@ from berth.worlds.world import ClusterWorld
 
 
 class PlanError(InputError):
-    """The plan does not work on this cluster. *node* is the held node at which it fails, if that is known."""
+    """The plan does not work on this cluster. *move* is the one that fails, if any."""
 
-    def __init__(self, text: str, node: str = "") -> None:
+    def __init__(self, text: str, move: Move | None = None) -> None:
         super().__init__(text)
-        self.node = node
+        self.move = move
 
 
 class PreemptingPlanError(PlanError):
@@ -84,7 +84,7 @@ def _movable(world: ClusterWorld, move: Move, hold: Taint) -> JsonObject:
     if obj["spec"].get("nodeName") != move.source:
         raise PlanError(f"{move.key} is not on {move.source}")
     if reason := reason_to_stay(world, obj, hold):
-        raise PlanError(f"{move.key} must not be moved: it {reason}", move.source)
+        raise PlanError(f"{move.key} must not be moved: it {reason}", move)
     return obj
 
 
@@ -93,14 +93,14 @@ def _play(world: ClusterWorld, move: Move, hold: Taint, with_budgets: bool) -> M
     if not with_budgets:
         world.delete(obj)
     elif refusal := world.evict(obj):
-        raise PlanError(f"{move.key} cannot be evicted: {refusal}", move.source)
+        raise PlanError(f"{move.key} cannot be evicted: {refusal}", move)
     world.run()
     events = world.history[start:]
     if victims := [each.pod for each in events if each.what == "preempted"]:
-        raise PreemptingPlanError(f"after the eviction of {move.key}, {victims[0]} would be preempted", move.source)
+        raise PreemptingPlanError(f"after the eviction of {move.key}, {victims[0]} would be preempted", move)
     nodes = [_node_of(world, each.pod) for each in events if each.replaces == move.key]
     if not nodes or nodes[0] in ("", move.source):
-        raise PlanError(f"the replacement of {move.key} would find no other node", move.source)
+        raise PlanError(f"the replacement of {move.key} would find no other node", move)
     return replace(move, to=nodes[0])
 
 

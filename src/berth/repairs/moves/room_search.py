@@ -1,5 +1,9 @@
-"""`RoomSearch`: drafts plans, the shortest first, until one passes its rehearsal."""
+"""`RoomSearch`: drafts plans, the shortest first, until one passes its rehearsal.
 
+The first drafts are greedy. In a small cluster, all shorter plans are tried after them.
+"""
+
+from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
@@ -12,7 +16,8 @@ from berth.api.pod import Pod
 from berth.cluster.groups import Form
 from berth.cluster.pods import PodInfo
 from berth.repairs.edits import with_label, with_spec, with_toleration
-from berth.repairs.moves.clearings import Clearing, Clearings, kind_of, node_of
+from berth.repairs.moves.clearings import SMALL_CLUSTER, Clearing, Clearings, kind_of, node_of
+from berth.repairs.moves.every_draft import EveryDraft
 from berth.repairs.moves.looser_spread import counted_by_spread, extra_skews, with_extra_skew
 from berth.repairs.moves.move_plan import Move, MovePlan, PlannedPod
 from berth.repairs.moves.rehearsal import PlanError, PreemptingPlanError, copies_of, hold_node, rehearse, stored
@@ -21,6 +26,7 @@ from berth.worlds.core_link import decoded
 from berth.worlds.world import ClusterWorld
 
 _MOST_REHEARSALS: Final = 64
+_MOST_ORDERS: Final = 128  # rehearsals after the greedy ones
 _FEW_PODS: Final = 8
 _STARTS: Final = 3  # of the greedy choice for few pods
 
@@ -45,7 +51,7 @@ class RoomSearch:
         self._world, self._is_late = world, is_late
         self.is_cut_short, self.staying, self.failure, self.met_preemption = False, dict[str, str](), "", False
 
-    def plan_for(self, pod: Pod, count: int = 1) -> MovePlan | None:
+    def plan_for(self, pod: Pod, count: int = 1, most_moves: float = inf) -> MovePlan | None:
         """A proven plan for the pod's gang, or for *count* pods like it. If they fit anyway, it has no moves."""
         world, self.is_cut_short, self.failure, self.met_preemption = self._world, False, "", False
         if pod.spec.scheduler_name not in world.scheduler.profiles or pod.spec.scheduling_gates:
@@ -55,11 +61,38 @@ class RoomSearch:
         clearings, best = Clearings(world, goal, self._is_late), None
         self.staying = clearings.staying
         for extra_skew in extra_skews(pod):
-            most_moves = len(best.moves) - 1 if best else inf
-            if extra_skew <= most_moves:
-                best = self._first_plan(pod, goal, clearings, extra_skew, most_moves) or best
+            if extra_skew <= most_moves and (plan := self._first_plan(pod, goal, clearings, extra_skew, most_moves)):
+                best, most_moves = plan, len(plan.moves) - 1
+        if most_moves > 0 and count == 1 and not pod.spec.node_name and len(world.cluster.table) <= SMALL_CLUSTER:
+            best = self._shortest_of_all(pod, goal, clearings, most_moves) or best
         self.is_cut_short = best is None and (self.is_cut_short or self._is_late())
         return best
+
+    def _shortest_of_all(self, pod: Pod, goal: MovePlan, clearings: Clearings, most_moves: float) -> MovePlan | None:
+        drafts, tried = EveryDraft(self._world, pod, goal.size, clearings, self._is_late), 0
+        dead_ends = defaultdict[Hashable, set[Hashable]](set)  # by held nodes: the first moves of failed plans
+        for held, moved in drafts.up_to(most_moves):
+            for order in _orders(moved, dead_ends[held]):
+                if tried == _MOST_ORDERS or self._is_late():
+                    self.is_cut_short = True
+                    return None
+                tried += 1
+                plan = _with_moves(replace(goal, nodes=held), order)
+                try:
+                    proven = rehearse(self._world, plan, with_budgets=True)
+                except PlanError as error:
+                    self._note(error)
+                    if error.move:
+                        dead_ends[held].add(kind_of(order[: plan.moves.index(error.move) + 1]))
+                    continue
+                if all(each.to in held for each in proven.pods):
+                    return proven
+        self.is_cut_short |= drafts.is_cut_short
+        return None
+
+    def _note(self, error: PlanError) -> None:
+        self.failure = str(error)
+        self.met_preemption |= isinstance(error, PreemptingPlanError)
 
     def _first_plan(
         self, pod: Pod, goal: MovePlan, clearings: Clearings, extra_skew: int, most_moves: float
@@ -75,24 +108,19 @@ class RoomSearch:
                 if len(moved) <= most_moves and (not extra_skew or counted_by_spread(pod, moved) >= extra_skew):
                     return self._rehearse(replace(goal, nodes=draft.nodes if moved else ()), moved, pod.priority)
             except PlanError as error:
-                self.failure = str(error)
-                self.met_preemption |= isinstance(error, PreemptingPlanError)
-                blamed = tuple(each for each in blamed if node_of(each) == error.node) or blamed
+                self._note(error)
+                blamed = tuple(it for it in blamed if error.move and node_of(it) == error.move.source) or blamed
             failed.update(map(kind_of, blamed[-1:]))
         return None
 
     def _rehearse(self, plan: MovePlan, moved: Sequence[PodInfo], priority: int) -> MovePlan:
         """If their order fails, the pods below *priority* go first: the waiting pod would preempt them at the end."""
-
-        def in_order(pods: Sequence[PodInfo]) -> MovePlan:
-            return rehearse(self._world, replace(plan, moves=tuple(_move_of(it.pod) for it in pods)), with_budgets=True)
-
         try:
-            return in_order(moved)
+            return rehearse(self._world, _with_moves(plan, moved), with_budgets=True)
         except PreemptingPlanError:
             if (reordered := sorted(moved, key=lambda each: each.priority >= priority)) == moved:
                 raise
-            return in_order(reordered)
+            return rehearse(self._world, _with_moves(plan, reordered), with_budgets=True)
 
     def _with_others(self, pod: Pod, count: int) -> list[Pod]:
         """The pod, then the members that its gang lacks, or else other waiting pods of its controller."""
@@ -198,5 +226,18 @@ def _count_moves(draft: _Draft) -> int:
     return sum(map(len, draft.clearings))
 
 
-def _move_of(pod: Pod) -> Move:
-    return Move(pod.metadata.namespace, pod.metadata.name, pod.uid, source=pod.spec.node_name)
+def _orders(left: Clearing, dead_ends: set[Hashable], first: Clearing = ()) -> Iterator[Clearing]:
+    """All different orders that begin with no dead end. The caller may add dead ends between two results."""
+    if not left:
+        yield first
+    for each in {kind_of((it,)): it for it in left}.values():
+        start = *first, each
+        if any(kind_of(start[: length + 1]) in dead_ends for length in range(len(start))):
+            continue
+        yield from _orders(tuple(it for it in left if it is not each), dead_ends, start)
+
+
+def _with_moves(plan: MovePlan, moved: Sequence[PodInfo]) -> MovePlan:
+    pods = (each.pod for each in moved)
+    moves = (Move(it.metadata.namespace, it.metadata.name, it.uid, source=it.spec.node_name) for it in pods)
+    return replace(plan, moves=tuple(moves))
