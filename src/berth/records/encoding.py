@@ -73,7 +73,7 @@ class LineEncoder:
         for name in _OBJECT_FIELDS.get(type(line), ()):
             if (obj := getattr(line, name)) is not None and (safe := self._without_secrets(obj)) is not obj:
                 line = replace(line, **{name: safe})
-        if isinstance(line, lines.NominatedLine):
+        if type(line) is lines.NominatedLine:  # `isinstance` is slow for structs that do not match
             line = replace(line, pods=tuple(map(self._without_secrets, line.pods)))
         return _encode(line) + b"\n"
 
@@ -82,7 +82,7 @@ class LineEncoder:
             obj = replace(obj, raw=b"")
         if getattr(obj.metadata, "annotations", None):
             obj = replace(obj, metadata=self.metadata(obj.metadata))
-        if isinstance(obj, ResourceClaim | DeviceClass):
+        if type(obj) in (ResourceClaim, DeviceClass):
             return _without_texts(obj)
         conditions = getattr(getattr(obj, "status", None), "conditions", ())
         for condition in conditions:

@@ -28,23 +28,29 @@ from berth.scheduling.groups.group_cycle import GroupCycle
 from berth.scheduling.groups.group_reports import name_of
 from berth.scheduling.schedule_one import run_cycle
 
+_OBJECT_EVENTS = frozenset((ObjectUpdated, ObjectDeleted, Difference))
+_UNSCORED = 1, None  # see `DecisionLine.best` and `DecisionLine.score`
 _NAMES = {kind.name: name for name, kind in KINDS.items()}
 
 
 class LineJournal:
     """Implements `Journal`. After a reload, it calls *reloaded* before it writes the next line.
 
-    Attributes:
-        found: the feasible nodes in the last cycle of a single pod.
+    *on_found* gets the feasible nodes in each cycle of a single pod. The journal does not keep them: the next cycle is
+    faster if it can reuse their memory.
     """
 
     def __init__(
-        self, parts: Parts, write: Callable[[Line], None], reloaded: Callable[[], None] = lambda: None
+        self,
+        parts: Parts,
+        write: Callable[[Line], None],
+        reloaded: Callable[[], None] = lambda: None,
+        on_found: Callable[[Found], None] | None = None,
     ) -> None:
         self._cluster, self._tasks, self._profiles = parts.cluster, parts.tasks, parts.profiles
         self._write, self._reloaded, self._finders = write, reloaded, parts.profiles.finders
-        self._assumptions = Assumptions(parts.cluster)
-        self.found: Found | None = None
+        self._assumptions, self._on_found = Assumptions(parts.cluster), on_found
+        self._best: tuple[int, int | None] = _UNSCORED
 
     def close(self) -> None:
         self.catch_up()
@@ -58,14 +64,19 @@ class LineJournal:
         if self._finders is not self._profiles.finders:
             self._finders = self._profiles.finders
             self._reloaded()
-        if isinstance(event, (ObjectUpdated, ObjectDeleted, Difference)) and (name := _NAMES.get(event.kind.name)):
-            obj = event.object
-            if isinstance(event, ObjectUpdated):
-                self._write(ObjectLine(t=now_s, kind=name, before=self._known_version(event.kind, obj), now=obj))
-            elif isinstance(event, ObjectDeleted):
-                self._write(ObjectLine(t=now_s, kind=name, gone=obj))
-            else:
-                self._write(ObjectLine(t=now_s, kind=name, now=obj, audit=event.label))
+        if type(event) in _OBJECT_EVENTS:  # `isinstance` is slow for structs that do not match
+            self._write_object(event, now_s)
+
+    def _write_object(self, event: Any, now_s: float) -> None:
+        obj = event.object
+        if (name := _NAMES.get(event.kind.name)) is None:
+            return
+        if isinstance(event, ObjectUpdated):
+            self._write(ObjectLine(t=now_s, kind=name, before=self._known_version(event.kind, obj), now=obj))
+        elif isinstance(event, ObjectDeleted):
+            self._write(ObjectLine(t=now_s, kind=name, gone=obj))
+        else:
+            self._write(ObjectLine(t=now_s, kind=name, now=obj, audit=event.label))
 
     def run_cycle(
         self,
@@ -78,21 +89,24 @@ class LineJournal:
         progress: Progress | None = None,
     ) -> Placement | Failure:
         self.catch_up()
-        start, self.found = finder.sampler.start, None
-        outcome = run_cycle(finder, cluster, pod, attempt, extenders, progress=progress, on_found=self._keep)
+        start, self._best = finder.sampler.start, _UNSCORED
+        outcome = run_cycle(finder, cluster, pod, attempt, extenders, progress=progress, on_found=self._note_best)
         line = self._line(pod.key, attempt, (pod,), extenders, progress)
         line.start = start if extenders is None or extenders.sample_start is None else extenders.sample_start
         line.nomination = pod.pod.status.nominated_node_name
         if isinstance(outcome, Placement):
-            _add_node(line, outcome, self.found)
+            line.node, line.fits, (line.best, line.score) = outcome.node_name, outcome.feasible_nodes, self._best
         else:
             line.node = outcome.nominated_node_name or ""
             _add_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
         self._write(line)
         return outcome
 
-    def _keep(self, found: Found) -> None:
-        self.found = found
+    def _note_best(self, found: Found) -> None:
+        if found.scored is not None and found.best is not None:
+            self._best = len(found.best), found.scored.totals.item(found.best.item(0))
+        if self._on_found is not None:
+            self._on_found(found)
 
     def decide_group(self, cycle: GroupCycle) -> tuple[RootDecision, GroupPostFilterResult | None]:
         inputs, members, greedy = _group_inputs(cycle), cycle.search.members, cycle.search.greedy
@@ -135,12 +149,6 @@ class LineJournal:
         else:
             known = cluster.node(meta.name) if kind is NODE else cluster.objects.get(kind, meta.name, meta.namespace)
         return known.metadata.resource_version if known else ""
-
-
-def _add_node(line: DecisionLine, placement: Placement, found: Found | None) -> None:
-    line.node, line.fits, line.best = placement.node_name, placement.feasible_nodes, 1
-    if found is not None and found.scored is not None and found.best is not None:
-        line.best, line.score = len(found.best), found.scored.totals.item(found.best.item(0))
 
 
 def _add_failure(line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> None:

@@ -28,7 +28,7 @@ from berth.scheduling.assembly import SchedulerSettings
 from berth.scheduling.binding_cycle import Placement
 from berth.scheduling.core_events import Answered, CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.scheduling.extenders.consultation import Consultation, Unanswered, interested
-from berth.scheduling.find_nodes import NodeFinder
+from berth.scheduling.find_nodes import Found, NodeFinder
 from berth.scheduling.groups.decision import Leaf
 from berth.scheduling.groups.group_cycle import GroupCycle
 from berth.scheduling.groups.group_search import GroupSearch
@@ -72,7 +72,8 @@ class Past:
         self._parts, self._cluster, self._now_s = self.scheduler.parts, self.scheduler.parts.cluster, header.t
         self._has_same_extenders = _urls(header.config) == _urls(redacted(encode_config(effective.config)))
         self._written: list[Any] = []
-        self._journal = LineJournal(self._parts, self._written.append)
+        self._found: list[Found] = []  # by the last cycle of a single pod
+        self._journal = LineJournal(self._parts, self._written.append, on_found=self._found.append)
         self._nominated: dict[NodeName, list[PodInfo]] = {}
         self._renominated: set[NodeName] = set()
         self._nominations_version = 0
@@ -172,7 +173,7 @@ class Past:
 
     def scores(self) -> dict[str, int]:
         """By feasible node, for the last repeated cycle of a single pod. Empty unless several nodes fit."""
-        scored = self._journal.found.scored if self._journal.found else None
+        scored = self._found[-1].scored if self._found else None
         pairs = zip(scored.rows.tolist(), scored.totals.tolist(), strict=True) if scored else ()
         return {self._cluster.table.name(row): total for row, total in pairs}
 
@@ -183,6 +184,7 @@ class Past:
         if cluster.group_of(pod.pod):
             raise NotRepeatableError(_OTHER_GROUPS)
         finder.sampler.start = line.start
+        self._found.clear()
         outcome = self._journal.run_cycle(finder, cluster, pod, line.attempt, self._answers(Consultation, line, [pod]))
         if isinstance(outcome, Placement):
             unreserve(outcome.profile, outcome.steps, outcome.state, outcome.info)

@@ -19,6 +19,7 @@ _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%fZ.jsonl.zst"
 _ZSTD_START: Final = b"\x28\xb5\x2f\xfd"
 FIRST_BYTES: Final = (_ZSTD_START, b'{"v":')
+_FAST_LEVEL: Final = 1
 _MAX_LINE_BYTES: Final = 128 << 20
 _READ_BYTES: Final = 1024  # they can unpack to 32 MiB
 
@@ -119,7 +120,7 @@ class SegmentWriter:
                 _NAME_FORMAT
             )
         self._file = open_private(folder / name, "xb")
-        self._compressor = zstandard.ZstdCompressor().compressobj()
+        self._compressor = zstandard.ZstdCompressor(_FAST_LEVEL).compressobj()
         self._limit_bytes, self.size_bytes = limit_bytes, 0
 
     def write(self, data: bytes) -> None:

@@ -23,7 +23,7 @@ def a_budget(*, is_busy: bool = True) -> TimeBudget:
     return TimeBudget(lambda: is_busy, loop_clock())
 
 
-@pytest.mark.parametrize(("is_busy", "steps", "took_s"), [(True, 50, 0.05), (True, 150, 5), (False, 1625, 4)])
+@pytest.mark.parametrize(("is_busy", "steps", "took_s"), [(True, 50, 0.05), (True, 100, 5), (False, 2250, 4)])
 @in_virtual_time
 async def test_work_beyond_the_first_50_ms_gets_its_share(is_busy: bool, steps: int, took_s: float) -> None:
     budget = a_budget(is_busy=is_busy)
@@ -34,7 +34,7 @@ async def test_work_beyond_the_first_50_ms_gets_its_share(is_busy: bool, steps: 
 @in_virtual_time
 async def test_a_short_question_overtakes_a_long_one() -> None:
     budget = a_budget()
-    long_s, short_s = await asyncio.gather(budget.run(work(200)), budget.run(work(1)))
+    long_s, short_s = await asyncio.gather(budget.run(work(120)), budget.run(work(1)))
     assert short_s < 0.005
     assert long_s > 5
 
@@ -43,7 +43,7 @@ async def test_a_short_question_overtakes_a_long_one() -> None:
 async def test_a_long_step_is_paid_for_afterwards() -> None:
     budget = a_budget()
     with pytest.raises(OverBudgetError, match="within 10 s"):
-        await budget.run(work(1, step_s=0.35))
+        await budget.run(work(1, step_s=0.2))
     assert await budget.run(work(0)) == pytest.approx(15 + REQUEST_S / SHARE)
 
 

@@ -9,7 +9,7 @@ from berth.kube.clock import SYSTEM_CLOCK, Clock
 T = TypeVar("T")
 
 AT_ONCE_S: Final = 0.05
-SHARE: Final = 0.02
+SHARE: Final = 0.01
 IDLE_SHARE: Final = 0.25
 SLICE_S: Final = 0.002
 REQUEST_S: Final = 0.003  # for the work outside the slices: TLS, HTTP, rights, and the hand-over between threads
