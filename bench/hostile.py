@@ -3,8 +3,9 @@
     python -m bench.hostile --nodes 5000
 
 Each pod is as large as the API server accepts, and has a scheduler of its own. It is created, scheduled, woken by
-events, bound or left pending, and deleted. Each step blocks the event loop, so its CPU time (in milliseconds) is the
-delay of all other pods. The first table is for nodes with room, the second for full nodes, which require preemption.
+events, bound or left pending, and deleted. For each step, the tables show the longest event in milliseconds of
+CPU time. An event blocks the loop, so that is the delay of all other pods. The first table is for nodes with room, the
+second for full nodes, which require preemption.
 
 The last columns show the effects that remain after the deletion: the additional cost of a node's heartbeat, and KiB of
 memory (with `--memory`, which takes long).
@@ -18,7 +19,7 @@ import time
 import tracemalloc
 from collections.abc import Callable, Iterator, Sequence
 from itertools import count
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -32,12 +33,14 @@ from berth.config.load import default_config
 from berth.runtime.garbage_collection import COLLECT_AFTER
 from berth.scheduling.core_events import Answered, CoreEvent, ObjectDeleted, ObjectUpdated, ScheduleOne, Tick
 from berth.scheduling.instructions import BindPod, Prepare, Write
+from berth.scheduling.observer import Observer
 from berth.scheduling.scheduler import Scheduler
 from berth.testing.builders import a_node, a_pod
 
 MINOR = "1.37"
 ZONE, HOSTNAME = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 ZONES = 10
+IMAGE = "everywhere:1"
 LARGEST = 1_500_000  # bytes of JSON
 STEPS = ("decode", "add", "decide", "again", "heartbeat", "label", "other pod", "plain pod", "update", "delete")
 
@@ -45,6 +48,7 @@ _decode = msgspec.json.Decoder(Pod).decode
 _encode = msgspec.json.encode
 
 Json = dict[str, Any]
+T = TypeVar("T")
 
 
 def filled(size: int, make: Callable[[int], Any]) -> list[Any]:
@@ -152,6 +156,14 @@ SPECS: dict[str, Callable[[int], Json]] = {
             n, lambda i: {"weight": 1, "preference": {"matchExpressions": [expression(HOSTNAME, "NotIn", f"n{i}")]}}
         ),
     ),
+    "node terms, and spread": lambda n: {
+        **node_affinity(filled(n, lambda i: {"matchExpressions": [expression(HOSTNAME, "In", f"n{i}")]})),
+        "topologySpreadConstraints": [
+            {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": action, "labelSelector": {}}
+            for key in (ZONE, HOSTNAME, "size")
+            for action in ("DoNotSchedule", "ScheduleAnyway")
+        ],
+    },
     "tolerations": lambda n: {"tolerations": filled(n, lambda i: {"key": f"k{i}", "operator": "Exists"})},
     "near pods, unknown keys": lambda n: pod_affinity(n, "podAffinity", ""),
     "near pods, zones": lambda n: pod_affinity(n, "podAffinity", ZONE),
@@ -172,6 +184,7 @@ SPECS: dict[str, Callable[[int], Json]] = {
         ports=filled(n, lambda i: ports(1, f"10.{i >> 16}.{i >> 8 & 255}.{i & 255}"))
     ),
     "containers, images": lambda n: containers(n, lambda i: {"image": f"registry/i{i}"}),
+    "containers, known image": lambda n: containers(n, lambda _: {"image": IMAGE}),
     "containers, resources": lambda n: containers(n, requests),
     "containers, known resources": lambda n: containers(n, lambda _: {"resources": {"requests": {"cpu": "1n"}}}),
     "init containers, resources": lambda n: {
@@ -218,8 +231,10 @@ class Stage:
         row = row_of(MINOR)
         features = features_of(row)
         self._pods: dict[PodKey, Pod] = {}
-        self._now_s, self._births, self.beside_ns = 1000.0, count(2), 0
-        self.scheduler = Scheduler(default_config(row, features.gates), row, features)
+        self._now_s, self._births, self.beside_ns, self.longest_ns = 1000.0, count(2), 0, 0
+        observer = Observer()
+        observer.stopwatch = time.process_time  # it ends the turns of long work
+        self.scheduler = Scheduler(default_config(row, features.gates), row, features, observer=observer)
         self._nodes = [self._node(i) for i in range(nodes)]
         for node in self._nodes:
             self.send(ObjectUpdated(NODE, node))
@@ -230,7 +245,8 @@ class Stage:
     def _node(self, i: int, **more: str) -> Node:
         labels = {HOSTNAME: f"n{i}", ZONE: f"z{i % ZONES}", "size": f"{i}", **more}
         taints = [Taint(key="own", value=f"n{i}", effect="PreferNoSchedule")] if i % 10 == 0 else []
-        return a_node(f"n{i}", labels=labels, taints=taints, metadata={"resource_version": str(next(self._births))})
+        metadata = {"resource_version": str(next(self._births))}
+        return a_node(f"n{i}", labels=labels, taints=taints, images=[([IMAGE], 2**28)], metadata=metadata)
 
     def add(self, pod: Pod) -> None:
         self._pods[pod.key] = pod
@@ -254,7 +270,7 @@ class Stage:
             self.send(ScheduleOne())
 
     def send(self, event: CoreEvent) -> None:
-        for instruction in self.scheduler.handle(event, self._now_s):
+        for instruction in self._timed(self.scheduler.handle, event, self._now_s):
             match instruction:
                 case Prepare():
                     start = time.process_time_ns()
@@ -265,9 +281,15 @@ class Stage:
                     self.send(Answered(write_id))
                     self.update(pod)
 
+    def _timed(self, call: Callable[..., T], *arguments: Any) -> T:
+        start = time.process_time_ns()
+        result = call(*arguments)
+        self.longest_ns = max(self.longest_ns, time.process_time_ns() - start)
+        return result
+
     def steps(self, text: bytes) -> Iterator[None]:
         """Run a pod through its life. Yields after each step of `STEPS`."""
-        pod = _decode(text)
+        pod = self._timed(_decode, text)
         yield
         self.add(pod)
         yield
@@ -303,7 +325,7 @@ class Stage:
 
 
 def measure(kind: str, nodes: int, size: int, *, crowded: bool) -> list[float]:
-    """The CPU time of each step, in milliseconds.
+    """The CPU time of the longest event in each step, in milliseconds.
 
     Then follow the CPU times of a heartbeat and of a plain pod after the deletion, and of work in other threads.
     """
@@ -313,18 +335,17 @@ def measure(kind: str, nodes: int, size: int, *, crowded: bool) -> list[float]:
     stage.delete(stage.plain(cpu="1000", priority=5))  # the first preemption ranks all pods
     gc.collect()
     gc.freeze()
-    spent, beside_ns, start = [], 0, time.process_time_ns()
+    spent, stage.beside_ns, stage.longest_ns = [], 0, 0
     for _ in stage.steps(text):
-        spent.append((time.process_time_ns() - start - stage.beside_ns) / 1e6)
-        beside_ns += stage.beside_ns
-        stage.beside_ns, start = 0, time.process_time_ns()
+        spent.append(stage.longest_ns / 1e6)
+        stage.longest_ns = 0
     for after in (stage.heartbeat, stage.plain):
         after()
         start = time.process_time_ns()
         after()
         spent.append((time.process_time_ns() - start) / 1e6)
     gc.unfreeze()
-    return [*spent, beside_ns / 1e6]
+    return [*spent, stage.beside_ns / 1e6]
 
 
 def left_over(kind: str, nodes: int, size: int) -> float:

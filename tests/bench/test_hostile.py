@@ -31,6 +31,7 @@ def test_pods_with_preparations_are_scheduled_like_others(
 ) -> None:
     def decisions(largest: int) -> list[str]:
         monkeypatch.setattr("berth.cluster.pods._LARGE", largest)
+        monkeypatch.setattr("berth.plugins.helpers.large_node_affinity._TERMS_PER_STEP", 7)
         stage, found = hostile.Stage(10, crowded=crowded), list[str]()
         handle = stage.scheduler.handle
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from unittest.mock import Mock
 
 import pytest
 from testkit.builders.objects import a_cluster, a_handle
 from testkit.drivers.single_plugin import raw_scores
 
 from berth.api.pod import ImageVolumeSource, Pod, Volume
+from berth.plugins import image_locality
 from berth.plugins.image_locality import ImageLocality, normalized_image_name
 from berth.testing.builders import a_container, a_node, a_pod
 
@@ -67,6 +69,14 @@ def test_many_nodes_score_as_a_few() -> None:
     assert together == [score for i in range(100) for score in raw_scores(plugin, cluster, pod, [f"n{i}"]) or []]
     assert together
     assert set(together) == {0, 28}
+
+
+def test_an_image_counts_for_each_container_but_is_looked_up_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(image_locality, "_has_image", look := Mock(wraps=image_locality._has_image))
+    cluster = a_cluster([a_node("n1", images=[(["big:latest"], 900 * MIB)]), a_node("n2")])
+    pod = a_pod(containers=[a_container(f"c{i}", image="big:latest" if i % 2 else "big") for i in range(2000)])
+    assert raw_scores(ImageLocality(a_handle(cluster)), cluster, pod) == [44, 0]
+    assert look.call_count == 1
 
 
 def test_its_epoch_moves_with_images_and_with_nodes() -> None:

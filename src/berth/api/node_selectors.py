@@ -42,8 +42,9 @@ class Term(msgspec.Struct, frozen=True):
     def matches(self, node_name: str, labels: Mapping[str, str]) -> bool:
         if self.fault is not None:
             return False
-        if not all(requirement.matches(labels) for requirement in self.labels):
-            return False
+        for requirement in self.labels:  # a hint may ask thousands of terms, and a generator would double the time
+            if not requirement.matches(labels):
+                return False
         return not node_name or all(requirement.matches(node_name) for requirement in self.fields)
 
 
@@ -53,7 +54,8 @@ class CompiledNodeSelector(msgspec.Struct, frozen=True):
     terms: tuple[Term, ...]
 
     def matches(self, node: Node) -> bool:
-        return any(term.matches(node.metadata.name, node.metadata.labels) for term in self.terms)
+        name, labels = node.metadata.name, node.metadata.labels
+        return any(term.matches(name, labels) for term in self.terms)
 
     @property
     def faults(self) -> tuple[SelectorError, ...]:

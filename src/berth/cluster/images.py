@@ -3,6 +3,8 @@
 Source: k8s pkg/scheduler/backend/cache/cache.go, ``addNodeImageStates``.
 """
 
+from collections.abc import Mapping
+
 import msgspec
 
 from berth.api.node import ContainerImage
@@ -46,6 +48,10 @@ class ImageTable:
     def get(self, name: str) -> ImageState | None:
         """None if no node has the image."""
         return self._states.get(name)
+
+    def among(self, uses: Mapping[str, int]) -> list[tuple[ImageState, int]]:
+        """The images that some node has, each with its value in *uses*."""
+        return [(self._states[name], uses[name]) for name in self._states.keys() & uses.keys()]
 
     def sizes_bytes(self) -> dict[str, int]:
         return {name: state.size_bytes for name, state in self._states.items()}

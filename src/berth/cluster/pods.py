@@ -128,10 +128,11 @@ class PodSpecFacts:
 
     @_Lazy
     def size(self) -> tuple[int, int]:
-        """The number of things that the spec names, and an upper bound for the bytes of its affinity."""
+        """The number of things that the spec names, exact up to `_LARGE`, and a bound for the bytes of its affinity."""
         spec = self._spec
         things = len(spec.node_selector or ()) + len(spec.tolerations) + len(spec.topology_spread_constraints)
-        things += sum(1 + len(c.ports) + len(c.resources.requests) for c in (*spec.containers, *spec.init_containers))
+        containers = (*spec.containers[: _LARGE + 1], *spec.init_containers[: _LARGE + 1])
+        things += sum(1 + len(each.ports) + len(each.resources.requests) for each in containers)
         return things + len(spec.resource_claims), self._size_bytes if spec.affinity else 0
 
     @_Lazy
@@ -188,7 +189,10 @@ class PodSpecFacts:
     def many_terms(self) -> ManyTerms | None:
         """`affinity_terms` indexed by label, or None if they are few."""
         carried = self.affinity_terms.carried
-        return ManyTerms(carried) if len(carried) > MANY else None
+        if len(carried) <= MANY:
+            return None
+        hash(carried)  # each term caches its hash, so a thread can spare the cycle this work
+        return ManyTerms(carried)
 
 
 def _facts_of(pod: Pod, rules: RequestRules) -> PodSpecFacts:

@@ -6,12 +6,13 @@ score grows from 0 to 100 between two fixed thresholds.
 Source: k8s pkg/scheduler/framework/plugins/imagelocality/image_locality.go.
 """
 
-from collections.abc import Hashable, Iterator
-from typing import Final
+from collections.abc import Hashable, Iterator, Mapping
+from typing import Final, cast
 
 import numpy as np
 
 from berth.api.pod import Pod
+from berth.api.quantity import wrapped
 from berth.cluster.columns import Mask, Rows
 from berth.cluster.images import ImageState
 from berth.cluster.pods import PodInfo
@@ -42,23 +43,35 @@ class ImageLocality:
     def epoch(self) -> Hashable:
         return self._table.images.version, len(self._table)
 
+    def prepare(self, pod: PodInfo) -> None:
+        pod.notes[ImageLocality] = _uses_by_image(pod)
+
     def sign(self, pod: PodInfo) -> Hashable:
         return tuple(_container_images(pod.pod)), tuple(_volume_images(pod.pod))
 
     def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
         del state
         total = np.zeros(len(rows), dtype=np.int64)
-        containers, volumes = tuple(_container_images(pod.pod)), tuple(_volume_images(pod.pod))
-        for name in containers + volumes:
-            image = self._table.images.get(normalized_image_name(name))
-            if image is not None:
-                total[_has_image(image, rows)] += self._scaled_bytes(image)
+        for image, uses in self._table.images.among(_uses_by_image(pod)):
+            total[_has_image(image, rows)] += wrapped(uses * self._scaled_bytes(image))
         if not np.count_nonzero(total):
             return total
-        return _between_thresholds(total, len(containers) + (len(volumes) if self._volumes_raise_bound else 0))
+        spec = pod.pod.spec
+        volumes = sum(1 for _ in _volume_images(pod.pod)) if self._volumes_raise_bound else 0
+        return _between_thresholds(total, len(spec.init_containers) + len(spec.containers) + volumes)
 
     def _scaled_bytes(self, image: ImageState) -> int:
         return int(image.size_bytes * (len(image.rows) / len(self._table)))
+
+
+def _uses_by_image(pod: PodInfo) -> Mapping[str, int]:
+    """Thousands of containers may name one image, and each look at its nodes takes a tenth of a millisecond."""
+    if pod.is_large and ImageLocality in pod.notes:
+        return cast("Mapping[str, int]", pod.notes[ImageLocality])
+    uses: dict[str, int] = {}
+    for name in map(normalized_image_name, (*_container_images(pod.pod), *_volume_images(pod.pod))):
+        uses[name] = uses.get(name, 0) + 1
+    return uses
 
 
 def _container_images(pod: Pod) -> Iterator[str]:

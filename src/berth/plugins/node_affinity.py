@@ -7,6 +7,7 @@ Source: k8s pkg/scheduler/framework/plugins/nodeaffinity/node_affinity.go.
 """
 
 from collections.abc import Hashable, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import numpy as np
@@ -33,7 +34,9 @@ from berth.framework.events import Action, ClusterEvent, Hint, HintError, Regist
 from berth.framework.handle import Handle
 from berth.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
 from berth.framework.status import SKIP, SUCCESS, PluginError, Status, unresolvable
+from berth.framework.unfinished import Progress
 from berth.plugins.helpers.event_objects import before_and_after
+from berth.plugins.helpers.large_node_affinity import allowed_everywhere, weights_everywhere
 from berth.plugins.helpers.node_selection import preferred_weights, required_mask, selector_mask
 from berth.plugins.helpers.normalize import scale
 
@@ -60,7 +63,7 @@ class NodeAffinity:
             ValueError: a term of the added affinity cannot be parsed.
         """
         added = (args.added_affinity if args else None) or NodeAffinitySpec()
-        self._table = handle.cluster.table
+        self._cluster, self._table = handle.cluster, handle.cluster.table
         self._added_required = _compile_added(added)
         self._added_preferred = compile_preferred(added.preferred_during_scheduling_ignored_during_execution or ())
         self._rejections = {_BY_POD: unresolvable(REASON_POD), _ENFORCED: unresolvable(REASON_ENFORCED)}
@@ -79,7 +82,8 @@ class NodeAffinity:
         return None if selector is None else tuple(sorted(selector.items())), _node_affinity(pod.pod)
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
-        del state
+        if pod.is_large and self._cluster.group_of(pod.pod) is None:  # a group would start anew for each member
+            self._evaluate_between_pods(pod, state.progress)
         required = _required(pod.pod)
         if required is None:
             unrestricted = self._added_required is None and pod.pod.spec.node_selector is None
@@ -112,11 +116,20 @@ class NodeAffinity:
         preferred = state.get(_PREFERRED)
         if preferred is None:
             preferred = self._preferred(pod)
+        if pod.is_large:
+            own = weights_everywhere(self._table, pod)[rows]
+            return own + preferred_weights(self._table, self._added_preferred, rows)
         return preferred_weights(self._table, preferred, rows)
 
     def normalize(self, state: CycleState, pod: PodInfo, scores: Scores) -> Scores:
         del state, pod
         return scale(scores)
+
+    def _evaluate_between_pods(self, pod: PodInfo, progress: Progress | None) -> None:
+        if progress is not None:
+            allowed_everywhere(self._table, pod, progress)
+            with suppress(SelectorError):  # PreScore reports it
+                weights_everywhere(self._table, pod, progress)
 
     def _allowed(self, state: CycleState, pod: PodInfo, rows: Rows) -> Mask:
         """bool, shape (len(rows),): True where the pod's own selectors match. Cached per cycle if the pod is large."""
@@ -124,7 +137,7 @@ class NodeAffinity:
             return required_mask(self._table, pod.required_node_affinity, rows)
         everywhere = state.get(_ALLOWED)
         if everywhere is None:
-            everywhere = required_mask(self._table, pod.required_node_affinity, np.arange(len(self._table.live)))
+            everywhere = allowed_everywhere(self._table, pod)
             state.write(_ALLOWED, everywhere)
         return everywhere[rows]
 

@@ -189,7 +189,7 @@ def _num_conflicts(table: NodeTable, wanted: _Exclusive, rows: Rows) -> Amounts:
 
 
 def _named_claims(pod: PodInfo) -> list[str]:
-    return [use.name for use in claims_of(pod.pod, pod.volumes) if not use.is_ephemeral]
+    return [claim.claim_name for each in pod.volumes if (claim := each.persistent_volume_claim) is not None]
 
 
 def _hint_for_deleted_pod(pod: PodInfo, old: Any, new: Any) -> Hint:

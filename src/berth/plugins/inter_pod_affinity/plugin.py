@@ -30,6 +30,7 @@ from berth.plugins.inter_pod_affinity.required_terms import (
     ANTI_AFFINITY,
     EXISTING_ANTI_AFFINITY,
     RequiredState,
+    note_anti_affinity,
     required_state,
 )
 from berth.plugins.inter_pod_affinity.term_namespaces import Namespaces
@@ -78,6 +79,7 @@ class InterPodAffinity:
 
     def prepare(self, pod: PodInfo) -> None:
         self._namespaces.prepare(pod)
+        note_anti_affinity(self._namespaces, pod)
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         terms = pod.affinity_terms

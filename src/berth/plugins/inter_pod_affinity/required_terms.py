@@ -86,7 +86,7 @@ class RequiredState(msgspec.Struct, eq=False):
         return codes.astype(np.int16)
 
     def _by_family(self, nodes: NodeView) -> bool:
-        if not nodes.is_what_if or self.selected:
+        if not nodes.is_what_if or self.selected or len(self.required) > MANY:
             return False
         selections = chain((each for _, each in self.required), *self.required_anti.values())
         return nodes.from_movable((self, "family"), lambda _: all(each.selector.ignores_index for each in selections))
@@ -177,12 +177,23 @@ def required_state(table: NodeTable, namespaces: Namespaces, pod: PodInfo) -> Re
 
 def _by_key(table: NodeTable, namespaces: Namespaces, pod: PodInfo) -> dict[str, list[PodSelection]]:
     """The pods that each anti-affinity term of *pod* selects, by topology key; only keys that some node has."""
+    if pod.is_large and _by_key in pod.notes:
+        return {key: selections for key, selections in pod.notes[_by_key].items() if table.has_label(key)}
+    deciding = [term for term in pod.affinity_terms.required_anti if table.has_label(term.topology_key)]
+    return _grouped(namespaces, pod, deciding)
+
+
+def note_anti_affinity(namespaces: Namespaces, pod: PodInfo) -> None:
+    """Group the terms before the cycle, unless they depend on the labels of namespaces. Safe in a thread."""
     terms = pod.affinity_terms.required_anti
-    keys = dict.fromkeys(term.topology_key for term in terms)
-    by_key: dict[str, list[PodSelection]] = {key: [] for key in keys if table.has_label(key)}
-    deciding = [term for term in terms if term.topology_key in by_key]
-    for term, selected in zip(deciding, namespaces.selections(pod, deciding), strict=True):
-        by_key[term.topology_key].append(selected)
+    if all(namespaces.is_fixed(term.namespace_selector) for term in terms):
+        pod.notes[_by_key] = _grouped(namespaces, pod, terms)
+
+
+def _grouped(namespaces: Namespaces, pod: PodInfo, terms: Sequence[AffinityTerm]) -> dict[str, list[PodSelection]]:
+    by_key: dict[str, list[PodSelection]] = {}
+    for key, selected in _terms(namespaces, pod, terms):
+        by_key.setdefault(key, []).append(selected)
     return by_key
 
 

@@ -39,7 +39,7 @@ class Namespaces:
         pod.notes[Namespaces] = {
             id(term): self.selection(term)
             for term in (*terms.required, *terms.required_anti, *preferred)
-            if self._is_fixed(term.namespace_selector)
+            if self.is_fixed(term.namespace_selector)
         }
 
     def selections(self, pod: PodInfo, terms: Iterable[AffinityTerm]) -> list[PodSelection]:
@@ -53,7 +53,7 @@ class Namespaces:
         """The pods that a term selects, including terminating pods."""
         return PodSelection(self._of(term), term.selector, terminating=True)
 
-    def _is_fixed(self, selector: Selector) -> bool:
+    def is_fixed(self, selector: Selector) -> bool:
         """True if the selector selects the same namespaces whatever their labels are."""
         return selector.requirements is None or self._selects_all(selector)
 

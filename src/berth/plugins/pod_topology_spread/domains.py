@@ -19,6 +19,7 @@ from berth.cluster.nodes import NodeTable
 from berth.cluster.pod_counts import PodSelection
 from berth.cluster.pods import PodInfo
 from berth.cluster.tallies import CountColumn
+from berth.plugins.helpers.large_node_affinity import allowed_everywhere
 from berth.plugins.helpers.node_selection import required_mask
 from berth.plugins.pod_topology_spread.constraints import Constraint
 from berth.plugins.taint_toleration import has_untolerated_taint
@@ -82,20 +83,25 @@ class DomainFinder:
         if need_all:
             for constraint in constraints:
                 eligible &= self._table.label(constraint.topology_key).codes_of(rows) != ABSENT
-        return tuple(self._domains(pod, constraint, rows, eligible) for constraint in constraints)
+        by_policies = {
+            (affinity, taints): rows[
+                eligible & (not affinity or self._allowed(pod, rows)) & (not taints or self._tolerated(pod, rows))
+            ]
+            for affinity, taints in {(each.honors_affinity, each.honors_taints) for each in constraints}
+        }
+        return tuple(self._domains(each, by_policies[each.honors_affinity, each.honors_taints]) for each in constraints)
 
-    def _domains(self, pod: PodInfo, constraint: Constraint, rows: Rows, eligible: Mask) -> Domains:
-        mask = eligible
-        if constraint.honors_affinity:
-            mask = mask & required_mask(self._table, pod.required_node_affinity, rows)
-        if constraint.honors_taints:
-            mask = mask & self._tolerated(pod, rows)
-        counting = rows[mask]
+    def _domains(self, constraint: Constraint, counting: Rows) -> Domains:
         codes = domain_codes(self._table, constraint.topology_key, counting).astype(np.intp)
         is_eligible: Mask = np.zeros(len(self._table.live), dtype=np.bool_)
         is_eligible[counting] = True
         size = len(self._table.label(constraint.topology_key).values)
         return Domains(counting, codes, np.flatnonzero(np.bincount(codes, minlength=size)), size, is_eligible)
+
+    def _allowed(self, pod: PodInfo, rows: Rows) -> Mask:
+        if pod.is_large:
+            return allowed_everywhere(self._table, pod)[rows]
+        return required_mask(self._table, pod.required_node_affinity, rows)
 
     def _tolerated(self, pod: PodInfo, rows: Rows) -> Mask:
         tolerations, operators = pod.tolerations, self._comparison_operators
