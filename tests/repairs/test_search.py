@@ -3,7 +3,7 @@ from typing import Any
 
 import pytest
 from suites.cheapest_repairs import compare
-from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.live.manifests import a_node, a_pod, a_taint, affinity_term
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups, members
 from testkit.live.repair_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned
 from testkit.worlds import a_workload, six_nodes, world_of
@@ -89,6 +89,14 @@ def test_a_gang_gets_the_nodes_that_it_needs_from_several_kinds() -> None:
     nodes = a_node("largest", cpu="9", pods=1), a_node("c", labels={"x": "c"}), a_node("d", labels={"x": "d"})
     world = _with_gang(*nodes, count=4, cpu="2", nodeSelector={"x": "y"})
     assert _texts(world, depth=1)[-1] == "put the label x=y on c, d"
+
+
+def test_a_gang_gets_no_label_on_a_node_whose_pods_would_break_its_spread() -> None:
+    nodes = (a_node(name, labels={"zone": "one"}) for name in ("used", "empty"))
+    tiny, web = a_node("tiny", cpu="1m", labels={"zone": "two", "x": "y"}), a_pod("web", labels=WEB, nodeName="used")
+    spread = {**affinity_term("web", "zone"), "maxSkew": 2, "whenUnsatisfiable": "DoNotSchedule"}
+    rules: dict[str, Any] = {"nodeSelector": {"x": "y"}, "topologySpreadConstraints": [spread]}
+    assert "put the label x=y on empty" in _texts(_with_gang(*nodes, tiny, web, cpu="1", labels=WEB, **rules), depth=1)
 
 
 def test_a_search_leaves_the_objects_as_they_were() -> None:

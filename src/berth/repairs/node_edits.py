@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import combinations
 from typing import Final, NamedTuple
 
 import msgspec
@@ -102,6 +103,18 @@ def on_existing_nodes(world: ClusterWorld, changes: Sequence[Change]) -> list[Ch
                 return []
             kept[index] = change.on_nodes(names)
     return kept
+
+
+def on_some_nodes(offer: Offer, most: int) -> Iterator[Offer]:
+    """The same edit for each choice of up to *most* of its nodes, the smallest first."""
+    whole = offer.at(offer.most)
+
+    def part(names: Sequence[str], size: int) -> Change:
+        return whole.on_nodes(list(names[:size])) if whole.on_nodes else whole
+
+    for count in range(1, min(most, offer.most - 1) + 1):
+        for names in combinations(whole.data["nodes"], count):
+            yield Offer(offer.kind, offer.subject, partial(part, names), count, names[0])
 
 
 def with_one_node_less(changes: Sequence[Change]) -> Iterator[list[Change]]:

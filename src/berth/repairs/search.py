@@ -4,7 +4,7 @@ The second offer of a pair is collected after the first change. So a gate or a m
 """
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
 from itertools import combinations
 from math import ceil, inf
@@ -21,10 +21,11 @@ from berth.repairs.changes import Change, Offer, added_nodes
 from berth.repairs.cluster_offers import offers_of_cluster, priority_offers, resizes_for_victims
 from berth.repairs.commands import commands_for
 from berth.repairs.edges import Sizes, edges
+from berth.repairs.edits import with_spec
 from berth.repairs.limit_ranges import breaks_limit_range
 from berth.repairs.move_offer import MOVE_OFFER, can_combine, move_commands, with_moves
 from berth.repairs.new_nodes import node_offers, smallest_node
-from berth.repairs.node_edits import FEW_NODES, node_edit_offers, on_existing_nodes, with_one_node_less
+from berth.repairs.node_edits import FEW_NODES, node_edit_offers, on_existing_nodes, on_some_nodes, with_one_node_less
 from berth.repairs.pod_offers import offers_before_filters, offers_of_pod
 from berth.repairs.prices import DEFAULT_PRICES, Prices, price_of
 from berth.repairs.proofs import Outcome, OutOfTimeError, Prover
@@ -38,6 +39,8 @@ Offers = tuple[Offer, ...]
 
 _SHOWN: Final = 5
 _SETS: Final = ("single changes", "pairs", "triples")
+_SPREAD: Final = "topologySpreadConstraints"
+_WITHOUT_SPREAD: Final = Change("", "", {}, {}, partial(with_spec, patch={_SPREAD: None}))
 
 
 class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -101,6 +104,8 @@ class _Search:
                 sets = self._extended(sets)
                 for offers in sets:
                     self._try(offers)
+                    for fewer in self._with_fewer_labels(offers):
+                        self._try(fewer)
                     tried += 1
             except OutOfTimeError:
                 covered.append(f"{100 * tried // max(1, len(sets))} % of the {name}")
@@ -153,6 +158,17 @@ class _Search:
             return []
         self._left_out_nodes |= left_out
         return list(dict.fromkeys(map(self._shared, (*found, *self._constant))))
+
+    def _with_fewer_labels(self, offers: Offers) -> Iterator[Offers]:
+        """A label adds its node to the domains of a spread constraint. So for a group, more nodes can do harm."""
+        members = self._prover.members
+        labels = [each for each in offers if each.kind == "label" and 1 < each.most <= FEW_NODES]
+        if not (labels and any(each["spec"].get(_SPREAD) for each in members) and self._may_win(offers)):
+            return
+        if self._prover.attempt([*_at(offers, self._most(offers)), _WITHOUT_SPREAD]).node:
+            for label in labels:
+                for part in map(self._shared, on_some_nodes(label, len(members))):
+                    yield tuple(part if each is label else each for each in offers)
 
     def _shared(self, offer: Offer) -> Offer:
         change = offer.at(1)
