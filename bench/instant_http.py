@@ -1,8 +1,8 @@
 """An HTTPS server that costs little CPU, for benchmarks of its client.
 
-It speaks HTTP/2 for requests and HTTP/1.1 for watches, as Berth does with a real API server. The HTTP/2 libraries for
-Python would need more CPU than the client under test. So this one knows only the frames that libcurl sends, and leaves
-the headers' compression to libcurl's nghttp2.
+It speaks HTTP/2 for requests and HTTP/1.1 for lists and watches, as Berth does with a real API server. The HTTP/2
+libraries for Python would need more CPU than the client under test. So this one knows only the frames that libcurl
+sends, and leaves the headers' compression to libcurl's nghttp2.
 """
 
 import asyncio
@@ -85,6 +85,10 @@ def _frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
     return FRAME_HEAD.pack(len(payload) << 8 | kind, flags, stream) + payload
 
 
+def _chunk(data: bytes) -> bytes:
+    return b"%x\r\n%b\r\n" % (len(data), data)
+
+
 def _packed(headers: dict[str, str]) -> bytes:
     """The headers as HPACK literals. Each name and value must be shorter than 127 bytes."""
     return "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in headers.items()).encode()
@@ -121,9 +125,17 @@ class Connection(asyncio.Protocol):
                 self._take(*frame)
             self._send_bodies()
         elif self._unread.startswith(b"GET ") and self._unread.endswith(b"\r\n\r\n"):
-            self._write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n")
-            path = self._unread.split()[1].decode()
-            self._api.watch(path, lambda chunk: self._write(b"%x\r\n%b\r\n" % (len(chunk), chunk)))
+            self._get(self._unread.split()[1].decode())
+            self._unread = b""
+
+    def _get(self, path: str) -> None:
+        head = b"HTTP/1.1 %d \r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n"
+        if "watch=1" in path:
+            self._write(head % 200)
+            self._api.watch(path, lambda data: self._write(_chunk(data)))
+        else:
+            status, body = self._api.answer(path, b"")
+            self._write(head % status + _chunk(body) + _chunk(b""))
 
     def _frames(self) -> Iterator[tuple[int, int, int, bytes]]:
         """The type, flags, stream and payload of each complete frame."""

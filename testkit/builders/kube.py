@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 import msgspec
@@ -95,3 +95,9 @@ class SkippedTime:
         self.slept_s.append(delay_s)
         self.now_s += delay_s
         await asyncio.sleep(0)
+
+
+async def in_chunks(*chunks: bytes) -> AsyncIterator[bytes]:
+    """The body of a stream that ends after *chunks*."""
+    for chunk in chunks:
+        yield chunk

@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import msgspec
+from testkit.builders.kube import in_chunks
 
 from berth.api.node import Node
 from berth.api.pod import Pod
@@ -100,6 +101,9 @@ class ClusterApi:
     @asynccontextmanager
     async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
         del idle_timeout_s
+        if "watch=1" not in path:
+            yield in_chunks(await self.request("GET", path))
+            return
         path = path.partition("?")[0]
         self.asked.append(("WATCH", path))
         await asyncio.sleep(0.001)

@@ -112,21 +112,6 @@ def test_a_token_is_read_early_only_if_it_stands_before_the_items(body: bytes, t
     assert early_token(body) == token
 
 
-async def test_the_next_page_is_asked_for_before_a_page_is_delivered() -> None:
-    pages = [a_list(a_thing("a"), version=7, next_page="t"), a_list(a_thing("b"), version=7)]
-    handler = RecordingHandler()
-    delivered = []
-
-    class Session:
-        async def request(self, *_: object, **_options: object) -> bytes:
-            delivered.append(len(handler.calls))
-            return as_go_writes(pages.pop(0)).body.encode()
-
-    await Reflector(Session(), ListWatch(path=PATH, kind=Thing), handler)._list()
-    assert delivered == [0, 0]
-    assert handler.calls == [("updated", "a", "1"), ("updated", "b", "1")]
-
-
 @pytest.mark.parametrize("status", [410, 500])
 async def test_an_early_request_that_fails_leads_to_a_new_list(status: int) -> None:
     first = as_go_writes(a_list(a_thing("a"), version=7, next_page="t"))

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from testkit.builders.kube import Thing, a_bookmark, a_line, a_list, a_thing
+from testkit.builders.kube import Thing, a_bookmark, a_line, a_list, a_thing, in_chunks
 from testkit.fakes.http_api import status_body
 from testkit.fakes.virtual_time import loop_clock, run_in_virtual_time
 
@@ -107,11 +107,15 @@ class ModelServer:
         page = names[:limit]
         rest = names[limit:]
         token = f"{version}/{page[-1]}" if rest else ""
-        return json.dumps(a_list(*(self.things[name] for name in page), version=version, next_page=token)).encode()
+        listed = a_list(*(self.things[name] for name in page), version=version, next_page=token)
+        return json.dumps(listed, separators=(",", ":")).encode()  # as Go writes it, so that pages overlap
 
     @asynccontextmanager
     async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
         assert idle_timeout_s > 0
+        if "watch=1" not in path:
+            yield in_chunks(await self.request("GET", path, timeout_s=idle_timeout_s))
+            return
         await asyncio.sleep(0.01)
         if self.down:
             raise TransportError("down", may_be_applied=False)

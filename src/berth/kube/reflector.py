@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Generic, Protocol, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
@@ -31,6 +32,7 @@ from berth.kube.errors import (
     UnauthorizedError,
 )
 from berth.kube.json_repair import TOO_DEEP
+from berth.kube.list_pages import LIST_TIMEOUT_S, ListPages
 from berth.kube.list_watch_json import (
     UNREADABLE,
     Decoders,
@@ -41,7 +43,6 @@ from berth.kube.list_watch_json import (
     decode_again,
     decode_raw_event,
     decode_raw_page,
-    early_token,
     error_of,
     partial_metadata,
 )
@@ -50,11 +51,9 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects for each page, as in client-go
-_LIST_TIMEOUT_S = 60.0  # the API server's own limit for a request
 _WATCH_TIMEOUT_S = 300.0  # with jitter of up to 100 %, so that watches do not end together
 _SILENCE_S = 75.0  # servers send a bookmark every minute; without one, the connection may be dead
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
-_TURNS_TO_SEND = 2  # of the event loop: one starts the task of a request, and in the next libcurl sends it
 _SHORT_WATCH_S = 1.0  # a watch that ends sooner, without events, counts as a failure
 _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
 _BACKOFF_CAP_S = 10.0  # so that watches resume soon after a long outage
@@ -271,12 +270,11 @@ class Reflector(Generic[T]):
         Success does not reset the backoff. Otherwise a server that refuses every watch would be listed without a break.
         """
         seen: set[Key] = set()
-        first = await self._fetch_page(self._page_limit, "")
         try:
-            meta = await self._take_pages(first, seen)
+            meta = await self._take_pages(self._page_limit, seen)
         except GoneError:  # the continue token has expired: list without pages. Objects delivered so far stay valid
             seen.clear()
-            meta = await self._take_pages(await self._fetch_page(0, ""), seen)
+            meta = await self._take_pages(0, seen)
         for key in [key for key in self.store if key not in seen]:
             self._drop(key)
         self._resource_version = meta.resource_version
@@ -285,26 +283,12 @@ class Reflector(Generic[T]):
         if self._decode is self._wanted_decode:
             self._synced.set()
 
-    async def _fetch_page(self, limit: int, token: str) -> bytes:
-        return await self._session.request("GET", self._resource.list_path(limit, token), timeout_s=_LIST_TIMEOUT_S)
-
-    async def _take_pages(self, body: bytes, seen: set[Key]) -> ListMeta:
-        """Deliver the page in *body* and all that follow. The server encodes each while we read the one before it."""
-        while True:
-            if token := early_token(body):
-                following = asyncio.create_task(self._fetch_page(self._page_limit, token))
-                try:
-                    for _ in range(_TURNS_TO_SEND):
-                        await asyncio.sleep(0)
-                    await self._take_page(body, seen)
-                    body = await following
-                finally:
-                    following.cancel()
-                    await asyncio.gather(following, return_exceptions=True)
-            elif (meta := await self._take_page(body, seen)).continue_:
-                body = await self._fetch_page(self._page_limit, meta.continue_)
-            else:
-                return meta
+    async def _take_pages(self, limit: int, seen: set[Key]) -> ListMeta:
+        async with ListPages(self._session, partial(self._resource.list_path, limit)) as pages:
+            meta = await self._take_page(await pages.next(""), seen)
+            while meta.continue_:
+                meta = await self._take_page(await pages.next(meta.continue_), seen)
+        return meta
 
     async def _take_page(self, body: bytes, seen: set[Key]) -> ListMeta:
         try:
@@ -390,7 +374,7 @@ class Reflector(Generic[T]):
         Raises:
             GoneError: the server's version is older.
         """
-        body = await self._session.request("GET", self._resource.list_path(1, ""), timeout_s=_LIST_TIMEOUT_S)
+        body = await self._session.request("GET", self._resource.list_path(1, ""), timeout_s=LIST_TIMEOUT_S)
         version = self._raw_page(body).metadata.resource_version
         if is_older(version, self._resource_version):
             raise GoneError(410, "Expired", f"the server is at {version}, which lies before {self._resource_version}")

@@ -48,7 +48,7 @@ class ClientMetrics:
         )
         self._received = registry.histogram(
             "rest_client_response_size_bytes",
-            "Size in bytes of response bodies, without watches.",
+            "Size in bytes of response bodies, without lists and watches.",
             buckets.SIZE,
             ("verb", "host"),
         )

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 import trustme
+from testkit.builders.kube import in_chunks
 from testkit.fakes.reviews import CONFIG_MAP, FakeApi, HandClock
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 
@@ -127,8 +128,8 @@ class Cluster(FakeApi):
 
     @asynccontextmanager
     async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
-        del path, idle_timeout_s
-        yield _silence()
+        del idle_timeout_s
+        yield _silence() if "watch=1" in path else in_chunks(await self.request("GET", path))
 
 
 async def _silence() -> AsyncIterator[bytes]:

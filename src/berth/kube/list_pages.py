@@ -1,0 +1,63 @@
+"""Fetches the pages of one list, two at a time.
+
+An API server needs longer to encode a page as JSON than Berth needs to read it, and it uses one core per request. A
+page begins with the token of the next one. So the next request can start while this page is still arriving.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from typing import Final, Self
+
+from berth.kube.list_watch_json import early_token
+from berth.kube.session import Api
+
+LIST_TIMEOUT_S: Final = 60.0  # the API server's own limit for a request
+_PAGES_AT_ONCE: Final = 2  # unread ones; with these the server keeps ahead of the reader, and more only take memory
+
+
+class ListPages:
+    """The pages of one list, as an async context. Leaving it ends the running requests.
+
+    Args:
+        session: the API server.
+        path_of: returns path and query of the page with a continue token. The first page has an empty one.
+    """
+
+    def __init__(self, session: Api, path_of: Callable[[str], str]) -> None:
+        self._session = session
+        self._path_of = path_of
+        self._unread: deque[asyncio.Task[bytes]] = deque()
+        self._slots = asyncio.Semaphore(_PAGES_AT_ONCE)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        for request in self._unread:
+            request.cancel()
+        await asyncio.gather(*self._unread, return_exceptions=True)
+
+    async def next(self, token: str) -> bytes:
+        """Return the next page. *token* is that of the page before, which custom resources have only at their end.
+
+        Raises:
+            KubeError: the request for this page failed.
+        """
+        if not self._unread:
+            self._start(token)
+        body = await self._unread[0]
+        self._unread.popleft()
+        self._slots.release()
+        return body
+
+    def _start(self, token: str) -> None:
+        self._unread.append(asyncio.create_task(self._fetch(token)))
+
+    async def _fetch(self, token: str) -> bytes:
+        await self._slots.acquire()
+        async with self._session.stream(self._path_of(token), idle_timeout_s=LIST_TIMEOUT_S) as chunks:
+            head = await anext(chunks, b"")
+            if following := early_token(head):
+                self._start(following)
+            return b"".join([head, *[chunk async for chunk in chunks]])
