@@ -65,7 +65,7 @@ DEFAULT_RULES: Final = RequestRules(use_status=True)
 _LARGE: Final = 1000  # list items; no ordinary pod has as many, and each takes up to 10 microseconds of an attempt
 _BYTES_PER_TERM: Final = 64  # about the size of a short affinity term in JSON
 # Shared sets of labels outlive their pods, so they must be few and small. Pods of a workload mostly arrive together.
-_MAX_SHARED: Final = 256
+_MAX_SHARED: Final = 1024
 _MAX_SHARED_LABELS: Final = 32  # ordinary pods have about ten
 
 _MEMBERSHIP_ANNOTATIONS: Final = (*volcano.READ_ANNOTATIONS, *kueue.READ_ANNOTATIONS)

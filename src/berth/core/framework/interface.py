@@ -34,6 +34,9 @@ FilterResults = NDArray[np.int32]
 Scores = NDArray[np.int64]
 """Shape (len(rows),)."""
 
+Totals = NDArray[np.signedinteger]
+"""Weighted scores, or their sums. The type may be just wide enough for the weights of the profile."""
+
 MAX_NODE_SCORE = 100
 MIN_NODE_SCORE = 0
 

@@ -7,7 +7,8 @@ Source: k8s staging/src/k8s.io/kube-scheduler/framework/interface.go, ``Code`` a
 
 import enum
 from collections.abc import Iterable
-from typing import Final, Self
+from operator import attrgetter
+from typing import Any, ClassVar, Final, Self
 
 import msgspec
 from msgspec.structs import replace
@@ -22,6 +23,8 @@ class Code(enum.IntEnum):
     """
 
     label: str
+    ok: bool
+    skipped: bool
     rejected: bool
 
     def __new__(cls, number: int, label: str, rejected: bool = False) -> Self:
@@ -29,6 +32,8 @@ class Code(enum.IntEnum):
         member = int.__new__(cls, number)
         member._value_ = number
         member.label = label
+        member.ok = label == "Success"
+        member.skipped = label == "Skip"
         member.rejected = rejected
         return member
 
@@ -41,9 +46,8 @@ class Code(enum.IntEnum):
     PENDING = 6, "Pending", True  # waits for something outside the scheduler; retried without backoff
 
 
-# in Python 3.11, each look at a member of an enum calls a function
-_SUCCESS = Code.SUCCESS
-_SKIP = Code.SKIP
+def _of_code(name: str) -> Any:
+    return property(attrgetter(f"code.{name}"))
 
 
 class Status(msgspec.Struct, frozen=True):
@@ -53,17 +57,10 @@ class Status(msgspec.Struct, frozen=True):
     reasons: tuple[str, ...] = ()
     plugin: str = ""
 
-    @property
-    def ok(self) -> bool:
-        return self.code is _SUCCESS
-
-    @property
-    def skipped(self) -> bool:
-        return self.code is _SKIP
-
-    @property
-    def rejected(self) -> bool:
-        return self.code.rejected
+    # Each pod reads these some sixty times, and this form calls no Python function.
+    ok: ClassVar[bool] = _of_code("ok")
+    skipped: ClassVar[bool] = _of_code("skipped")
+    rejected: ClassVar[bool] = _of_code("rejected")
 
     @property
     def message(self) -> str:

@@ -12,7 +12,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import NODE_ADD, Registration
 from berth.core.framework.handle import Handle
-from berth.core.framework.interface import PreFilterResult, Rejections, Scope
+from berth.core.framework.interface import ALL_NODES, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
 
@@ -40,7 +40,7 @@ class NodeName:
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         del state
         wanted = pod.pod.spec.node_name
-        return PreFilterResult(node_names=frozenset((wanted,)) if wanted else None)
+        return PreFilterResult(node_names=frozenset((wanted,))) if wanted else ALL_NODES
 
     def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
         del state

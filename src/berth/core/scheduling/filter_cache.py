@@ -136,7 +136,7 @@ class FilterCache:
         else:
             results = self._run(state, pod, rows)
         before = self._results[rows]
-        if np.count_nonzero(before != results):
+        if before.tobytes() != results.tobytes():  # for few rows, several times faster than NumPy's comparison
             self._results[rows] = results
             self._last_position = None
             if np.count_nonzero((before == FEASIBLE) != (results == FEASIBLE)):

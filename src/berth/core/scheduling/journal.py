@@ -19,7 +19,9 @@ class Journal:
     def configuration_changed(self) -> None:
         """Learn that all further lines are those of a new configuration."""
 
-    def nodes_scored(self, pod: PodKey, chosen: str, rows: NDArray[np.intp], totals: NDArray[np.int64], /) -> None:
+    def nodes_scored(
+        self, pod: PodKey, chosen: str, rows: NDArray[np.intp], totals: NDArray[np.signedinteger], /
+    ) -> None:
         """Receive the total score of each node that fits a single pod. *rows* are those of the node table.
 
         The next cycle is faster if the arrays are not kept, because it can reuse their memory.

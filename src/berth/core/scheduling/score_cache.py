@@ -10,13 +10,13 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 import numpy as np
-from numpy.typing import DTypeLike, NDArray
+from numpy.typing import DTypeLike
 
 from berth.core.cluster.changelog import ChangeLog, Mark
 from berth.core.cluster.columns import Mask, Rows, grown, is_prefix
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.interface import MAX_NODE_SCORE, MIN_NODE_SCORE, ScoreNormalizer, ScorePlugin, Scores
+from berth.core.framework.interface import MAX_NODE_SCORE, MIN_NODE_SCORE, ScoreNormalizer, ScorePlugin, Scores, Totals
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.timing import timed
 from berth.core.scheduling.filters import CycleError
@@ -27,12 +27,12 @@ class Scored(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         rows: the nodes.
-        totals: int64, shape (len(rows),).
+        totals: shape (len(rows),).
         by_plugin: the normalized and weighted scores of each plugin; may be empty unless they were requested.
     """
 
     rows: Rows
-    totals: Scores
+    totals: Totals
     by_plugin: dict[str, Scores]
 
 
@@ -67,12 +67,12 @@ class WeightedPlugin(msgspec.Struct, frozen=True, eq=False):
         return scores if self.weight == 1 else scores * self.weight
 
     def _check(self, scores: Scores) -> None:
-        invalid = scores.view(np.uint64) > MAX_NODE_SCORE  # without its sign, a negative score is huge
-        if np.count_nonzero(invalid):
+        unsigned = scores.view(np.uint64)  # without its sign, a negative score is huge
+        if len(scores) and unsigned.item(unsigned.argmax()) > MAX_NODE_SCORE:
+            invalid = np.extract(unsigned > MAX_NODE_SCORE, scores)[0]
             raise CycleError(
                 f'applying score defaultWeights on Score plugins: plugin "{self.plugin.name}" returns an invalid score '
-                f"{np.extract(invalid, scores)[0]}, it should in the range of [{MIN_NODE_SCORE}, {MAX_NODE_SCORE}] "
-                "after normalizing"
+                f"{invalid}, it should in the range of [{MIN_NODE_SCORE}, {MAX_NODE_SCORE}] after normalizing"
             )
 
     def _failure(self, step: str, fault: Exception) -> CycleError:
@@ -95,42 +95,50 @@ class ScoreCache:
     Attributes:
         by_row: shape (capacity,): raw scores if the plugin normalizes, because that depends on the feasible nodes.
             Otherwise final scores.
+        is_all_zero: True as long as no other score has been stored.
     """
 
     def __init__(self, plugin: WeightedPlugin, log: ChangeLog, dtype: DTypeLike) -> None:
         self._plugin = plugin
         self._log = log
         self._mark: Mark | None = None
-        self.by_row: NDArray[np.signedinteger] = np.zeros(0, dtype=dtype if plugin.normalizer is None else np.int64)
+        self.by_row: Totals = np.zeros(0, dtype=dtype if plugin.normalizer is None else np.int64)
         self._is_known: Mask = np.zeros(0, dtype=np.bool_)
         self._known_for: Mask | None = None  # the last mask of feasible rows
-        self._is_all_zero = True
+        self.is_all_zero = True
         self._normalized: tuple[Rows, Scores] | None = None  # holds only for the same rows
 
     def update(self, state: CycleState, pod: PodInfo, is_feasible: Mask) -> None:
         """Score the feasible rows that are new or have changed. *is_feasible* comes from the `FilterCache`."""
         mark = self._log.mark()
-        if mark == self._mark and is_feasible is self._known_for:
+        has_same_rows = is_feasible is self._known_for
+        if has_same_rows and mark == self._mark:
             return
+        changed = self._log.entries_since(self._mark)
+        if has_same_rows and changed is not None and len(changed) == 1 and is_feasible.item(changed.item()):
+            self._score(state, pod, changed)  # the node of the equal pod before this one
+        else:
+            self._score_unknown(state, pod, is_feasible, changed)
+        self._mark = mark
+        self._known_for = is_feasible
+
+    def _score_unknown(self, state: CycleState, pod: PodInfo, is_feasible: Mask, changed: Rows | None) -> None:
         if len(self.by_row) < len(is_feasible):
             self.by_row = grown(self.by_row, len(is_feasible))
             self._is_known = grown(self._is_known, len(is_feasible))
-        changed = self._log.entries_since(self._mark)
         self._is_known[slice(None) if changed is None else changed] = False
         rows = (is_feasible > self._is_known).nonzero()[0]
         if len(rows):
             self._score(state, pod, rows)
             self._is_known |= is_feasible
-        self._mark = mark
-        self._known_for = is_feasible
 
     def _score(self, state: CycleState, pod: PodInfo, rows: Rows) -> None:
         scores = self._plugin.raw(state, pod, rows)
         if self._plugin.normalizer is None:
-            self.by_row[rows] = self._plugin.final(state, pod, scores).astype(self.by_row.dtype)
-        elif np.count_nonzero(self.by_row[rows] != scores):
+            scores = self._plugin.final(state, pod, scores).astype(self.by_row.dtype)
+        if not self.is_all_zero or np.count_nonzero(scores):
             self.by_row[rows] = scores
-            self._is_all_zero = False
+            self.is_all_zero = False
             self._normalized = None
 
     def final(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
@@ -139,10 +147,10 @@ class ScoreCache:
         If the plugin normalizes and all raw scores are 0, as for most pods, one number stands for all rows.
         """
         if self._plugin.normalizer is None:
-            return _of_rows(self.by_row, rows)
+            return _of_rows(self.by_row, rows).astype(np.int64)
         cached = self._normalized
-        if cached is None or not (self._is_all_zero or cached[0] is rows or np.array_equal(cached[0], rows)):
-            raw = _of_rows(self.by_row, rows[:1] if self._is_all_zero else rows)
+        if cached is None or not (self.is_all_zero or cached[0] is rows or np.array_equal(cached[0], rows)):
+            raw = _of_rows(self.by_row, rows[:1] if self.is_all_zero else rows).astype(np.int64, copy=False)
             cached = self._normalized = rows, self._plugin.final(state, pod, raw)
         return cached[1]
 
@@ -164,24 +172,26 @@ def run_scores(
         CycleError: a plugin failed, or returned a score out of range.
     """
     parts: dict[str, Scores] = {}
-    by_row = None  # adding whole columns is faster than picking the rows of each
+    by_row: Totals | None = None  # adding whole columns is faster than picking the rows of each
     for each in plugins:
         cache = caches.get(each)
         if cache is None:
             parts[each.plugin.name] = each.final(state, pod, each.raw(state, pod, rows))
-        elif each.normalizer is None and not by_plugin:
-            by_row = cache.by_row if by_row is None else by_row + cache.by_row
-        else:
+        elif by_plugin or each.normalizer is not None:
             parts[each.plugin.name] = cache.final(state, pod, rows)
+        elif not cache.is_all_zero:
+            by_row = cache.by_row if by_row is None else by_row + cache.by_row
     totals = np.zeros(len(rows), dtype=np.int64) if by_row is None else _of_rows(by_row, rows)
     for part in parts.values():
-        if len(part) > 1 or part.item():
-            totals += part
+        if len(part) > 1:
+            totals += part.astype(totals.dtype, copy=False)
+        elif score := part.item():
+            totals += score
     if not by_plugin:
         return Scored(rows, totals, {})
     return Scored(rows, totals, {name: np.broadcast_to(part, rows.shape).copy() for name, part in parts.items()})
 
 
-def _of_rows(by_row: NDArray[np.signedinteger], rows: Rows) -> Scores:
+def _of_rows(by_row: Totals, rows: Rows) -> Totals:
     """Return the scores of *rows* in a new array."""
-    return (by_row[: len(rows)] if is_prefix(rows) else by_row.take(rows)).astype(np.int64)
+    return by_row[: len(rows)].copy() if is_prefix(rows) else by_row.take(rows)

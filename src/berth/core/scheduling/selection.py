@@ -7,24 +7,20 @@ repeated.
 import zlib
 from typing import Final
 
-import numpy as np
-from numpy.typing import NDArray
-
 from berth.core.cluster.columns import Indices, Rows
+from berth.core.framework.interface import Totals
 
 _MASK: Final = (1 << 64) - 1
 
 
-def select(rows: Rows, totals: NDArray[np.int64], seed: int, uid: str, attempt: int) -> tuple[int, Indices]:
+def select(rows: Rows, totals: Totals, seed: int, uid: str, attempt: int) -> tuple[int, Indices]:
     """Pick one of the *rows* with the highest total.
 
     Returns that row, and the indices of all rows that tie. *rows* must not be empty.
     """
     best = (totals == totals[totals.argmax()]).nonzero()[0]
-    if len(best) == 1:
-        return int(rows[best[0]]), best
-    drawn = draw(seed, uid, attempt)
-    return int(rows[best[drawn % len(best)]]), best
+    drawn = draw(seed, uid, attempt) % len(best) if len(best) > 1 else 0
+    return rows.item(best.item(drawn)), best
 
 
 def draw(seed: int, uid: str, attempt: int) -> int:

@@ -17,7 +17,9 @@ class ChoiceLog(Journal):
     def __init__(self) -> None:
         self.choices: dict[tuple[str, str | None], NodeChoice] = {}
 
-    def nodes_scored(self, pod: PodKey, chosen: str, _rows: NDArray[np.intp], totals: NDArray[np.int64], /) -> None:
+    def nodes_scored(
+        self, pod: PodKey, chosen: str, _rows: NDArray[np.intp], totals: NDArray[np.signedinteger], /
+    ) -> None:
         best = int(totals.max())
         lower = totals[totals < best]
         next_score = int(lower.max()) if len(lower) else None

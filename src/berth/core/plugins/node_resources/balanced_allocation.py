@@ -141,8 +141,11 @@ def balance_of_node(allocatable: Sequence[int], requested: Sequence[int], *, lea
     Source:
         k8s pkg/scheduler/framework/plugins/noderesources/balanced_allocation.go, ``balancedResourceScorer``.
     """
-    shares = (float(take) / float(offer) for offer, take in zip(allocatable, requested, strict=True) if offer)
-    used = [max(least, min(share, 1.0)) for share in shares]
+    used = []
+    for index, offer in enumerate(allocatable):
+        if offer:
+            share = float(requested[index]) / float(offer)
+            used.append(share if least <= share <= 1 else max(least, min(share, 1.0)))
     number = len(used)
     if number < _PAIR:
         spread = 0.0

@@ -42,6 +42,7 @@ from berth.core.plugins.node_resources.scored_resources import (
     weighted,
 )
 from berth.core.plugins.node_resources.shortages import (
+    FirstRows,
     ManyNodes,
     OneNode,
     Request,
@@ -117,10 +118,14 @@ class NodeResourcesFit:
         rows = nodes.rows
         if self._judges_resizes and pod.pod.spec.node_name and is_resize_deferred(pod.pod):
             return self._codes.of_nodes(shortages(requests, NodesForResize(self._table, nodes, pod)), len(rows))
-        if len(rows) > FEW or nodes.is_what_if:
-            return self._codes.of_nodes(shortages(requests, ManyNodes(self._table, nodes)), len(rows))
-        codes = [self._codes.of_node(shortages(requests, OneNode(self._table, row))) for row in rows.tolist()]
-        return np.array(codes, dtype=np.int16)
+        if not nodes.is_what_if:
+            if len(rows) <= FEW:
+                codes = [self._codes.of_node(shortages(requests, OneNode(self._table, row))) for row in rows.tolist()]
+                return np.array(codes, dtype=np.int16)
+            count = rows.item(rows.argmax()) + 1
+            if len(rows) > count // 2:
+                return self._codes.of_nodes(shortages(requests, FirstRows(self._table, count)), count).take(rows)
+        return self._codes.of_nodes(shortages(requests, ManyNodes(self._table, nodes)), len(rows))
 
     def node_requests(self, state: CycleState) -> dict[str, int]:
         """The pod's requests that Filter checks against the node.

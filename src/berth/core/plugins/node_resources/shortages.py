@@ -57,6 +57,24 @@ class ManyNodes(msgspec.Struct):
         return allocatable, allocatable - requested
 
 
+class FirstRows(msgspec.Struct):
+    """The resources of the first rows of the table. Whole columns are faster than picking most of their rows."""
+
+    table: NodeTable
+    count: int
+
+    def is_full(self) -> Mask:
+        return self.table.pod_count[: self.count] >= self.table.allowed_pods[: self.count]
+
+    def allocatable_and_free(self, name: str) -> tuple[Amounts, Amounts]:
+        index = self.table.resource_index(name)
+        if index is None:
+            nothing = np.zeros(self.count, dtype=np.int64)
+            return nothing, nothing
+        allocatable = self.table.allocatable[index, : self.count]
+        return allocatable, allocatable - self.table.requested[index, : self.count]
+
+
 class OneNode(msgspec.Struct):
     """The resources of one row, as integers. They are faster than arrays of length 1."""
 
@@ -87,7 +105,7 @@ class EmptyNode(msgspec.Struct):
         return allocatable, allocatable
 
 
-def shortages(requests: Iterable[Request], nodes: ManyNodes | OneNode | EmptyNode) -> Iterator[Shortage]:
+def shortages(requests: Iterable[Request], nodes: ManyNodes | FirstRows | OneNode | EmptyNode) -> Iterator[Shortage]:
     """Yield the result of each check of the nodes: first for the number of pods, then for each of *requests*."""
     yield _POD_SLOT, nodes.is_full(), False
     for names, amount, has_device_class in requests:

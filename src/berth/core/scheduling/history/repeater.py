@@ -57,7 +57,7 @@ class Repetition(Journal):
 
     def __init__(self, table: NodeTable) -> None:
         self._table = table
-        self._scored: tuple[NDArray[np.intp], NDArray[np.int64]] | None = None
+        self._scored: tuple[NDArray[np.intp], NDArray[np.signedinteger]] | None = None
 
     def clear(self) -> None:
         self._scored = None
@@ -66,7 +66,9 @@ class Repetition(Journal):
         if isinstance(line, DecisionLine):
             self.decision = line
 
-    def nodes_scored(self, _pod: PodKey, _chosen: str, rows: NDArray[np.intp], totals: NDArray[np.int64], /) -> None:
+    def nodes_scored(
+        self, _pod: PodKey, _chosen: str, rows: NDArray[np.intp], totals: NDArray[np.signedinteger], /
+    ) -> None:
         self._scored = rows, totals
 
     def scores(self) -> dict[str, int]:
