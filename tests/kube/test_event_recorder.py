@@ -12,6 +12,7 @@ from testkit.fakes.scripted_api import ScriptedApi, Sent, answers
 from testkit.fakes.virtual_time import EPOCH_NS, in_virtual_time, loop_clock, run_in_virtual_time
 
 from berth.api.meta import ObjectReference
+from berth.core.scheduling.scheduler import MAX_BINDINGS
 from berth.kube.errors import (
     AlreadyExistsError,
     ForbiddenError,
@@ -255,15 +256,15 @@ async def test_while_there_is_more_urgent_work_one_event_at_a_time_is_posted_and
     urgent = True
     api = ScriptedApi(takes_s=0.2)
     async with recording(api, busy=lambda: urgent) as recorder:
-        for n in range(20):
+        for n in range(40):
             fail_scheduling(recorder, regarding=ObjectReference(name=f"p{n}"))
         await asyncio.sleep(0.9)
         assert api.most_in_flight == 1
         await asyncio.sleep(1)
-        assert api.most_in_flight == 8
+        assert api.most_in_flight == 16
         urgent = False
         await recorder.drain()
-    assert recorder.posted == 20
+    assert recorder.posted == 40
 
 
 @in_virtual_time
@@ -273,18 +274,33 @@ async def test_events_that_pile_up_do_not_wait() -> None:
         for n in range(PILED_UP + 100):
             fail_scheduling(recorder, regarding=ObjectReference(name=f"p{n}"))
         await asyncio.sleep(0.1)
-        assert api.most_in_flight == 8
+        assert api.most_in_flight == 16
 
 
 @in_virtual_time
 async def test_a_long_run_of_bindings_loses_no_event() -> None:
     api = ScriptedApi(takes_s=0.1)
     async with recording(api, busy=lambda: True) as recorder:
-        for first in range(0, 2 * QUEUE_LIMIT, 32):  # as fast as 32 parallel bindings on this server
-            fail_many(recorder, "ns", range(first, first + 32))
+        for first in range(0, 2 * QUEUE_LIMIT, MAX_BINDINGS):  # as fast as the parallel bindings on this server
+            fail_many(recorder, "ns", range(first, first + MAX_BINDINGS))
             await asyncio.sleep(0.1)
         assert recorder.dropped == 0
-        assert api.most_in_flight <= 40
+        assert api.most_in_flight <= 80
+
+
+@in_virtual_time
+async def test_events_take_the_place_of_the_bindings_only_while_none_waits() -> None:
+    urgent = False
+    api = ScriptedApi(takes_s=0.1)
+    async with recording(api, busy=lambda: urgent) as recorder:
+        fail_many(recorder, "ns", range(2 * PILED_UP))
+        await asyncio.sleep(0.55)
+        assert api.in_flight == 80
+        urgent = True
+        await asyncio.sleep(0.1)
+        assert api.in_flight == 16
+        await recorder.drain()
+    assert recorder.posted == 2 * PILED_UP
 
 
 @in_virtual_time

@@ -37,13 +37,13 @@ _LOG = logging.getLogger(__name__)
 
 QUEUE_LIMIT = 10_000  # mass preemption causes several thousand events within seconds
 PILED_UP = 2_000  # from this queue length on, events no longer yield to other writes
-NEARLY_FULL = 8_000  # from this queue length on, extra workers help
+NEARLY_FULL = 8_000  # from this queue length on, extra workers help even beside other writes
 SLOW_EVENTS_AT_ONCE = 16  # if the whole server is slow, more would delay the bindings
 NOTE_LIMIT_BYTES = 1024  # the API server's limit
 _NOTE_END = b" ..."
 _NAME_LIMIT = 253  # characters; the API server's limit
-_WORKERS = 8  # events in flight; beside 32 bindings, they take a fifth of the server's time
-_EXTRA_WORKERS = 32  # then events are written faster than bindings cause them
+_WORKERS = 16  # events in flight; beside 64 bindings, they take a fifth of the server's time
+_EXTRA_WORKERS = 64  # then events are written faster than bindings cause them
 _YIELD_S = 0.05  # between checks whether urgent writes still wait
 _LONGEST_YIELD_S = 1.0  # so that events go on under constant load
 _MAX_TRIES = 12  # as in client-go
@@ -173,7 +173,7 @@ class EventRecorder:
             qps: events per second in the long run, negative for no limit; events have a budget of their own.
             burst: events at once.
             clock: for pacing, retries, sweeps and time stamps.
-            workers: how many events may be under way at a time, unless the queue is nearly full.
+            workers: how many events may be under way at a time, without the extra workers.
             busy: True while more urgent writes wait. All workers but one then yield, unless events pile up.
         """
         self.dropped = 0
@@ -294,15 +294,22 @@ class EventRecorder:
             finally:
                 self._queue.task_done()
 
-    def _add_worker_if_nearly_full(self) -> None:
-        if self._queue.qsize() >= NEARLY_FULL and self._extra_workers < _EXTRA_WORKERS and self._tasks is not None:
+    def _needs_extra_workers(self) -> bool:
+        """True if a long run of bindings would else lose events, or if the events have the server to themselves.
+
+        Many answers then arrive together, which takes less CPU.
+        """
+        waiting = self._queue.qsize()
+        return waiting >= NEARLY_FULL or (waiting > 0 and not self._busy())
+
+    def _add_worker_if_needed(self) -> None:
+        if self._extra_workers < _EXTRA_WORKERS and self._tasks is not None and self._needs_extra_workers():
             self._extra_workers += 1
             self._tasks.create_task(self._work_extra())
 
     async def _work_extra(self) -> None:
-        """Write events while the queue is nearly full, so that a long run of bindings loses none."""
         try:
-            while self._queue.qsize() >= NEARLY_FULL:
+            while self._needs_extra_workers():
                 item = self._queue.get_nowait()
                 try:
                     await self._deliver(item, do_nothing)
@@ -389,7 +396,7 @@ class EventRecorder:
                 call.sent()
                 await self._write(job, path)
             if not call.is_aside:  # a slow server gets no more requests
-                self._add_worker_if_nearly_full()
+                self._add_worker_if_needed()
         except AlreadyExistsError:
             pass  # an earlier try was carried out and its answer lost
         except (TransportError, ServerError, TooManyRequestsError) as error:

@@ -80,7 +80,7 @@ def test_callbacks_and_timers_are_not_delayed(line, timeout, pauses):
     assert line.pauses == pauses
 
 
-@pytest.mark.parametrize(("latency_s", "pause_s"), [(None, LONGEST_PAUSE_S), (60, LONGEST_PAUSE_S), (0.008, 0.002)])
+@pytest.mark.parametrize(("latency_s", "pause_s"), [(None, LONGEST_PAUSE_S), (60, LONGEST_PAUSE_S), (0.008, 0.004)])
 def test_a_fast_server_gets_short_pauses(latency_s, pause_s):
     assert pause_for_s(latency_s) == pause_s
 

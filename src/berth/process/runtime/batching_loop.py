@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final
 
 LONGEST_PAUSE_S: Final = 0.02  # short beside the seconds that a pod takes to start
-_SHARE_OF_LATENCY: Final = 0.25  # of a request's time, so that a fast server is not slowed down much
+_SHARE_OF_LATENCY: Final = 0.5  # of a request's time, so that a fast server is not slowed down much
 _SHORTEST_PAUSE_S: Final = 0.001  # a shorter one gathers too little to pay for its system calls
 
 _Ready = list[tuple[selectors.SelectorKey, int]]

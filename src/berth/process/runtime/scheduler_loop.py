@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 _LOG = logging.getLogger(__name__)
 
-BURST_S: Final = 0.004  # scheduling cycles keep I/O waiting for this long
+BURST_S: Final = 0.01  # cycles keep I/O waiting for this long; in a row they need less CPU, as its caches are warm
 _SHORTEST_SLEEP_S: Final = 1e-6  # seconds since 1970 are no finer as floats
 _DRAIN_POLL_S: Final = 0.01  # adds no noticeable delay to the end of the process
 _EXTENDER_CLIENT: Final = "berth.process.runtime.extenders.extender_client"

@@ -208,8 +208,11 @@ def test_a_refused_member_beyond_the_minimum_keeps_no_node_and_its_backoff_grows
 
 
 def test_large_groups_do_not_stop_the_scheduling_cycles() -> None:
-    world = HeldGroupBindings(nodes=101).gang(50, 50, "a").gang(50, 50, "b").add(a_pod("single")).run()
-    assert len(world.sent) == 2 * BINDINGS_AT_ONCE
+    world = HeldGroupBindings(nodes=201)
+    for number in range(MAX_BINDINGS // BINDINGS_AT_ONCE):
+        world.gang(50, 50, f"g{number}")
+    world.add(a_pod("single")).run()
+    assert len(world.sent) == MAX_BINDINGS
     assert "single" in world.answer_bindings().sent
     while world.sent:
         world.answer_bindings()
@@ -217,8 +220,8 @@ def test_large_groups_do_not_stop_the_scheduling_cycles() -> None:
 
 
 def test_small_groups_count_towards_the_limit_of_bindings() -> None:
-    world = HeldGroupBindings(nodes=40)
-    for number in range(10):
+    world = HeldGroupBindings(nodes=MAX_BINDINGS + 8)
+    for number in range(MAX_BINDINGS // 4 + 2):
         world.gang(4, 4, f"g{number}")
     assert len(world.held) == MAX_BINDINGS
 
