@@ -164,13 +164,25 @@ class Twin:
         )
         return places if is_valid else None
 
+    def _pools_in_order(self) -> list[list[Place] | str | None]:
+        def is_late(places: list[Place] | str | None) -> bool:
+            return isinstance(places, list) and any(place.device.binding_conditions for place in places)
+
+        return sorted(self._pools().values(), key=is_late)
+
     def _places(self) -> list[Place]:
-        pools = [places for places in self._pools().values() if isinstance(places, list)]
-        late = [places for places in pools if any(place.device.binding_conditions for place in places)]
-        early = [places for places in pools if places not in late]
-        return [place for places in (*early, *late) for place in places]
+        return [place for places in self._pools_in_order() if isinstance(places, list) for place in places]
 
     # -- requests ---------------------------------------------------------------------------------------------------
+
+    def _all_selected(self, wish: ExactDeviceRequest | DeviceSubRequest) -> list[Place]:
+        """Go through the pools in order, so the first fault counts: that of a pool, or that of a selector."""
+        selected = []
+        for places in self._pools_in_order():
+            if not isinstance(places, list):
+                raise NodeFaultError if self.behaviours.dra_all_mode_rejects_one_node else FaultError
+            selected += [place for place in places if self._is_selected(wish, place)]
+        return selected
 
     def _look_over(self, number: int, claim: ResourceClaim) -> None:
         total = 0
@@ -180,9 +192,7 @@ class Twin:
                 if wish.device_class_name not in self.classes:
                     raise FaultError
                 if wish.allocation_mode == ALL:
-                    if any(not isinstance(places, list) for places in self._pools().values()):
-                        raise NodeFaultError if self.behaviours.dra_all_mode_rejects_one_node else FaultError
-                    selected = [place for place in self._places() if self._is_selected(wish, place)]
+                    selected = self._all_selected(wish)
                     is_idle = self.behaviours.dra_all_mode_lists_full_devices
                     fitting = [place for place in selected if self._has_room((), wish, place, is_idle=is_idle)]
                     self.everything[number, request.name, way] = fitting
