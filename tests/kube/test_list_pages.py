@@ -17,6 +17,10 @@ def page(number, *, token_first=True):
     return b'{%b,"items":[]}' % metadata if token_first else b'{"items":[],%b}' % metadata
 
 
+def token_alone(_limit, token):
+    return token
+
+
 class EndlessList:
     """A server that sends the last byte of each page a second after the others."""
 
@@ -49,7 +53,7 @@ class EndlessList:
 async def test_two_pages_arrive_at_once_if_the_token_stands_before_the_items(token_first, rounds):
     clock = asyncio.get_running_loop().time
     began_s = clock()
-    async with ListPages(EndlessList(token_first=token_first), str) as pages:
+    async with ListPages(EndlessList(token_first=token_first), token_alone, 500) as pages:
         read = [await pages.next(str(number or "")) for number in range(6)]
     assert read == [page(number, token_first=token_first) for number in range(6)]
     assert clock() - began_s == pytest.approx(rounds * PAGE_S)
@@ -58,7 +62,7 @@ async def test_two_pages_arrive_at_once_if_the_token_stands_before_the_items(tok
 @in_virtual_time
 async def test_a_slow_reader_has_at_most_two_pages_waiting():
     server = EndlessList()
-    async with ListPages(server, str) as pages:
+    async with ListPages(server, token_alone, 500) as pages:
         await pages.next("")
         await asyncio.sleep(100 * PAGE_S)
         assert server.asked == [0, 1, 2]
@@ -67,10 +71,20 @@ async def test_a_slow_reader_has_at_most_two_pages_waiting():
 @in_virtual_time
 async def test_a_broken_page_fails_in_its_turn_and_ends_the_later_requests():
     server = EndlessList(breaks_at=1)
-    async with ListPages(server, str) as pages:
+    async with ListPages(server, token_alone, 500) as pages:
         assert await pages.next("") == page(0)
         await asyncio.sleep(PAGE_S / 2)
         with pytest.raises(TransportError, match="cut"):
             await pages.next("1")
         assert server.running == 1
     assert server.running == 0
+
+
+@pytest.mark.parametrize(("first", "limits"), [(500, [500, 550, 600]), (0, [0, 0, 0])])
+@in_virtual_time
+async def test_pages_grow(first, limits):
+    server = EndlessList(token_first=False)
+    async with ListPages(server, lambda limit, _token: str(limit), first) as pages:
+        for _ in limits:
+            await pages.next("")
+    assert server.asked == limits

@@ -2,11 +2,15 @@
 
 An API server needs longer to encode a page as JSON than Berth needs to read it, and it uses one core per request. A
 page begins with the token of the next one. So the next request can start while this page is still arriving.
+
+For each page, the server also walks through all objects that follow. With pages of one size, its work would grow with
+the square of the list's length. So each page is a little longer than the one before: 500, 550, 600 objects and so on.
 """
 
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from itertools import count
 from typing import Final, Self
 
 from berth.kube.list_watch_json import early_token
@@ -14,6 +18,7 @@ from berth.kube.session import Api
 
 LIST_TIMEOUT_S: Final = 60.0  # the API server's own limit for a request
 _PAGES_AT_ONCE: Final = 2  # unread ones; with these the server keeps ahead of the reader, and more only take memory
+_PAGES_TO_DOUBLE: Final = 10  # 150 000 pods then take 69 pages, of which the longest has some 30 MB
 
 
 class ListPages:
@@ -21,12 +26,14 @@ class ListPages:
 
     Args:
         session: the API server.
-        path_of: returns path and query of the page with a continue token. The first page has an empty one.
+        path_of: returns path and query of a page, given its limit and its continue token. The first token is empty.
+        limit: the most objects of the first page; 0 for all.
     """
 
-    def __init__(self, session: Api, path_of: Callable[[str], str]) -> None:
+    def __init__(self, session: Api, path_of: Callable[[int, str], str], limit: int) -> None:
         self._session = session
         self._path_of = path_of
+        self._limits = (limit + limit * number // _PAGES_TO_DOUBLE for number in count())
         self._unread: deque[asyncio.Task[bytes]] = deque()
         self._slots = asyncio.Semaphore(_PAGES_AT_ONCE)
 
@@ -52,11 +59,11 @@ class ListPages:
         return body
 
     def _start(self, token: str) -> None:
-        self._unread.append(asyncio.create_task(self._fetch(token)))
+        self._unread.append(asyncio.create_task(self._fetch(self._path_of(next(self._limits), token))))
 
-    async def _fetch(self, token: str) -> bytes:
+    async def _fetch(self, path: str) -> bytes:
         await self._slots.acquire()
-        async with self._session.stream(self._path_of(token), idle_timeout_s=LIST_TIMEOUT_S) as chunks:
+        async with self._session.stream(path, idle_timeout_s=LIST_TIMEOUT_S) as chunks:
             head = await anext(chunks, b"")
             if following := early_token(head):
                 self._start(following)

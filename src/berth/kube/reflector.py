@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from functools import partial
 from typing import Generic, Protocol, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
@@ -50,7 +49,7 @@ from berth.kube.session import Api
 
 _LOG = logging.getLogger(__name__)
 
-PAGE_LIMIT = 500  # objects for each page, as in client-go
+PAGE_LIMIT = 500  # objects of the first page, as in client-go
 _WATCH_TIMEOUT_S = 300.0  # with jitter of up to 100 %, so that watches do not end together
 _SILENCE_S = 75.0  # servers send a bookmark every minute; without one, the connection may be dead
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
@@ -172,7 +171,7 @@ class Reflector(Generic[T]):
                 of the collection, the namespace and name if known, and the error. If not given, the object is logged.
             on_problem: called with the name and the error of each failed list or watch. If not given, it is logged.
             on_recovery: called with the name of a list or watch that works again.
-            page_limit: objects per page of a list.
+            page_limit: the most objects of a list's first page.
         """
         self.store: dict[Key, T] = {}
         self._session = session
@@ -284,7 +283,7 @@ class Reflector(Generic[T]):
             self._synced.set()
 
     async def _take_pages(self, limit: int, seen: set[Key]) -> ListMeta:
-        async with ListPages(self._session, partial(self._resource.list_path, limit)) as pages:
+        async with ListPages(self._session, self._resource.list_path, limit) as pages:
             meta = await self._take_page(await pages.next(""), seen)
             while meta.continue_:
                 meta = await self._take_page(await pages.next(meta.continue_), seen)
