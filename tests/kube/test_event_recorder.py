@@ -22,6 +22,7 @@ from berth.kube.errors import (
     TransportError,
 )
 from berth.kube.event_recorder import PILED_UP, QUEUE_LIMIT, SLOW_EVENTS_AT_ONCE, EventRecorder, cut_note, event_name
+from berth.kube.slow_calls import SLOW_AFTER_S
 from berth.kube.transport import STRATEGIC_MERGE_PATCH
 
 EVENTS = "/apis/events.k8s.io/v1/namespaces/ns/events"
@@ -277,14 +278,17 @@ async def test_events_that_pile_up_do_not_wait() -> None:
         assert api.most_in_flight == 16
 
 
+@pytest.mark.parametrize("stall_s", [0, 1])
 @in_virtual_time
-async def test_a_long_run_of_bindings_loses_no_event() -> None:
-    api = ScriptedApi(takes_s=0.1)
+async def test_a_long_run_of_bindings_loses_no_event(stall_s: float) -> None:
+    stalls_at_s = asyncio.get_running_loop().time() + 20  # by then the queue is nearly full
+    api = ScriptedApi(takes_s=lambda sent: 0.1 + stall_s * (0 < sent.at_s - stalls_at_s < 0.2))
     async with recording(api, busy=lambda: True) as recorder:
         for first in range(0, 2 * QUEUE_LIMIT, MAX_BINDINGS):  # as fast as the parallel bindings on this server
             fail_many(recorder, "ns", range(first, first + MAX_BINDINGS))
             await asyncio.sleep(0.1)
-        assert recorder.dropped == 0
+        await recorder.drain()
+        assert (recorder.posted, recorder.dropped) == (len(api.sent), 0)
         assert api.most_in_flight <= 80
 
 
@@ -353,7 +357,7 @@ async def test_events_that_hang_delay_only_those_of_their_namespace(caplog: pyte
     async with recording(api) as recorder:
         for numbers in (range(QUEUE_LIMIT), range(QUEUE_LIMIT, QUEUE_LIMIT + 100)):
             fail_many(recorder, "slow", numbers)
-            await asyncio.sleep(0.5)
+            await asyncio.sleep(2 * SLOW_AFTER_S)
         fail_scheduling(recorder)
         await asyncio.sleep(0.1)
         assert api.sent[-1].path == EVENTS

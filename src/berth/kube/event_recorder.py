@@ -275,7 +275,7 @@ class EventRecorder:
     async def _work(self, *, yields: bool) -> None:
         """Write one event after the other.
 
-        If an event is slow, a new worker starts. This one then writes the held-back events of that namespace, and ends.
+        If an event is slow, a new worker starts. This one ends once it has dealt with the held-back events.
         """
         is_replaced = False
 
@@ -319,16 +319,24 @@ class EventRecorder:
             self._extra_workers -= 1
 
     async def _deliver(self, item: _Occurrence | _Job, on_slow: Callable[[], None]) -> None:
-        """Write *item*, and then the held-back events of its namespace. If too many of these are slow, hold it back."""
+        """Write *item*, or hold it back if too many events of its namespace are slow.
+
+        After a slow event, go on with the held-back ones. After a fast one, return them to the queue and its workers.
+        """
         job = item if isinstance(item, _Job) else self._job_for(item)
         if job is None:
             return
         if self._gate.is_crowded(path := _path(job.event)):
             self._hold_back(job, path)
             return
-        await self._try(job, path, on_slow)
+        was_slow = await self._try(job, path, on_slow)
         while path in self._held_back:
-            await self._try(self._take_held_back(path), path, on_slow)
+            if was_slow or self._queue.full():
+                was_slow = await self._try(self._take_held_back(path), path, on_slow)
+            elif self._gate.is_crowded(path):
+                return  # an event that still waits for its turn comes here later
+            else:
+                self._queue.put_nowait(self._take_held_back(path))
 
     def _hold_back(self, job: _Job, path: str) -> None:
         """Keep an event back until the slow events of its namespace have been written.
@@ -387,11 +395,12 @@ class EventRecorder:
             type=seen.type,
         )
 
-    async def _try(self, job: _Job, path: str, on_slow: Callable[[], None]) -> None:
-        """Write one event. If it failed but may succeed later, queue it again."""
+    async def _try(self, job: _Job, path: str, on_slow: Callable[[], None]) -> bool:
+        """Write one event, and return True if that was slow. If it failed but may succeed later, queue it again."""
         job.tries += 1
+        call = self._gate.call(path, self._slots, on_slow)
         try:
-            async with self._gate.call(path, self._slots, on_slow) as call:
+            async with call:
                 await self._pace.acquire(aside=call.is_aside)
                 call.sent()
                 await self._write(job, path)
@@ -402,12 +411,13 @@ class EventRecorder:
         except (TransportError, ServerError, TooManyRequestsError) as error:
             if job.tries >= _MAX_TRIES:
                 self._give_up(job, error)
-                return
-            task = asyncio.get_running_loop().create_task(self._retry_later(job, error))
-            self._retries.add(task)
-            task.add_done_callback(self._retries.discard)
+            else:
+                task = asyncio.get_running_loop().create_task(self._retry_later(job, error))
+                self._retries.add(task)
+                task.add_done_callback(self._retries.discard)
         except KubeError as error:
             self._give_up(job, error)
+        return call.is_slow
 
     async def _write(self, job: _Job, path: str) -> None:
         event = job.event

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Self
 
-SLOW_AFTER_S: Final = 0.25  # many times what a write takes on a healthy API server
+SLOW_AFTER_S: Final = 0.5  # a small, healthy API server answers all parallel bindings and events within this time
 SLOW_AT_ONCE: Final = 128  # API servers with usual limits let a scheduler have some 190 requests under way
 
 
@@ -99,15 +99,16 @@ class GatedCall:
     """One call, as an async context: entering waits for a slot. Make all retries of the call inside it.
 
     Attributes:
+        is_slow: True if the call takes long, or is retried.
         is_aside: True if the call, or its group, is slow.
     """
 
-    __slots__ = ("_gate", "_group", "_is_slow", "_is_under_way", "_slot", "_slots", "_step_aside", "is_aside")
+    __slots__ = ("_gate", "_group", "_is_under_way", "_slot", "_slots", "_step_aside", "is_aside", "is_slow")
 
     def __init__(self, gate: CallGate, group: _Group, slots: asyncio.Semaphore, step_aside: Callable[[], None]) -> None:
         self.is_aside = False
         self._is_under_way = False
-        self._is_slow = False
+        self.is_slow = False
         self._gate = gate
         self._group = group
         self._slots = slots
@@ -143,8 +144,8 @@ class GatedCall:
 
     def slow(self) -> None:
         """Mark the call as slow: it takes long, or will be retried after a backoff."""
-        if not self._is_slow:
-            self._is_slow = True
+        if not self.is_slow:
+            self.is_slow = True
             self._group.count_slow(1)
             self._release_slot()
 
@@ -162,7 +163,7 @@ class GatedCall:
             self._slot.release()
         group.callers -= 1
         group.under_way -= self._is_under_way
-        if self._is_slow:
+        if self.is_slow:
             group.count_slow(-1)
         elif group.is_slow:
             group.changed()
