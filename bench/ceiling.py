@@ -1,4 +1,4 @@
-"""The most pods per second of the whole process, against a server that answers at once. Takes two minutes.
+"""The most pods per second of the whole process, against a server that answers at once. Takes four minutes.
 
     python -m bench ceiling --scale 0.1 --scene mixed-5000 --functions 30
 
@@ -20,6 +20,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 import trustme
 from bench import results as results_file
@@ -31,10 +32,10 @@ from bench.instant_http import Connection
 from bench.realistic import realistic
 from bench.results import Ceiling
 from bench.workload import Workload
-from testkit.servers.usage import usage_of
+from testkit.servers.usage import Usage, usage_of
 
 ROOT = Path(__file__).parents[1]
-TIMEOUT_S = 150.0  # of one scene, which takes less than a minute on two idle cores
+TIMEOUT_S = 300.0  # of one scene, which takes about a minute on two idle cores
 ANY_TOKEN = "unchecked"  # noqa: S105 - the server accepts all
 SAMPLED = f"import sys; sys.path[0] = {str(ROOT)!r}; import bench.sampled; sys.exit(bench.sampled.run(sys.argv.pop(1)))"
 # A sample belongs to the first part whose pattern is found in its stack.
@@ -50,11 +51,17 @@ PARTS = {
 }
 
 
+class _Mark(NamedTuple):
+    time_s: float
+    berth: Usage
+    server_cpu_s: float
+
+
 def scenes(scale: float) -> Iterator[tuple[str, str, Workload]]:
     """The name, the title and the workload of each scene."""
     for nodes in (5000, 50_000):
         plain = workloads.load("basic", pods=10_000)
-        mixed = realistic(nodes=nodes, initial_pods=20_000, pods=5000)
+        mixed = realistic(nodes=nodes, initial_pods=8 * nodes, pods=5000)
         for name, title, each in (("equal", "Equal pods", plain), ("mixed", "Real mix", mixed)):
             counts = {"nodes": nodes, "initial_pods": each.initial_pods, "pods": each.pods}
             scaled = {field: round(count * scale) for field, count in counts.items()}
@@ -75,23 +82,23 @@ async def measure(title: str, workload: Workload, folder: Path) -> tuple[Ceiling
         target = Target(server=url, token=ANY_TOKEN, ca_file=folder / "ca.pem", process_group=0, timeout_s=TIMEOUT_S)
         flags = ("--config", str(_configuration(folder, target)), "--secure-port", "0")
         command = (sys.executable, "-c", SAMPLED, str(samples), *flags)
+        began_s = time.monotonic()
         async with running(command, target, folder / "berth.log") as process:
             ended = asyncio.ensure_future(process.wait())
 
-            async def mark(moment: asyncio.Event, number: signal.Signals) -> tuple[float, float, float]:
-                """Wait for *moment*, signal the profiler, and return the time and the CPU of Berth and the server."""
+            async def mark(moment: asyncio.Event, number: signal.Signals) -> _Mark:
+                """Wait for *moment*, take the readings, and signal the profiler."""
                 waiting = asyncio.ensure_future(moment.wait())
                 await asyncio.wait({waiting, ended}, timeout=TIMEOUT_S, return_when=asyncio.FIRST_COMPLETED)
                 if waiting.cancel():
                     raise MeasurementError(f"only {api.bound} bindings and {api.events} events of {workload.pods}")
-                found = (time.monotonic(), usage_of(process.pid).cpu_s, time.process_time())
+                found = _Mark(time.monotonic(), usage_of(process.pid), time.process_time())
                 process.send_signal(number)
                 return found
 
             first = await mark(api.has_begun, signal.SIGUSR1)
             last = await mark(api.has_ended, signal.SIGUSR2)
             await ended
-    wall_s, cpu_s, server_cpu_s = (after - before for before, after in zip(first, last, strict=True))
     stacks: dict[str, float] = json.loads(samples.read_bytes())
     figures = Ceiling(
         title=title,
@@ -99,9 +106,11 @@ async def measure(title: str, workload: Workload, folder: Path) -> tuple[Ceiling
         nodes=workload.nodes,
         running_pods=workload.initial_pods,
         pods=workload.pods,
-        pods_per_s=round(workload.pods / wall_s),
-        cpu_ms_per_pod=round(cpu_s * 1000 / workload.pods, 3),
-        server_cpu_ms_per_pod=round(server_cpu_s * 1000 / workload.pods, 3),
+        pods_per_s=round(workload.pods / (last.time_s - first.time_s)),
+        cpu_ms_per_pod=round((last.berth.cpu_s - first.berth.cpu_s) * 1000 / workload.pods, 3),
+        server_cpu_ms_per_pod=round((last.server_cpu_s - first.server_cpu_s) * 1000 / workload.pods, 3),
+        start_s=round(first.time_s - began_s, 1),
+        rss_mib=last.berth.rss_kib // 1024,
         shares=shares(stacks),
     )
     return figures, stacks
@@ -148,7 +157,8 @@ def report(figures: Ceiling) -> str:
     parts = (f"  {share:4.0%}{share * cpu_ms:7.3f} ms  {part}" for part, share in figures.shares.items())
     head = (
         f"{figures.title}, {figures.nodes} nodes: {figures.pods_per_s} pods/s, {cpu_ms:.2f} ms of CPU "
-        f"per pod (the server: {figures.server_cpu_ms_per_pod:.2f} ms)"
+        f"per pod (the server: {figures.server_cpu_ms_per_pod:.2f} ms); "
+        f"start {figures.start_s} s, {figures.rss_mib} MiB"
     )
     return "\n".join((head, *parts))
 

@@ -41,6 +41,8 @@ class Ceiling(msgspec.Struct, kw_only=True):
     pods_per_s: int
     cpu_ms_per_pod: float
     server_cpu_ms_per_pod: float
+    start_s: float
+    rss_mib: int  # at the last event
     shares: dict[str, float]  # of Berth's CPU time, by part
 
 

@@ -100,6 +100,8 @@ def bench_ceiling() -> str:
         ("**Pods/s, last event**", *(f"**{scene.pods_per_s}**" for scene in scenes)),
         ("CPU ms/pod", *(f"{scene.cpu_ms_per_pod:.2f}" for scene in scenes)),
         *parts,
+        ("Start, s", *(f"{scene.start_s:.1f}" for scene in scenes)),
+        ("Memory, MiB", *(_count(scene.rss_mib) for scene in scenes)),
     )
 
 
