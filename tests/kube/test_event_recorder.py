@@ -262,7 +262,7 @@ async def test_while_there_is_more_urgent_work_one_event_at_a_time_is_posted_and
         await asyncio.sleep(0.9)
         assert api.most_in_flight == 1
         await asyncio.sleep(1)
-        assert api.most_in_flight == 16
+        assert api.most_in_flight == 8
         urgent = False
         await recorder.drain()
     assert recorder.posted == 40
@@ -275,13 +275,13 @@ async def test_events_that_pile_up_do_not_wait() -> None:
         for n in range(PILED_UP + 100):
             fail_scheduling(recorder, regarding=ObjectReference(name=f"p{n}"))
         await asyncio.sleep(0.1)
-        assert api.most_in_flight == 16
+        assert api.most_in_flight == 8
 
 
 @pytest.mark.parametrize("stall_s", [0, 1])
 @in_virtual_time
 async def test_a_long_run_of_bindings_loses_no_event(stall_s: float) -> None:
-    stalls_at_s = asyncio.get_running_loop().time() + 20  # by then the queue is nearly full
+    stalls_at_s = asyncio.get_running_loop().time() + 40  # by then the queue is nearly full
     api = ScriptedApi(takes_s=lambda sent: 0.1 + stall_s * (0 < sent.at_s - stalls_at_s < 0.2))
     async with recording(api, busy=lambda: True) as recorder:
         for first in range(0, 2 * QUEUE_LIMIT, MAX_BINDINGS):  # as fast as the parallel bindings on this server
@@ -289,7 +289,7 @@ async def test_a_long_run_of_bindings_loses_no_event(stall_s: float) -> None:
             await asyncio.sleep(0.1)
         await recorder.drain()
         assert (recorder.posted, recorder.dropped) == (len(api.sent), 0)
-        assert api.most_in_flight <= 80
+        assert api.most_in_flight <= 40
 
 
 @in_virtual_time
@@ -299,10 +299,10 @@ async def test_events_take_the_place_of_the_bindings_only_while_none_waits() -> 
     async with recording(api, busy=lambda: urgent) as recorder:
         fail_many(recorder, "ns", range(2 * PILED_UP))
         await asyncio.sleep(0.55)
-        assert api.in_flight == 80
+        assert api.in_flight == 40
         urgent = True
         await asyncio.sleep(0.1)
-        assert api.in_flight == 16
+        assert api.in_flight == 8
         await recorder.drain()
     assert recorder.posted == 2 * PILED_UP
 

@@ -36,7 +36,7 @@ _BACKOFF_CAP_S = 5.0  # a safeguard; the tries end before it is reached
 _BACKOFF_JITTER = 0.1  # so that writes that failed together are not retried together
 _PATCHES_AT_ONCE = 16  # few, because they only inform users; slow patches are not counted
 _WRITES_AT_ONCE = 64  # as many as bindings, because scheduling waits for these writes too
-_BINDINGS_AT_ONCE = 64  # as many as the scheduler starts in parallel, unless bindings are slow
+_BINDINGS_AT_ONCE = 64  # more than the scheduler starts in parallel, unless bindings are slow
 
 
 class PatchResult(enum.Enum):

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Self
 
-SLOW_AFTER_S: Final = 0.5  # a small, healthy API server answers all parallel bindings and events within this time
+SLOW_AFTER_S: Final = 0.25  # many times what a write takes on a healthy API server
 SLOW_AT_ONCE: Final = 128  # API servers with usual limits let a scheduler have some 190 requests under way
 
 

@@ -58,7 +58,7 @@ __all__ = ["NotRepeatableError", "Repetition", "Scheduler", "SchedulerCounts", "
 
 _LOG = logging.getLogger(__name__)
 
-MAX_BINDINGS: Final = 64  # with fewer, answers come in smaller batches, at more CPU; more delay an urgent pod
+MAX_BINDINGS: Final = 32  # more would save CPU, but a small API server then drops watches that fall behind
 _FLUSH_S: Final = 1.0  # as in kube-scheduler, the period in which pods leave the backoff
 LEFTOVER_FLUSH_S: Final = 30.0  # as in kube-scheduler, the period of looking for pods that have waited too long
 
