@@ -66,6 +66,15 @@ INVALID: dict[str, tuple[list[str], list[str]]] = {
         ["--min-compatibility-version=1.38"],
         ['--min-compatibility-version: Invalid value: "1.38": is above the emulated version 1.37'],
     ),
+    "a namespace that cannot exist": (
+        ["--placeholder-namespace=My.Room"],
+        [
+            (
+                '--placeholder-namespace: Invalid value: "My.Room": '
+                "must be at most 63 lower-case letters, digits or '-', with no '-' at either end"
+            )
+        ],
+    ),
     "audits before their time": (
         ["--self-audit-period=-1s"],
         ['--self-audit-period: Invalid value: "-1s": must not be negative'],

@@ -50,6 +50,7 @@ class Cluster:
         volume_waits, device_waits: bindings that wait for volumes and claims.
         device_classes: the DeviceClass behind each extended resource.
         unscheduled: the pods of all schedulers that the API server shows without a node, assumed pods included.
+        placeholders: the placeholders of all Berths. They count nowhere, because the pods that they mirror do.
         pod_feed: names each pod that is placed, waiting or gone anew. Followers look up what holds for it.
         nominations: the nominated node of each pending pod.
         preemptions: the preemptions under way.
@@ -77,6 +78,7 @@ class Cluster:
         self.device_waits = ObjectWaits(self.device_claims.assumed.feed)
         self.device_classes = DeviceClasses(self.objects)
         self.unscheduled: dict[PodKey, Pod] = {}
+        self.placeholders: dict[PodKey, Pod] = {}
         self.preemption_backoff = PreemptionBackoff()
         self.rules = rules
         self.unrecorded: dict[PodUid, PlacedPod | None] | None = None

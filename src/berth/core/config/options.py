@@ -5,6 +5,7 @@ Source: k8s cmd/kube-scheduler/app/options/options.go.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any
@@ -13,6 +14,7 @@ import msgspec
 from msgspec.structs import fields, replace
 
 from berth.api.durations import Duration
+from berth.api.placeholders import DEFAULT_NAMESPACE
 from berth.api.quantity import nano_value
 from berth.core.config.faults import Fault, forbidden, invalid, not_supported, other
 from berth.core.config.features import FeatureGates
@@ -108,6 +110,7 @@ class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
     v: int = 0
     vmodule: tuple[tuple[str, int], ...] = ()
 
+    placeholder_namespace: str = DEFAULT_NAMESPACE
     plugin: tuple[str, ...] = ()
     plugin_dir: str = ""
     plugin_memory: str = "512Mi"
@@ -194,6 +197,9 @@ def validate_options(options: RunOptions, row: VersionRow, gates: FeatureGates) 
     ):
         if duration.seconds < 0:
             faults.append(invalid(name, str(duration), "must not be negative"))
+    if options.placeholder_namespace and not _NAMESPACE.fullmatch(options.placeholder_namespace):
+        rule = "must be at most 63 lower-case letters, digits or '-', with no '-' at either end"
+        faults.append(invalid("--placeholder-namespace", options.placeholder_namespace, rule))
     if options.plugin_memory.startswith("-"):
         faults.append(invalid("--plugin-memory", options.plugin_memory, "must not be negative"))
     if nano_value(options.record_size) < nano_value("1Mi"):
@@ -241,6 +247,7 @@ def _metrics_faults(options: RunOptions, row: VersionRow) -> Iterator[Fault]:
 
 MAX_PORT = 65535
 LOG_FORMATS = ("text", "json")
+_NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 _ALPHA_LOGGING = frozenset(
     {
         "log-json-info-buffer-size",

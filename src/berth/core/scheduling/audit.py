@@ -8,6 +8,7 @@ import logging
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster import kinds
 from berth.core.cluster.objects import Kind
@@ -100,6 +101,8 @@ class SelfAudit:
             known = self._cluster.newest(stored)
             is_known = known is not None and known.spec.node_name and _same_version(known, stored)
             return "" if is_known and self._cluster.quotas.is_current(stored.uid) else POD
+        if is_placeholder(stored):
+            return "" if _same_version(self._cluster.placeholders.get(stored.key), stored) else POD
         if (
             stored.spec.scheduler_name not in self._parts.profiles.by_name
             or stored.metadata.deletion_timestamp is not None
@@ -158,7 +161,8 @@ class SelfAudit:
         elif label == POD_NOT_WAITING:
             self._cluster.remove_pending(obj)
             self._queue.delete(obj)
-        elif kind is kinds.POD and not obj.spec.node_name:  # the cache may have this version, but the queue does not
+        elif kind is kinds.POD and not (obj.spec.node_name or is_placeholder(obj)):
+            # The cache may have this version, but the queue does not.
             self._handlers.pending_pod_updated(self._queued(obj), obj)
         else:
             self._handlers.updated(kind, obj)

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from berth.api.meta import PodUid
 from berth.api.node import Node
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
@@ -75,6 +76,11 @@ class EventHandlers:
     # -- pods -----------------------------------------------------------------------------------------------------
 
     def _pod_updated(self, new: Pod) -> None:
+        if new.spec.scheduling_gates and is_placeholder(new):
+            self._cluster.placeholders[new.key] = new
+            return
+        if self._cluster.placeholders:
+            self._cluster.placeholders.pop(new.key, None)  # it has lost its gate
         old = self._cluster.newest(new)
         if new.metadata.deletion_timestamp is not None:
             self._cluster.preemptions.pod_terminates(new.uid)
@@ -157,6 +163,8 @@ class EventHandlers:
             wake_pods(self._parts, event, old, new, spent_s=spent_s)
 
     def _pod_deleted(self, pod: Pod) -> None:
+        if self._cluster.placeholders and self._cluster.placeholders.pop(pod.key, None):
+            return
         start_s = self._now()
         self._cluster.preemptions.pod_terminates(pod.uid)
         known = self._cluster.newest(pod) or pod

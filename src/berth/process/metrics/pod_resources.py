@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import Final
 
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, HUGE_PAGES_PREFIX, MEMORY, pod_limits, pod_requests
@@ -65,8 +66,8 @@ def _page(lines: dict[str, list[str]], *, compress: bool) -> bytes:
 
 
 def _add_lines(pod: Pod, requests: list[str], limits: list[str]) -> None:
-    """Add the samples of one pod, unless it has ended."""
-    if pod.spec.node_name and pod.status.phase in _FINISHED:
+    """Add the samples of one pod, unless it has ended or is a placeholder."""
+    if (pod.spec.node_name and pod.status.phase in _FINISHED) or is_placeholder(pod):
         return
     try:
         requested = pod_requests(pod)

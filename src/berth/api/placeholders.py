@@ -1,0 +1,104 @@
+"""The *placeholder*: a pod that makes kube-scheduler keep room for a waiting pod of Berth.
+
+kube-scheduler keeps room for the pods that are nominated in its own queue. So a placeholder has that scheduler's name,
+the requests of Berth's pod, and a nominated node. Its scheduling gate is never removed, so it never runs.
+"""
+
+from collections.abc import Iterable, Mapping
+from hashlib import sha256
+from typing import Any, Final
+
+from berth.api.meta import ApiStruct, ObjectMeta
+from berth.api.pod import Pod
+from berth.api.requests import CPU, MEMORY
+
+DEFAULT_NAMESPACE: Final = "berth-placeholders"
+PLACEHOLDER: Final = "berth.dev/placeholder"  # the name of its gate, and the key of its label
+FOR_POD: Final = "berth.dev/placeholder-for"  # an annotation: namespace and name of Berth's pod
+FOR_SCHEDULER: Final = "berth.dev/placeholder-of"  # an annotation: the scheduler name of that pod
+
+_LONGEST_NAME: Final = 63  # the API server warns of a pod whose name is no valid host name
+_HASH_LENGTH: Final = 8  # tells apart the pods whose names begin alike
+
+# A sidecar would add requests. Of the common injectors, only these two can be on for all namespaces.
+_NO_SIDECAR_LABELS: Final = {"sidecar.istio.io/inject": "false"}
+_NO_SIDECAR_ANNOTATIONS: Final = {"linkerd.io/inject": "disabled"}
+_RESTRICTED: Final = {
+    "runAsNonRoot": True,
+    "allowPrivilegeEscalation": False,
+    "readOnlyRootFilesystem": True,
+    "capabilities": {"drop": ["ALL"]},
+    "seccompProfile": {"type": "RuntimeDefault"},
+}
+
+
+class NewPlaceholder(ApiStruct, frozen=True):
+    """The body that creates a placeholder. It is no `Pod`, because it has fields that a scheduler does not read."""
+
+    metadata: ObjectMeta
+    spec: dict[str, Any]
+
+
+def is_placeholder(pod: Pod) -> bool:
+    """Say whether *pod* has the gate of a placeholder. No gate can be added later, so no other pod turns into one."""
+    return any(gate.name == PLACEHOLDER for gate in pod.spec.scheduling_gates)
+
+
+def placeholder_name(pod: Pod, node_name: str) -> str:
+    """Return the name of the placeholder that keeps room for *pod* on a node.
+
+    Each node gets a new placeholder, because only a deletion wakes the pods that kube-scheduler has kept off a node.
+    """
+    digest = sha256(f"{pod.uid}/{node_name}".encode()).hexdigest()[:_HASH_LENGTH]
+    start = f"{pod.metadata.namespace}-{pod.metadata.name}".replace(".", "-")
+    return f"{start[: _LONGEST_NAME - _HASH_LENGTH - 1]}-{digest}"
+
+
+def placeholder_for(
+    pod: Pod,
+    node_name: str,
+    requests: Mapping[str, int],
+    host_ports: Iterable[tuple[str, str, int]],
+    *,
+    namespace: str,
+    scheduler_name: str,
+) -> NewPlaceholder:
+    """Return a placeholder for *pod*. It still has to be nominated, because a pod's creation drops its status.
+
+    Args:
+        pod: Berth's pod.
+        node_name: the node on which room is kept.
+        requests: the pod's total requests, in milli-cores for CPU and whole units otherwise.
+        host_ports: address, protocol and number of each port to keep.
+        namespace: that of all placeholders.
+        scheduler_name: the other scheduler.
+    """
+    amounts = {CPU: 0, MEMORY: 0, **requests}  # a LimitRange would fill in what is not named
+    quantities = {name: f"{amount}m" if name == CPU else str(amount) for name, amount in amounts.items()}
+    container = {
+        "name": "placeholder",
+        "image": pod.spec.containers[0].image,  # policies on registries have admitted it before
+        "imagePullPolicy": "Never",
+        "resources": {"requests": quantities, "limits": quantities},
+        "ports": [
+            {"containerPort": port, "hostPort": port, "hostIP": address, "protocol": protocol}
+            for address, protocol, port in dict.fromkeys(host_ports)
+        ],
+        "securityContext": _RESTRICTED,
+    }
+    metadata = ObjectMeta(
+        name=placeholder_name(pod, node_name),
+        namespace=namespace,
+        labels={PLACEHOLDER: "true", **_NO_SIDECAR_LABELS},
+        annotations={FOR_POD: pod.key, FOR_SCHEDULER: pod.spec.scheduler_name, **_NO_SIDECAR_ANNOTATIONS},
+    )
+    spec = {
+        "schedulerName": scheduler_name,
+        "schedulingGates": [{"name": PLACEHOLDER}],
+        "nodeSelector": {PLACEHOLDER: "no-node"},  # so that it would not even run without its gate
+        "priorityClassName": pod.spec.priority_class_name,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "containers": [container],
+    }
+    return NewPlaceholder(metadata=metadata, spec=spec)
