@@ -1,7 +1,14 @@
-"""Files that release 0.1.0 wrote still open whole, and its commands still print the same fields.
+"""Files that releases wrote still open whole, and their commands still print the same fields.
 
-The dumps and the recording are of a sandbox with seven nodes, a gang, preemption, volumes and devices. `leader.dump`
-and `explain-leader.json` came from the HTTPS port. `commands.txt` has the command behind each other JSON file.
+In each folder, `commands.txt` has the command behind each JSON file.
+
+`0.1.0`: the dumps and the recording are of a sandbox with seven nodes, a gang, preemption, volumes and devices.
+`leader.dump` and `explain-leader.json` came from the HTTPS port.
+
+`4c6d5ab` is named after its commit. It has one story of two teams twice, with ElasticQuotas and with Volcano's Queues.
+Team A borrows up to its limit, and team B reclaims. A gang of B gets room held, which keeps a small pod out and lets a
+short one in. A gang of A gets quota held. The dump and the second file of the recording begin there. Then B's gang
+starts.
 """
 
 import json
@@ -13,21 +20,33 @@ import pytest
 import zstandard
 
 from berth.cli.main import main
+from berth.cli.simulate import simulate_parser
+from berth.cli.source_options import config_of_copy, read_sources
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.document import Explanation, Overview
+from berth.tools.explain.queues import Queues
+from berth.tools.mover.plan_run import works
 from berth.tools.records.segments import Segment
+from berth.tools.repairs.moves.emptying import working_part
 from berth.tools.repairs.moves.move_plan import parse_plan
 from berth.tools.simulate.results import Simulation
+from berth.tools.simulate.sizing.results import Sizing
 
 STORED = Path(__file__).with_name("0.1.0")
-COMMANDS = {line.split()[0]: line.split()[1:] for line in (STORED / "commands.txt").read_text().splitlines()}
+WITH_QUOTAS = Path(__file__).with_name("4c6d5ab")
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
 
-def stored(pattern):
-    files = sorted(STORED.glob(pattern))
-    assert files, pattern
-    return files
+def stored(*patterns):
+    """The files of all releases."""
+    found = [sorted([*STORED.glob(each), *WITH_QUOTAS.glob(each)]) for each in patterns]
+    assert all(found), patterns
+    return [file for files in found for file in files]
+
+
+def commands_in(folder):
+    return {line.split()[0]: line.split()[1:] for line in (folder / "commands.txt").read_text().splitlines()}
 
 
 @pytest.fixture
@@ -42,6 +61,12 @@ def berth(capsys, monkeypatch):
         return json.loads(output.out)
 
     return run
+
+
+def world_of_dump():
+    options = simulate_parser().parse_args([str(STORED / "cluster.dump"), "-n", "default"])
+    snapshot = read_sources(options, options.sources)
+    return SimulatedCluster(snapshot, config_of_copy(options, snapshot))
 
 
 def leaves(value, path=()):
@@ -65,17 +90,20 @@ def shape(value, path=""):
     return found.union(*(shape(item, f"{path}[]") for item in value)) if isinstance(value, list) else found
 
 
-@pytest.mark.parametrize("file", stored("*.dump") + stored("recording/*"), ids=lambda file: file.name)
+@pytest.mark.parametrize("file", stored("*.dump", "*/*.jsonl.zst"), ids=lambda file: file.name)
 def test_each_value_of_a_dump_or_a_recording_is_read(file):
     with zstandard.open(file, "rt") as texts:
         for text, (number, line) in zip(texts, Segment(str(file)).lines(), strict=True):
             assert not lost(json.loads(text), line), f"line {number}"
 
 
-@pytest.mark.parametrize("file", stored("explain-*.json") + stored("simulate-*.json"), ids=lambda file: file.name)
+@pytest.mark.parametrize(
+    "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "size.json"), ids=lambda file: file.name
+)
 def test_each_value_of_a_document_is_read(file):
     written = json.loads(file.read_text())
-    kind = Simulation if "runs" in written else Overview if "causes" in written else Explanation
+    kinds = {"simulate": Simulation, "queues": Queues, "size": Sizing}
+    kind = kinds.get(file.stem.partition("-")[0], Overview if "causes" in written else Explanation)
     assert not lost(written, msgspec.convert(written, kind))
 
 
@@ -85,6 +113,20 @@ def test_each_value_of_a_plan_is_read(name):
     assert not lost(json.loads((STORED / "plan.json").read_text()), plan)
     assert [(each.key, each.source, each.to) for each in plan.moves] == [("default/shop-2", "web-1", "web-3")]
     assert (plan.hold.key, plan.hold.value) == ("berth/held-for", "indexer")
+
+
+@pytest.mark.parametrize("name", ["plan-empty.json", "plan-empty.yaml", "plan-room-for.json"])
+def test_each_value_of_a_plan_without_pods_is_read_and_it_still_works(name):
+    file = WITH_QUOTAS / name
+    plan = parse_plan(file.read_bytes(), name)
+    assert not lost(json.loads(file.with_suffix(".json").read_text()), plan)
+    assert plan.hold.value == "berth-packing"
+    world = world_of_dump()
+    if plan.empties:
+        rest, left = working_part(world, plan, with_budgets=False)
+        assert (rest.emptied, len(rest.moves), left) == (("web-3",), 2, {})
+    else:
+        assert works(world, plan)
 
 
 @pytest.mark.parametrize("source", ["cluster.dump", "leader.dump", "recording"])
@@ -102,10 +144,26 @@ def test_the_recorded_decisions_are_repeated(berth):
     assert (sum(found["repeated"].values()), found["different"], found["skipped"]) == (41, 0, {})
 
 
-def commands_for(name):
+@pytest.mark.parametrize("name", ["elastic", "volcano"])
+def test_the_recorded_decisions_about_quotas_and_held_room_are_repeated(name, berth):
+    """Without `--config`, the messages count too. Each file must also replay alone."""
+    found = berth("replay", str(WITH_QUOTAS / name), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 9, "preempt": 1, "wait": 14}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored(f"{name}/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(16, 0), (8, 0)]
+
+
+@pytest.mark.parametrize("name", ["elastic", "volcano"])
+def test_a_dump_gives_the_queues_that_were_stored(name, berth):
+    written = json.loads((WITH_QUOTAS / f"queues-{name}.json").read_text())
+    found = berth("queues", str(WITH_QUOTAS / f"{name}.dump"), "-n", "default", "-o", "json")
+    assert not lost(written["queues"], found["queues"])
+
+
+def commands_for(folder, name):
     """A whole search for the gang takes a minute, so the overview goes without, and other pods are asked one by one."""
     if name != "explain-all.json":
-        return [COMMANDS[name]]
+        return [commands_in(folder)[name]]
     rest = "cluster.dump", "-n", "default", "-o", "json"
     return [
         ("explain", "-A", "--time=1ms", *rest),
@@ -114,11 +172,17 @@ def commands_for(name):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("kind", ["plan", "replay", "simulate", "explain"])
-def test_todays_documents_have_all_stored_fields_with_their_types(kind, berth):
+@pytest.mark.parametrize(
+    ("folder", "kind"),
+    [(STORED, kind) for kind in ("plan", "replay", "simulate", "explain")]
+    + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")],
+    ids=lambda each: getattr(each, "name", each),
+)
+def test_todays_documents_have_all_stored_fields_with_their_types(folder, kind, berth, monkeypatch):
     """The documents of a kind count together, because a pod may get other repairs than it did."""
-    names = [name for name in COMMANDS if name.startswith(kind)]
-    then = set().union(*(shape(json.loads((STORED / name).read_text())) for name in names))
-    now = set().union(*(shape(berth(*words)) for name in names for words in commands_for(name)))
+    monkeypatch.chdir(folder)
+    names = [name for name in commands_in(folder) if name.startswith(kind)]
+    then = set().union(*(shape(json.loads((folder / name).read_text())) for name in names))
+    now = set().union(*(shape(berth(*words)) for name in names for words in commands_for(folder, name)))
     assert then
     assert sorted(then - now) == []
