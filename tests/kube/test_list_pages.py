@@ -2,11 +2,12 @@
 
 import asyncio
 from contextlib import asynccontextmanager
+from itertools import cycle
 
 import pytest
 from testkit.fakes.virtual_time import in_virtual_time
 
-from berth.kube.errors import TransportError
+from berth.kube.errors import TooManyRequestsError, TransportError
 from berth.kube.list_pages import ListPages
 
 PAGE_S = 1.0
@@ -69,15 +70,39 @@ async def test_a_slow_reader_has_at_most_two_pages_waiting():
 
 
 @in_virtual_time
-async def test_a_broken_page_fails_in_its_turn_and_ends_the_later_requests():
+async def test_a_page_that_always_breaks_fails_in_its_turn_and_ends_the_later_requests():
     server = EndlessList(breaks_at=1)
     async with ListPages(server, token_alone, 500) as pages:
         assert await pages.next("") == page(0)
         await asyncio.sleep(PAGE_S / 2)
         with pytest.raises(TransportError, match="cut"):
             await pages.next("1")
-        assert server.running == 1
-    assert server.running == 0
+        assert (server.asked.count(0), server.asked.count(1), server.running) == (1, 11, 0)
+
+
+@pytest.mark.parametrize("token_first", [True, False])
+@in_virtual_time
+async def test_a_list_gets_through_although_every_other_request_is_refused(token_first):
+    server = EndlessList(token_first=token_first)
+    stream = server.stream
+    turns = cycle([False, True])
+    paths = []
+
+    def path_of(limit, token):
+        paths.append((limit, token))
+        return token
+
+    def refuse_or_stream(path, **_):
+        if next(turns):
+            raise TooManyRequestsError(429, retry_after_s=32)
+        return stream(path)
+
+    server.stream = refuse_or_stream
+    async with ListPages(server, path_of, 500) as pages:
+        read = [await pages.next(str(number or "")) for number in range(20)]
+    assert read == [page(number, token_first=token_first) for number in range(20)]
+    assert server.asked == list(range(20))
+    assert all(limit == 500 + 50 * int(token or 0) for limit, token in paths)
 
 
 @pytest.mark.parametrize(("first", "limits"), [(500, [500, 550, 600]), (0, [0, 0, 0])])

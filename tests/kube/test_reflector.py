@@ -122,6 +122,32 @@ async def test_an_early_request_that_fails_leads_to_a_new_list(status: int) -> N
         await until(lambda: it.watches() == ["9"])
 
 
+REPEATED = {
+    "a 429 with Retry-After": (status_answer(429, "TooManyRequests", Retry_After="17"), 17.0),
+    "a 429 without a time": (status_answer(429), 1.0),
+    "a 503 with Retry-After": (status_answer(503, Retry_After="3"), 3.0),
+    "a page that was cut": (Answer(chunks=[b"{"], cut=True), 0.1),
+}
+
+
+@pytest.mark.parametrize(("refusal", "wait_s"), REPEATED.values(), ids=REPEATED.keys())
+async def test_a_refused_page_is_asked_for_again(refusal: Answer, wait_s: float) -> None:
+    first = as_go_writes(a_list(a_thing("a"), version=7, next_page="t"))
+    last = as_go_writes(a_list(a_thing("b"), version=7))
+    async with scene(first, refusal, refusal, last, STAY) as it:
+        await it.reflector.wait_synced()
+        assert [each.query.get("continue") for each in it.server.asked("GET", PATH)[:4]] == [None, "t", "t", "t"]
+        assert (set(it.names()), it.time.slept_s, len(it.problems)) == ({"a", "b"}, [wait_s] * 2, 2)
+
+
+async def test_a_list_in_one_piece_that_is_refused_does_not_go_back_to_pages() -> None:
+    first = Answer(body=a_list(a_thing("a"), next_page="t"))
+    whole = Answer(body=a_list(a_thing("b"), version=9))
+    async with scene(first, status_answer(410, "Expired"), status_answer(429), whole, STAY) as it:
+        await it.reflector.wait_synced()
+        assert [each.query for each in it.server.asked("GET", PATH)[2:4]] == [{}, {}]
+
+
 async def test_selectors_go_with_lists_and_watches() -> None:
     selector = "status.phase!=Succeeded,status.phase!=Failed"
     async with scene(Answer(body=a_list()), STAY, field_selector=selector) as it:

@@ -7,6 +7,7 @@ import pytest
 import trustme
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer
 
+from berth.kube import read_retries
 from berth.kube import session as session_module
 from berth.kube.errors import ApiError, KubeError
 from berth.kube.session import ApiSession
@@ -16,7 +17,7 @@ THROTTLED = status_answer(429, Retry_After="1")
 
 @pytest.fixture(params=["aiohttp", "curl"], autouse=True)
 def transport(request, monkeypatch):
-    monkeypatch.setattr(session_module, "_THROTTLED_WAIT_S", 0.001)
+    monkeypatch.setattr(read_retries, "_THROTTLED_WAIT_S", 0.001)
     if request.param == "aiohttp":
         monkeypatch.setattr(session_module, "cheapest_transport", lambda: None)
 

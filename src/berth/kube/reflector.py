@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
+from functools import partial
 from typing import Generic, Protocol, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
@@ -237,10 +238,13 @@ class Reflector(Generic[T]):
                 elif not await self._watch():
                     await self._backoff.wait()
             except KubeError as error:
-                what = f"{'watch' if watching else 'list'} {self._resource.path}"
-                self._failing.add(what)
-                self._on_problem(what, error)
+                self._report_problem("watch" if watching else "list", error)
                 await self._recover_from(error)
+
+    def _report_problem(self, verb: str, error: KubeError) -> None:
+        what = f"{verb} {self._resource.path}"
+        self._failing.add(what)
+        self._on_problem(what, error)
 
     def _report_recovery(self, verb: str) -> None:
         """Report that a list or watch works again, if a problem was reported."""
@@ -283,7 +287,9 @@ class Reflector(Generic[T]):
             self._synced.set()
 
     async def _take_pages(self, limit: int, seen: set[Key]) -> ListMeta:
-        async with ListPages(self._session, self._resource.list_path, limit) as pages:
+        report = partial(self._report_problem, "list")
+        path_of = self._resource.list_path
+        async with ListPages(self._session, path_of, limit, clock=self._clock, on_retry=report) as pages:
             meta = await self._take_page(await pages.next(""), seen)
             while meta.continue_:
                 meta = await self._take_page(await pages.next(meta.continue_), seen)

@@ -12,7 +12,7 @@ import functools
 import logging
 import platform
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from http import HTTPStatus
 from typing import Protocol, Self, TypeAlias
@@ -26,14 +26,11 @@ from berth.kube import round_trippers
 from berth.kube.credentials import CredentialKeeper, Credentials
 from berth.kube.errors import (
     CredentialsPendingError,
-    KubeError,
-    ServerError,
-    TooManyRequestsError,
-    TransportError,
     UnauthorizedError,
     error_from_response,
 )
 from berth.kube.proxy import usable_proxy
+from berth.kube.read_retries import retried
 from berth.kube.transport import (
     FIRST_ERROR_STATUS,
     JSON,
@@ -47,9 +44,6 @@ READ_TIMEOUT_S = 30.0  # a server that needs longer for one object is considered
 WRITE_TIMEOUT_S = 65.0  # webhooks may be slow; the API server itself gives up after 60 s and returns an error
 _STREAMS_RETIRE_AFTER_S = 30.0  # streams with replaced credentials end after this time
 _RETIRE_AFTER_S = WRITE_TIMEOUT_S  # old connections stay open this long; no request may take longer
-_READ_RETRIES = 10  # as in client-go
-_THROTTLED_WAIT_S = 1.0  # after a 429 that names no time; API servers name this one
-_BROKEN_WAIT_S = 0.1  # after a broken connection; the next request gets a new one
 
 _LOG = logging.getLogger(__name__)
 
@@ -86,33 +80,6 @@ def _for_server(credentials: Credentials, override: str) -> Credentials:
     if not authorization and (login := login_of(urlsplit(server))):
         authorization = basic_authorization(*login)
     return replace(credentials, server=without_login(server), authorization=authorization)
-
-
-def _wait_before_retry_s(error: KubeError) -> float | None:
-    """Return how long to wait before a failed read is retried, or None if a retry would fail too.
-
-    Source: k8s client-go rest/with_retry.go.
-    """
-    if isinstance(error, TransportError):
-        return _BROKEN_WAIT_S if error.may_be_applied else None
-    if isinstance(error, TooManyRequestsError):
-        return error.retry_after_s or _THROTTLED_WAIT_S
-    return error.retry_after_s if isinstance(error, ServerError) else None
-
-
-async def _retried(read: Callable[[float], Awaitable[bytes]], limit_s: float) -> bytes:
-    """Call *read* with the time that is left, until it succeeds or another attempt makes no sense."""
-    deadline_s = time.monotonic() + limit_s
-    for _ in range(_READ_RETRIES):
-        try:
-            return await read(limit_s)
-        except KubeError as error:
-            wait_s = _wait_before_retry_s(error)
-            limit_s = deadline_s - time.monotonic() - (wait_s or 0.0)
-            if wait_s is None or limit_s <= 0:
-                raise
-        await asyncio.sleep(wait_s)
-    return await read(limit_s)
 
 
 class Api(Protocol):
@@ -259,7 +226,7 @@ class ApiSession:
         usual_s = self._timeout_s or (READ_TIMEOUT_S if method == "GET" else WRITE_TIMEOUT_S)
         limit_s = usual_s if timeout_s is None else timeout_s
         if self._retries_reads and method == "GET":
-            return await _retried(lambda left_s: self._send(method, path, body, content_type, accept, left_s), limit_s)
+            return await retried(lambda left_s: self._send(method, path, body, content_type, accept, left_s), limit_s)
         return await self._send(method, path, body, content_type, accept, limit_s)
 
     async def _send(

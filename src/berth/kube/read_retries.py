@@ -1,0 +1,49 @@
+"""Repeats a read that the API server has refused for now, or whose connection broke.
+
+Source: k8s client-go rest/with_retry.go.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from berth.kube.clock import SYSTEM_CLOCK, Clock
+from berth.kube.errors import KubeError, ServerError, TooManyRequestsError, TransportError
+
+_RETRIES: Final = 10  # as in client-go
+_THROTTLED_WAIT_S: Final = 1.0  # after a 429 that names no time; API servers name this one
+_BROKEN_WAIT_S: Final = 0.1  # after a broken connection; the next request gets a new one
+
+
+def _wait_before_retry_s(error: KubeError) -> float | None:
+    """Return how long to wait before a failed read is retried, or None if a retry would fail too."""
+    if isinstance(error, TransportError):
+        return _BROKEN_WAIT_S if error.may_be_applied else None
+    if isinstance(error, TooManyRequestsError):
+        return error.retry_after_s or _THROTTLED_WAIT_S
+    return error.retry_after_s if isinstance(error, ServerError) else None
+
+
+async def retried(
+    read: Callable[[float], Awaitable[bytes]],
+    limit_s: float,
+    *,
+    clock: Clock = SYSTEM_CLOCK,
+    on_retry: Callable[[KubeError], None] | None = None,
+) -> bytes:
+    """Call *read* with the time that is left, until it succeeds or another attempt makes no sense.
+
+    *on_retry* gets each error that is not raised.
+    """
+    deadline_s = clock.monotonic() + limit_s
+    for _ in range(_RETRIES):
+        try:
+            return await read(limit_s)
+        except KubeError as error:
+            wait_s = _wait_before_retry_s(error)
+            limit_s = deadline_s - clock.monotonic() - (wait_s or 0.0)
+            if wait_s is None or limit_s <= 0:
+                raise
+            if on_retry is not None:
+                on_retry(error)
+        await clock.sleep(wait_s)
+    return await read(limit_s)
