@@ -364,8 +364,8 @@ spec:
     - name: from-berth
       expression: request.userInfo.username == "system:serviceaccount:kube-system:berth"
   variables:
-    - name: key
-      expression: '"status-taint.cluster-autoscaler.kubernetes.io/berth-hold"'
+    - name: keys
+      expression: '["status-taint.cluster-autoscaler.kubernetes.io/berth-hold"]'
     - name: new
       expression: dyn(object)
     - name: old
@@ -377,11 +377,11 @@ spec:
         [[variables.new, variables.old], [variables.old, variables.new]].all(pair,
         pair[0].metadata.all(k, k == "managedFields" || (k in pair[1].metadata && pair[0].metadata[k] == pair[1].metadata[k])) &&
         pair[0].spec.all(k, k == "taints" || (k in pair[1].spec && pair[0].spec[k] == pair[1].spec[k]))) &&
-        variables.new.spec.?taints.orValue([]).filter(t, t.key != variables.key) ==
-        variables.old.spec.?taints.orValue([]).filter(t, t.key != variables.key)
+        variables.new.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys)) ==
+        variables.old.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys))
     - message: a hold must have the effect NoSchedule
       reason: Forbidden
-      expression: variables.new.spec.?taints.orValue([]).all(t, t.key != variables.key || t.effect == "NoSchedule")
+      expression: variables.new.spec.?taints.orValue([]).all(t, !(t.key in variables.keys) || t.effect == "NoSchedule")
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

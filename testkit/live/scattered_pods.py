@@ -75,7 +75,7 @@ class ScatteredPods:
         """The nodes with any trace of a hold."""
         nodes = self.api.items(NODES, {"labelSelector": f"pool={self.name}"})
         traces = {it["metadata"]["name"]: f"{it.get('spec')} {it['metadata'].get('annotations')}" for it in nodes}
-        return [name for name, text in traces.items() if "/held-" in text]
+        return [name for name, text in traces.items() if "held-for" in text or "held-by" in text]
 
     def remove(self) -> None:
         self.api.delete(self.budget_path)

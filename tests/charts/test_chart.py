@@ -14,6 +14,7 @@ from deploy.render import CHART, HERE, RELEASES, rendered
 from e2e import helm
 from testkit.builders.config import decoded, faults_of
 
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.cli.move import move_parser
 from berth.cli.simulate import simulate_parser
 from berth.core.config.comparison import needing_restart
@@ -165,6 +166,9 @@ def test_scheduled_moves_are_off_by_default_and_run_valid_commands_with_few_righ
     assert (bool(options.empty_nodes), options.max_moves) == (True, 7)
     assert move_parser().parse_args(move).plan == options.output
     assert move_parser().parse_args(release).held_for == PACKING
+    assert [each["key"] for each in pod["tolerations"] if each.get("value") == PACKING] == list(MOVE_TAINT_KEYS)
+    variables = found["ValidatingAdmissionPolicy", "kube-system.berth.move-holds"]["spec"]["variables"]
+    assert yaml.safe_load(variables[0]["expression"]) == list(MOVE_TAINT_KEYS)
     rules = found["ClusterRole", "kube-system:berth:moves"]["rules"]
     assert [each["resources"] for each in rules if set(each["verbs"]) - {"get", "list"}] == [["pods/eviction"]]
     listed = {(each["apiGroups"][0], plural) for each in rules for plural in each["resources"]}

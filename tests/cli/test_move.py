@@ -16,8 +16,9 @@ from testkit.live.scattered_pods import ScatteredPods, serves
 from testkit.servers.client import NODES, ApiClient
 from testkit.servers.scheduler import SchedulerProcess
 
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.cli.main import main
-from berth.kube.errors import ForbiddenError, TooManyRequestsError, TransportError
+from berth.kube.errors import ForbiddenError, ServerError, TooManyRequestsError, TransportError
 from berth.kube.session import ApiSession
 from berth.simulated.sandbox.api_server import ServerOptions
 from berth.simulated.sandbox.nodes.hollow import Pace
@@ -189,8 +190,9 @@ def test_a_hold_that_was_left_blocks_other_runs_until_it_is_released(mover: Move
     mover.berth(0, "move", "--release", "--yes")
 
 
-def test_the_hold_of_a_faster_run_stays(mover: Mover) -> None:
-    mover.before["hold"] = lambda: mover.patch_node(0, taints=[a_taint("berth/held-for", "big")])
+@pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
+def test_the_hold_of_a_faster_run_stays(mover: Mover, key: str) -> None:
+    mover.before["hold"] = lambda: mover.patch_node(0, taints=[a_taint(key, "big")])
     mover.move(1)
     assert mover.writes == ["tolerate"]
     mover.move(0, "--release --yes")
@@ -290,9 +292,46 @@ def test_a_node_that_gets_another_pod_is_given_up(mover: Mover) -> None:
     assert mover.writes == ["hold", "release"]
 
 
-def test_a_release_can_be_limited_to_the_holds_of_packing(mover: Mover) -> None:
+def test_a_release_removes_both_keys_and_no_other(mover: Mover) -> None:
+    theirs = a_taint("status-taint.cluster-autoscaler.kubernetes.io/theirs", "big")
+    mover.patch_node(0, taints=[*(a_taint(key, "big") for key in MOVE_TAINT_KEYS), theirs])
+    mover.berth(0, "move", "--release", "--yes")
+    assert mover.api.get(f"{NODES}/{mover.name}-0")["spec"]["taints"] == [theirs]
+
+
+def test_a_pod_that_tolerates_the_earlier_key_gets_the_new_one_too(mover: Mover) -> None:
+    path = f"{mover.pods_path}/big"
+    tolerations = [*mover.api.get(path)["spec"].get("tolerations", ()), a_taint("berth/held-for", "big")]
+    mover.api.patch(path, {"spec": {"tolerations": tolerations}})
+    taints = []
+    node = f"{NODES}/{mover.plan['nodes'][0]}"
+    mover.after["hold"] = lambda: taints.extend(mover.api.get(node)["spec"]["taints"])
+    assert "big is bound" in mover.move(0)
+    assert taints == [a_taint("status-taint.cluster-autoscaler.kubernetes.io/berth-held-for", "big")]
+
+
+@pytest.mark.parametrize("name", ["try evict", "hold", "read deployments", "read pods", "evict"])
+def test_the_timeout_ends_retries_but_not_those_of_the_release(mover: Mover, name: str) -> None:
+    attempts = []
+
+    def fail_always() -> None:
+        attempts.append(name)
+        mover.before[name] = fail_always
+        raise ServerError(500, message="two budgets")
+
+    mover.after["tolerate"] = lambda: mover.before.update({name: fail_always})
+    if name != "hold":
+        mover.before["release"] = _failing(ServerError(500))
+    text = mover.move(1, "--yes --timeout=0")
+    del mover.before[name]
+    assert ("(--timeout)" in text, "two budgets" in text, "the hold is off" in text) == (True, True, True)
+    assert attempts == [name]
+
+
+@pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
+def test_a_release_can_be_limited_to_the_holds_of_packing(mover: Mover, key: str) -> None:
     for number, value in enumerate(("berth-packing", "big")):
-        mover.patch_node(number, taints=[a_taint("berth/held-for", value, "NoSchedule")])
+        mover.patch_node(number, taints=[a_taint(key, value)])
     mover.berth(0, "move", "--release", "--held-for=berth-packing", "--yes")
     assert mover.held() == [f"{mover.name}-1"]
     mover.berth(0, "move", "--release", "--yes")

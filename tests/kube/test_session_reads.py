@@ -45,6 +45,15 @@ async def test_a_command_retries(method, answers, requests, succeeds):
     assert len(server.seen) == requests
 
 
+async def test_a_limit_of_retries_leaves_the_first_attempt_and_ends_with_its_block():
+    async with FakeServer().running() as server, ApiSession(keeper_for(server.url), retries_reads=True) as session:
+        server.on("GET", "/x", status_answer(429, Retry_After="20"), status_answer(429), Answer())
+        with read_retries.retry_limit(5), pytest.raises(ApiError):
+            await session.request("GET", "/x")
+        assert len(server.seen) == 1
+        assert await session.request("GET", "/x") == b"{}"
+
+
 async def test_responses_in_gzip_are_unpacked():
     packed = Answer(chunks=[gzip.compress(b"{}")], headers={"Content-Encoding": "gzip"})
     broken = Answer(chunks=[b"this is not gzip"], headers={"Content-Encoding": "gzip"})

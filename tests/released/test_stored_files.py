@@ -18,7 +18,9 @@ from pathlib import Path
 import msgspec
 import pytest
 import zstandard
+from msgspec.structs import replace
 
+from berth.api.move_taints import MOVE_TAINT_KEY
 from berth.cli.main import main
 from berth.cli.simulate import simulate_parser
 from berth.cli.source_options import config_of_copy, read_sources
@@ -27,6 +29,7 @@ from berth.tools.explain.document import Explanation, Overview
 from berth.tools.explain.queues import Queues
 from berth.tools.mover.plan_run import works
 from berth.tools.records.segments import Segment
+from berth.tools.repairs.edits import with_toleration
 from berth.tools.repairs.moves.emptying import working_part
 from berth.tools.repairs.moves.move_plan import parse_plan
 from berth.tools.simulate.results import Simulation
@@ -112,7 +115,14 @@ def test_each_value_of_a_plan_is_read(name):
     plan = parse_plan((STORED / name).read_bytes(), name)
     assert not lost(json.loads((STORED / "plan.json").read_text()), plan)
     assert [(each.key, each.source, each.to) for each in plan.moves] == [("default/shop-2", "web-1", "web-3")]
-    assert (plan.hold.key, plan.hold.value) == ("berth/held-for", "indexer")
+    assert (plan.hold.key, plan.hold.value) == (MOVE_TAINT_KEY, "indexer")
+
+
+def test_a_plan_works_for_a_pod_that_tolerates_only_the_taint_of_its_release():
+    plan = parse_plan((STORED / "plan.yaml").read_bytes(), "plan.yaml")
+    world = world_of_dump()
+    world.put(with_toleration(world.get("Pod", "default", "indexer"), replace(plan.hold, key="berth/held-for")))
+    assert works(world, plan)
 
 
 @pytest.mark.parametrize("name", ["plan-empty.json", "plan-empty.yaml", "plan-room-for.json"])

@@ -1,12 +1,15 @@
 {{- define "berth.holdKey" -}}status-taint.cluster-autoscaler.kubernetes.io/berth-hold{{- end -}}
 
+{{/* The keys of the taint of berth move, as a JSON list. A killed run of an earlier release may have left the second. */}}
+{{- define "berth.moveKeys" -}}["status-taint.cluster-autoscaler.kubernetes.io/berth-held-for", "berth/held-for"]{{- end -}}
+
 {{/* Not empty if Berth may hold nodes. Values that an upgrade reuses may lack rbac.holds. */}}
 {{- define "berth.holds" -}}
 {{- if and .Values.rbac.create (eq .Values.mode "second") (ne (toString .Values.rbac.holds) "false") }}true{{ end -}}
 {{- end -}}
 
 {{/* The right of one account to set and remove holds. Takes root, name, account, verbs and annotations.
-For the holds of moves, key is that of their taint, and holder that of the annotation which goes with it. */}}
+keys lists the keys of the taints; the default is berth.holdKey alone. holder is the key of an annotation that goes with them. */}}
 {{- define "berth.rightToHold" -}}
 {{- $metadata := dict "labels" (include "berth.labels" .root | fromYaml) "name" (printf "%s:%s" (include "berth.clusterName" .root) .name) -}}
 {{- with .annotations }}{{ $_ := set $metadata "annotations" . }}{{ end -}}
@@ -29,8 +32,8 @@ spec:
     - name: from-berth
       expression: request.userInfo.username == "system:serviceaccount:{{ .root.Release.Namespace }}:{{ .account }}"
   variables:
-    - name: key
-      expression: '"{{ .key | default (include "berth.holdKey" .root) }}"'
+    - name: keys
+      expression: {{ .keys | default (list (include "berth.holdKey" .root)) | toJson | squote }}
     - name: new
       expression: dyn(object)
     - name: old
@@ -42,8 +45,8 @@ spec:
         [[variables.new, variables.old], [variables.old, variables.new]].all(pair,
         pair[0].metadata.all(k, k == "managedFields" || {{ if .holder }}k == "annotations" || {{ end }}(k in pair[1].metadata && pair[0].metadata[k] == pair[1].metadata[k])) &&
         pair[0].spec.all(k, k == "taints" || (k in pair[1].spec && pair[0].spec[k] == pair[1].spec[k]))) &&
-        variables.new.spec.?taints.orValue([]).filter(t, t.key != variables.key) ==
-        variables.old.spec.?taints.orValue([]).filter(t, t.key != variables.key)
+        variables.new.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys)) ==
+        variables.old.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys))
     {{- with .holder }}
     - message: Berth may change only the annotation of its holds
       reason: Forbidden
@@ -53,7 +56,7 @@ spec:
     {{- end }}
     - message: a hold must have the effect NoSchedule
       reason: Forbidden
-      expression: variables.new.spec.?taints.orValue([]).all(t, t.key != variables.key || t.effect == "NoSchedule")
+      expression: variables.new.spec.?taints.orValue([]).all(t, !(t.key in variables.keys) || t.effect == "NoSchedule")
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

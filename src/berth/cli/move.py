@@ -24,6 +24,7 @@ from berth.cli.source_options import (
     seconds,
 )
 from berth.kube.discovery import server_version
+from berth.kube.read_retries import retry_limit
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.explain.words import counted
@@ -56,7 +57,13 @@ def move_parser() -> ArgumentParser:
     add("plan", nargs="?", metavar="PLAN", help="a file, or - with --yes or --dry-run")
     add("-y", "--yes", action="store_true", help="do not ask")
     add("--dry-run", action="store_true", help="check plan and rights, print the requests, and change nothing")
-    add("--timeout", type=seconds, default=600.0, metavar="TIME", help="the limit of each wait; default: 10m")
+    add(
+        "--timeout",
+        type=seconds,
+        default=600.0,
+        metavar="TIME",
+        help="the limit of each wait and retry; default: 10m",
+    )
     add("--release", action="store_true", help="only take off the holds that a killed run has left: all, or PLAN's")
     add("--held-for", default="", metavar="VALUE", help="with --release: only the holds whose taint has this value")
     add_world_options(parser)
@@ -68,7 +75,8 @@ def _move(options: Namespace) -> int:
     if plan is None or options.release:
         asyncio.run(_release(options, plan))
         return 0
-    snapshot = require_complete(read_sources(options, [LIVE]))
+    with retry_limit(options.timeout):
+        snapshot = require_complete(read_sources(options, [LIVE]))
     world = SimulatedCluster(snapshot, config_of_copy(options, snapshot))
     try:
         if proven := _proven(world, plan):
@@ -138,8 +146,9 @@ def _is_left_by(plan: MovePlan | None, node: JsonObject) -> bool:
 
 async def _release(options: Namespace, plan: MovePlan | None) -> None:
     async with open_session(options) as session:
-        await server_version(session)  # without a cluster, this fails at once
-        client = MoveClient(session)
+        with retry_limit(options.timeout):
+            await server_version(session)  # without a cluster, this fails at once
+        client = MoveClient(session, options.timeout)
         nodes = [each for each in items(await client.get(NODES) or {}, "items") if _is_left_by(plan, each)]
         nodes = [each for each in nodes if options.held_for in ("", held_for(each))]
         for node in nodes:

@@ -12,12 +12,12 @@ from testkit.twins.event_twin import added_up
 
 from berth.api.holds import HOLD_KEY
 from berth.api.json_objects import JsonObject, replaced
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.core.framework.preemption.eligibility import FUTILE
 from berth.tools.explain.document import Explanation, Fact
 from berth.tools.explain.explanation import explain
 from berth.tools.explain.repair import Repair
 from berth.tools.explain.words import Viewer
-from berth.tools.repairs.moves.move_plan import HOLD_KEY as MOVE_KEY
 
 STRANGER = Viewer(lambda namespace: namespace == "default", sees_nodes=False)
 GROUP_FORMS = pytest.mark.parametrize("form", [BuiltInGroups(), CustomGroups()], ids=["built-in", "custom"])
@@ -75,10 +75,13 @@ FURTHER = {
     "n has the condition Ready=False, 'no network plugin'.": [NOT_READY, a_pod("stuck")],
     "The only node has room for it, but is held by Berth for a moment, so that two schedulers do not take the same "
     f"room, with the taint {HOLD_KEY}=berth.": [a_node("n", taints=[a_taint(HOLD_KEY, "berth")]), a_pod("stuck")],
-    f"The only node has room for it, but is held by berth move for another pod, with the taint {MOVE_KEY}=p.": [
-        a_node("n", taints=[a_taint(MOVE_KEY, "p")]),
-        a_pod("stuck"),
-    ],
+    **{
+        f"The only node has room for it, but is held by berth move for another pod, with the taint {key}=p.": [
+            a_node("n", taints=[a_taint(key, "p")]),
+            a_pod("stuck"),
+        ]
+        for key in MOVE_TAINT_KEYS
+    },
     "The only node has room for it, but is not set up yet, with the taint node.cilium.io/agent-not-ready.": [
         a_node("n", taints=[a_taint("node.cilium.io/agent-not-ready")]),
         a_pod("stuck"),

@@ -4,9 +4,16 @@ from typing import Final
 
 from berth.api.holds import HOLD_KEY
 from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.simulated.worlds.simulated_api_server import SimulatedApiServer
 
-PASSING_TAINTS: Final = ("node.kubernetes.io/", "ToBeDeletedByClusterAutoscaler", "DeletionCandidateOf", HOLD_KEY)
+PASSING_TAINTS: Final = (
+    "node.kubernetes.io/",
+    "ToBeDeletedByClusterAutoscaler",
+    "DeletionCandidateOf",
+    HOLD_KEY,
+    *MOVE_TAINT_KEYS,
+)
 
 
 def like_node(node: JsonObject, name: str) -> JsonObject:

@@ -4,11 +4,11 @@ from collections.abc import Collection, Container, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from berth.api.holds import HOLD_KEY
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.api.node import Node, Taint
 from berth.api.pod import Toleration
 from berth.tools.explain.words import quoted
 
-MOVE_HOLD_KEY: Final = "berth/held-for"
 HELD_BY_BERTH: Final = "held by Berth for a moment"
 
 
@@ -42,7 +42,7 @@ _BY_KEY: Final = {
     "node.cluster.x-k8s.io/uninitialized": _STARTING,
     "node.cloudprovider.kubernetes.io/shutdown": _DOWN,
     HOLD_KEY: _HELD,
-    MOVE_HOLD_KEY: _MOVING,
+    **dict.fromkeys(MOVE_TAINT_KEYS, _MOVING),
 }
 _CONDITIONS: Final = {
     "node.kubernetes.io/not-ready": "Ready",

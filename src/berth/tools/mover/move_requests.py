@@ -4,6 +4,7 @@ Each write has a precondition: the object's version, or the pod's UID. So it nev
 """
 
 import asyncio
+import math
 import time
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple, TypeVar
@@ -11,13 +12,16 @@ from typing import Final, NamedTuple, TypeVar
 import msgspec
 
 from berth.api.json_objects import JsonObject, section
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.api.node import Taint
 from berth.kube.errors import ConflictError, NotFoundError, ServerError, TooManyRequestsError, TransportError
+from berth.kube.read_retries import retry_limit, retry_time_left_s
 from berth.kube.session import Api
 from berth.kube.transport import JSON, MERGE_PATCH
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.explain.words import duration_text
 from berth.tools.repairs.edits import with_taint, with_toleration, without_taint
-from berth.tools.repairs.moves.move_plan import HOLD_KEY, PlannedPod
+from berth.tools.repairs.moves.move_plan import PlannedPod
 
 T = TypeVar("T")
 
@@ -27,6 +31,10 @@ TRANSIENT: Final = (TransportError, ServerError, TooManyRequestsError, ConflictE
 _PATIENCE_S: Final = 60.0  # long enough for an API server to restart
 _SHORTEST_PAUSE_S: Final = 0.1  # so that a quick change is seen at once
 _LONGEST_PAUSE_S: Final = 2.0  # so that a long wait puts little load on the API server
+
+
+class StoppedError(InputError):
+    """The run has ended early, after a signal or a timeout."""
 
 
 class MoveRequest(NamedTuple):
@@ -60,7 +68,9 @@ def holding(node: JsonObject, hold: Taint, holder: str) -> MoveRequest:
 
 
 def releasing(node: JsonObject) -> MoveRequest:
-    return _node_patch(without_taint(node, Taint(key=HOLD_KEY)), None)
+    for key in MOVE_TAINT_KEYS:
+        node = without_taint(node, Taint(key=key))
+    return _node_patch(node, None)
 
 
 def _node_patch(node: JsonObject, holder: str | None) -> MoveRequest:
@@ -77,30 +87,47 @@ def evicting(pod: PlannedPod) -> MoveRequest:
 
 
 async def pause(waited_s: float) -> None:
-    await asyncio.sleep(min(max(waited_s / 4, _SHORTEST_PAUSE_S), _LONGEST_PAUSE_S))
+    """Sleep between two attempts, but not beyond the limit of retries."""
+    await asyncio.sleep(min(max(waited_s / 4, _SHORTEST_PAUSE_S), _LONGEST_PAUSE_S, retry_time_left_s()))
 
 
-async def patiently(call: Callable[[], Awaitable[T]]) -> T:
-    """Repeat *call* after transient errors, for a minute."""
+def timed_out(timeout_s: float, obstacle: object) -> StoppedError:
+    return StoppedError(f"gave up after {duration_text(timeout_s)} (--timeout): {obstacle}")
+
+
+async def patiently(call: Callable[[], Awaitable[T]], timeout_s: float = math.inf) -> T:
+    """Repeat *call* after transient errors, for a minute. Then raise its error.
+
+    Raises:
+        StoppedError: the user's *timeout_s* is shorter, and has passed, here or in the wait that this is part of.
+    """
     start_s = time.monotonic()
-    while True:
-        try:
-            return await call()
-        except TRANSIENT:
-            if time.monotonic() - start_s > _PATIENCE_S:
-                raise
-        await pause(time.monotonic() - start_s)
+    with retry_limit(min(timeout_s, retry_time_left_s(), _PATIENCE_S)):
+        while True:
+            try:
+                return await call()
+            except TRANSIENT as error:
+                if retry_time_left_s() <= 0:
+                    if timeout_s <= _PATIENCE_S:
+                        raise timed_out(timeout_s, error) from error
+                    raise
+            await pause(time.monotonic() - start_s)
 
 
 class MoveClient:
-    """Reads objects and sends the writes of `berth move`. Its methods raise `KubeError`."""
+    """Reads objects and sends the writes of `berth move`. Its methods raise `KubeError` and `InputError`.
 
-    def __init__(self, api: Api) -> None:
+    *timeout_s* limits retries, as in `patiently`.
+    """
+
+    def __init__(self, api: Api, timeout_s: float = math.inf) -> None:
         self._api = api
+        self._timeout_s = timeout_s
 
     async def get(self, path: str) -> JsonObject | None:
         try:
-            return msgspec.json.decode(await patiently(lambda: self._api.request("GET", path)), type=JsonObject)
+            body = await patiently(lambda: self._api.request("GET", path), self._timeout_s)
+            return msgspec.json.decode(body, type=JsonObject)
         except NotFoundError:
             return None
         except msgspec.MsgspecError as error:
@@ -122,7 +149,7 @@ class MoveClient:
                 await self.send(request, dry_run=dry_run)
             return request
 
-        return await patiently(attempt)
+        return await patiently(attempt, self._timeout_s)
 
     async def release(self, name: str, holder: str) -> None:
         """Take the hold off a node, unless it has another holder."""

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, rfc3339, section
 from berth.api.pod import Pod
 from berth.kube.errors import NotFoundError, TooManyRequestsError
+from berth.kube.read_retries import retry_limit, retry_time_left_s
 from berth.kube.session import Api
 from berth.simulated.controllers.pods import is_active, is_ready
 from berth.simulated.controllers.state import controller_of
@@ -30,6 +31,7 @@ from berth.tools.mover.move_requests import (
     TRANSIENT,
     MoveClient,
     MoveRequest,
+    StoppedError,
     evicting,
     holder_of,
     patiently,
@@ -53,10 +55,6 @@ from berth.tools.sources.live import read_live
 _MAX_UNPLACED_S: Final = 60.0  # a replacement that lacks a node for so long may need the held one
 
 
-class StoppedError(InputError):
-    """The run has ended early, after a signal or a timeout."""
-
-
 def require_complete(snapshot: Snapshot) -> Snapshot:
     if snapshot.notes:
         raise InputError(f"a plan cannot be proven on a part of the cluster: {' '.join(snapshot.notes)}")
@@ -77,7 +75,7 @@ class PlanRun:
         self, api: Api, plan: MovePlan, world: SimulatedCluster, timeout_s: float, say: Callable[[str], None]
     ) -> None:
         self._api = api
-        self._client = MoveClient(api)
+        self._client = MoveClient(api, timeout_s)
         self._plan = plan
         self._timeout_s = timeout_s
         self._say = say
@@ -114,7 +112,8 @@ class PlanRun:
             for pod in plan.pods:
                 self._say(f"{pod.key} is bound to {await self._node_of(pod)}")
         finally:
-            releases = (self._client.release(name, self._holder) for name in self._held)
+            client = MoveClient(self._api)  # without the timeout, which may be the reason for this end
+            releases = (client.release(name, self._holder) for name in self._held)
             errors = await asyncio.gather(*releases, return_exceptions=True)
             self.left_held = {name: error for name, error in zip(self._held, errors, strict=True) if error}
             if released := [name for name in self._held if name not in self.left_held]:
@@ -151,7 +150,7 @@ class PlanRun:
         return node is not None and held_for(node) == self._plan.hold.value and holder_of(node) == self._holder
 
     async def _read(self) -> SimulatedCluster:
-        snapshot = require_complete(await patiently(lambda: read_live(self._api, self._kinds)))
+        snapshot = require_complete(await patiently(lambda: read_live(self._api, self._kinds), self._timeout_s))
         world = SimulatedCluster(snapshot, self._effective)
         for name in self._plan.nodes:
             node = world.get("Node", "", name)
@@ -233,7 +232,7 @@ class PlanRun:
             return ""
 
         for move in moves if self._plan.copies or self._plan.empties or await self._unbound() else ():
-            if refusal := await patiently(partial(ask, move)):
+            if refusal := await patiently(partial(ask, move), self._timeout_s):
                 return refusal
         return ""
 
@@ -250,13 +249,14 @@ class PlanRun:
         start_s = time.monotonic()
         said = ""
         self._check_stop()
-        while obstacle := await find_obstacle():
-            if (waited_s := time.monotonic() - start_s) > self._timeout_s:
-                raise StoppedError(f"gave up after {duration_text(self._timeout_s)} (--timeout): {obstacle}")
-            if obstacle != said:
-                self._say(f"  waiting: {(said := obstacle)}")
-            await move_requests.pause(waited_s)
-            self._check_stop()
+        with retry_limit(self._timeout_s):
+            while obstacle := await find_obstacle():
+                if retry_time_left_s() <= 0:
+                    raise move_requests.timed_out(self._timeout_s, obstacle)
+                if obstacle != said:
+                    self._say(f"  waiting: {(said := obstacle)}")
+                await move_requests.pause(time.monotonic() - start_s)
+                self._check_stop()
 
     def _check_stop(self) -> None:
         if self.must_stop:

@@ -10,12 +10,13 @@ from testkit.live.pod_groups import COSCHEDULING_PROFILE, GROUP_LABEL, BuiltInGr
 from testkit.worlds import a_budget, a_workload, ended, six_nodes
 
 from berth.api.json_objects import JsonObject, merge_patch
+from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.testing import an_object
 from berth.tools.repairs.edits import with_spec
 from berth.tools.repairs.moves import every_draft, room_search
 from berth.tools.repairs.moves.clearings import SMALL_CLUSTER
-from berth.tools.repairs.moves.move_plan import HOLD_KEY, MovePlan
+from berth.tools.repairs.moves.move_plan import MovePlan
 from berth.tools.repairs.moves.room_search import RoomSearch
 
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict"
@@ -151,8 +152,9 @@ def test_no_pod_moves_for_a_gang_that_preempts_anyway() -> None:
     assert _moves(world) == []
 
 
-def test_a_held_node_is_left_alone() -> None:
-    held = a_node("a", taints=[a_taint(HOLD_KEY, "x")])
+@pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
+def test_a_held_node_is_left_alone(key: str) -> None:
+    held = a_node("a", taints=[a_taint(key, "x")])
     big = a_pod("big", cpu="4", tolerations=[{"operator": "Exists"}])
     assert _moves(ended(held, TWO_NODES[1], _running("w", "a"), big)) is None
 

@@ -10,6 +10,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, section
+from berth.api.move_taints import MOVE_TAINT_KEY, MOVE_TAINT_KEYS
 from berth.api.node import Taint
 from berth.api.pod import Toleration
 from berth.api.quantity import QuantityError, parse_quantity
@@ -18,7 +19,6 @@ from berth.api.selectors import label_key_fault
 from berth.api.tolerations import NO_SCHEDULE, tolerates_all
 from berth.simulated.worlds.snapshot import InputError
 
-HOLD_KEY: Final = "berth/held-for"
 MAX_PODS: Final = 1000  # in one plan; each is simulated before the first move
 MAX_MOVES: Final = 1000  # that a search may plan; the rest of a plan is simulated before each move
 PACKING: Final = "berth-packing"  # the value of the hold, if a plan names no pod
@@ -76,7 +76,7 @@ class MovePlan(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     @property
     def hold(self) -> Taint:
         value = self.pods[0].name[-_MAX_TAINT_VALUE:].lstrip("-.") if self.pods else PACKING
-        return Taint(key=HOLD_KEY, value=value, effect=NO_SCHEDULE)
+        return Taint(key=MOVE_TAINT_KEY, value=value, effect=NO_SCHEDULE)
 
     @property
     def empties(self) -> bool:
@@ -108,7 +108,7 @@ def check_requests(requests: Mapping[str, str], place: str) -> None:
 def held_for(node: JsonObject) -> str | None:
     """Return the value of the taint by which a plan holds this node, or None if the node is not held."""
     taints = items(section(node, "spec"), "taints")
-    return next((each.get("value", "") for each in taints if each["key"] == HOLD_KEY), None)
+    return next((each.get("value", "") for each in taints if each["key"] in MOVE_TAINT_KEYS), None)
 
 
 def tolerates(pod: JsonObject, hold: Taint) -> bool:

@@ -1,0 +1,13 @@
+"""A copy of a node keeps only its lasting taints."""
+
+import pytest
+from testkit.live.manifests import a_node, a_taint
+
+from berth.api.move_taints import MOVE_TAINT_KEYS
+from berth.simulated.worlds.node_copies import like_node
+
+
+@pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
+def test_a_copy_is_not_held_for_a_move(key):
+    node = a_node("old", taints=[a_taint(key, "big"), a_taint("pool", "gpu")])
+    assert like_node(node, "new")["spec"]["taints"] == [a_taint("pool", "gpu")]
