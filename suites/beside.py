@@ -1,13 +1,16 @@
-"""Berth beside kube-scheduler on full nodes: `make beside`. Fails if a kubelet refuses a pod outside of a burst."""
+"""Berth beside kube-scheduler on full nodes: `make beside`. Fails if room is given twice outside of a burst."""
 
 import argparse
+import statistics
 import sys
 import tempfile
+import time
 from contextlib import contextmanager
 from pathlib import Path
 
 from e2e.controlplane import build
 from testkit.live import shared_nodes
+from testkit.live.manifests import a_pod
 from testkit.live.pod_groups import CustomGroups, install_crd
 from testkit.live.priorities import create_priority_classes
 from testkit.live.scene import Scene
@@ -20,8 +23,13 @@ from testkit.servers.controlplane import ControlPlane
 def a_round(scene):
     with Kubelets(scene.api) as kubelets:
         yield kubelets
+    clear(scene)
+
+
+def clear(scene):
     scene.api.wipe()
     scene.api.wipe([CustomGroups.path])
+    scene.until("no placeholder is left", lambda: not shared_nodes.kept_nodes(scene.api))
 
 
 def play(scene, rounds):
@@ -42,7 +50,29 @@ def play(scene, rounds):
         with a_round(scene) as kubelets:
             count = shared_nodes.burst(scene, kubelets, 50)
         print(f"a burst that fills 90 %: {len(kubelets.refused)} of {count} refused", flush=True)
+    with a_round(scene) as kubelets:
+        median_s = statistics.median(shared_nodes.beside_devices(scene, kubelets, 60))
+    print(f"plain pods beside pods that wait for a device: bound after a median of {median_s:.3f} s", flush=True)
+    shared_nodes.slow_victims(scene, 70)
+    with Kubelets(scene.api, stop_s=0) as kubelets:
+        delay_s = shared_nodes.seconds_to_bind(scene, kubelets, a_pod("foreign", cpu="3"))
+    print(f"a slow victim on each of 70 nodes: a foreign pod is bound after {delay_s:.2f} s", flush=True)
+    clear(scene)
     return refused
+
+
+def is_kept_after_restart(scene, assets):
+    """Start kube-scheduler while room is kept, and let a foreign pod try to take it after 15 seconds."""
+    shared_nodes.room_kept_by_placeholder(scene)
+    with shared_nodes.kube_scheduler(scene, assets):
+        scene.create(a_pod("probe", cpu="99"))
+        scene.unschedulable("probe", "0/")
+        time.sleep(15)
+        scene.create(a_pod("rival", cpu="1"))
+        scene.until("the rival is tried", lambda: scene.pod("rival")["status"].get("conditions"))
+        is_kept = "rival" in scene.pending()
+    print(f"15 s after a start of kube-scheduler, the room is {'kept' if is_kept else 'lost'}")
+    return is_kept
 
 
 def main():
@@ -55,10 +85,12 @@ def main():
         scene = Scene(RealCluster(plane), Path(folder))
         install_crd(scene.api)
         create_priority_classes(scene)
+        shared_nodes.create_namespace(scene)
         try:
             scene.start_scheduler(config=shared_nodes.CONFIG).wait_synced()
             with shared_nodes.kube_scheduler(scene, assets):
-                return int(play(scene, options.rounds) > 0)
+                refused = play(scene, options.rounds)
+            return int(not is_kept_after_restart(scene, assets) or refused > 0)
         finally:
             scene.close()
 

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from testkit.drivers.core_driver import CoreDriver, parts_of
 from testkit.fakes.plugins import Filter
 
-from berth.api.holds import HOLD_KEY
 from berth.api.meta import PodKey
 from berth.api.node import Node
 from berth.api.pod import Pod
@@ -41,7 +40,6 @@ from berth.core.scheduling.instructions import (
     Instruction,
     PatchPodStatus,
     RecordEvent,
-    SetHold,
     Write,
     WriteRequest,
 )
@@ -229,7 +227,7 @@ class DrivenCluster(CoreDriver):
     # -- the API server -------------------------------------------------------------------------------------------
 
     def apply(self, write: Write) -> Answered:
-        """Apply writes of pods and holds. Writes of other objects succeed without an effect."""
+        """Apply writes of pods. Writes of other objects succeed without an effect."""
         match write.request:
             case BindPod(pod) | DeletePod(pod) | PatchPodStatus(pod) if pod.key not in self.listed:
                 return Answered(write.id, WriteResult.GONE)
@@ -244,9 +242,6 @@ class DrivenCluster(CoreDriver):
                 if nominated is not None:
                     status = replace(status, nominated_node_name=nominated)
                 self.update(replace(self.listed[pod.key], status=status))
-            case SetHold(node, hold):
-                others = tuple(taint for taint in node.spec.taints if taint.key != HOLD_KEY)
-                self.set_node(replace(node, spec=replace(node.spec, taints=(*others, hold) if hold else others)))
         return Answered(write.id)
 
     def open_bindings(self) -> dict[int, BindPod]:

@@ -16,14 +16,15 @@ from contextlib import contextmanager
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, devices
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.matching import quantity
 from testkit.live.pod_groups import CustomGroups
 from testkit.live.scene import ALONE, FAST
-from testkit.servers.client import NODES, PODS
+from testkit.servers.client import PODS
 from testkit.servers.scheduler import SchedulerProcess
 
-from berth.api.holds import HOLD_KEY
+from berth.api.placeholders import DEFAULT_NAMESPACE
 
 OURS = "berth"
 THEIRS = "default-scheduler"
@@ -32,6 +33,7 @@ COSCHEDULING = {
     "queueSort": {"disabled": [{"name": "Coscheduling"}]},
 }
 CONFIG = {**ALONE, "profiles": [{"schedulerName": OURS, "plugins": COSCHEDULING}]}
+PLACEHOLDERS = f"/api/v1/namespaces/{DEFAULT_NAMESPACE}/pods"
 SLOTS = 4  # CPUs of a node
 _OWNER = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "filler", "uid": "filler", "controller": True}
 
@@ -126,9 +128,9 @@ def a_filler(name, **spec):
     return pod
 
 
-def held_nodes(api):
-    nodes = api.items(NODES)
-    return [it["metadata"]["name"] for it in nodes if any(t["key"] == HOLD_KEY for t in it["spec"].get("taints", ()))]
+def kept_nodes(api):
+    """Return the nominated node of each placeholder."""
+    return sorted(it["status"].get("nominatedNodeName", "") for it in api.items(PLACEHOLDERS))
 
 
 def fill(scene, kubelets, num_nodes):
@@ -198,3 +200,49 @@ def burst(scene, kubelets, num_nodes):
         list(pool.map(scene.api.create, pods))
     scene.until("all pods are bound", lambda: len(kubelets.running) + len(kubelets.refused) == count)
     return count
+
+
+def create_namespace(scene):
+    """Create the namespace for placeholders as the chart does, for a scheduler that runs without the manifests."""
+    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+    metadata = {"name": DEFAULT_NAMESPACE, "labels": labels}
+    if DEFAULT_NAMESPACE not in {each["metadata"]["name"] for each in scene.api.items("/api/v1/namespaces")}:
+        scene.create({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+
+
+def seconds_to_bind(scene, kubelets, pod):
+    name = pod["metadata"]["name"]
+    start_s = time.monotonic()
+    scene.create(pod)
+    return scene.until(f"{name} is bound", lambda: kubelets.admitted_s.get(name)) - start_s
+
+
+def slow_victims(scene, num_nodes):
+    """Let a tiny preemptor wait on each empty node for a victim that has its host port and never ends."""
+    for i in range(num_nodes):
+        victim = a_filler(f"slow-{i}", nodeName=f"node-{i}", host_port=80, terminationGracePeriodSeconds=86_400)
+        victim["spec"]["containers"][0]["resources"]["requests"]["cpu"] = "1m"
+        scene.create(a_node(f"node-{i}", cpu=str(SLOTS)), victim)
+    fields = {"cpu": "1m", "host_port": 80, "schedulerName": OURS, "priorityClassName": "test-high"}
+    scene.create(*(a_pod(f"tiny-{i}", **fields) for i in range(num_nodes)))
+    scene.until("room is kept on all nodes", lambda: len(set(kept_nodes(scene.api)) - {""}) == num_nodes)
+
+
+def beside_devices(scene, kubelets, num_pods):
+    """Create plain pods while large foreign ones wait for a device. Returns the seconds until each was bound."""
+    scene.create(*(a_node(f"node-{i}", cpu=str(SLOTS)) for i in range(5)))
+    seconds = []
+    with devices(scene, a_device_class("gpu")):
+        for i in range(num_pods):
+            if i % 20 == 0:
+                fields = {"cpu": str(SLOTS - 1), "tolerations": [{"operator": "Exists"}]}
+                scene.create(a_device_claim(f"gpu-{i}"), a_pod_with(f"gpu-{i}", f"gpu-{i}", **fields))
+            seconds.append(seconds_to_bind(scene, kubelets, a_pod(f"plain-{i}", cpu="2", schedulerName=OURS)))
+            scene.delete_pod(f"plain-{i}")
+    return seconds
+
+
+def room_kept_by_placeholder(scene):
+    """Let a preemptor wait for a slow victim on a node whose other room a foreign pod could take."""
+    scene.create(a_node("node", cpu=str(SLOTS)), a_filler("victim", nodeName="node"), a_large_pod())
+    scene.until("room is kept", lambda: kept_nodes(scene.api) == ["node"])

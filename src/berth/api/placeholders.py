@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from berth.api.meta import ApiStruct, ObjectMeta
 from berth.api.pod import Pod
-from berth.api.requests import CPU, MEMORY
+from berth.api.requests import CPU, MEMORY, amount, pod_requests
 
 DEFAULT_NAMESPACE: Final = "berth-placeholders"
 PLACEHOLDER: Final = "berth.dev/placeholder"  # the name of its gate, and the key of its label
@@ -74,7 +74,7 @@ def placeholder_for(
         scheduler_name: the other scheduler.
     """
     amounts = {CPU: 0, MEMORY: 0, **requests}  # a LimitRange would fill in what is not named
-    quantities = {name: f"{amount}m" if name == CPU else str(amount) for name, amount in amounts.items()}
+    quantities = {name: f"{count}m" if name == CPU else str(count) for name, count in amounts.items()}
     container = {
         "name": "placeholder",
         "image": pod.spec.containers[0].image,  # policies on registries have admitted it before
@@ -102,3 +102,15 @@ def placeholder_for(
         "containers": [container],
     }
     return NewPlaceholder(metadata=metadata, spec=spec)
+
+
+def changes_by_admission(placeholder: Pod, pod: Pod, requests: Mapping[str, int], scheduler_name: str) -> str:
+    """Name the fields in which a created *placeholder* does not mirror *pod*. The text is empty if there are none."""
+    amounts = {name: amount(name, nano) for name, nano in pod_requests(placeholder).items() if nano}
+    is_right = {
+        "scheduling gate": is_placeholder(placeholder),
+        "scheduler name": placeholder.spec.scheduler_name == scheduler_name,
+        "priority": placeholder.priority == pod.priority,
+        "requests": amounts == {name: count for name, count in requests.items() if count},
+    }
+    return " and ".join(field for field, is_so in is_right.items() if not is_so)

@@ -18,7 +18,6 @@ from berth.core.scheduling.instructions import (
     DeletePod,
     PatchObject,
     PatchPodStatus,
-    SetHold,
     Write,
 )
 from berth.kube.transport import MERGE_PATCH
@@ -133,8 +132,6 @@ class ObjectStore:
                 self.delete(key_of(request.pod))
             case PatchPodStatus():
                 self._patch_status(request)
-            case SetHold():
-                raise TypeError("a test's cluster has no other scheduler to hold a node against")
             case _:
                 meta = request.object.metadata if isinstance(request, CreateObject) else request.metadata
                 key = ObjectKey(request.kind.group_version, request.kind.plural, meta.namespace, meta.name)

@@ -33,12 +33,14 @@ class SchedulerSettings(msgspec.Struct, frozen=True, kw_only=True):
         max_in_unschedulable_s: after this time, an unschedulable pod is retried without an event.
         victim_patience_s: if a victim exceeds its grace period by this time, the preemptor is tried elsewhere.
         shares_nodes: True in a live cluster, where other schedulers may bind pods at the same time.
+        placeholder_namespace: the namespace for placeholders. If it is empty, there are none.
     """
 
     seed: int = 0
     max_in_unschedulable_s: float = 300.0
     victim_patience_s: float = 60.0
     shares_nodes: bool = False
+    placeholder_namespace: str = ""
 
 
 class Parts(msgspec.Struct, frozen=True):

@@ -179,8 +179,10 @@ class Bindings:
 
     async def wait(self, placement: AssumedPod) -> Status:
         """Wait for the Permit plugins, and then for other schedulers that may want the same room."""
-        if placement.permit.waits and not (status := await self._wait_on_permit(placement)).ok:
-            return status
+        if placement.permit.waits:
+            status = await self._wait_on_permit(placement)
+            if not status.ok or not (status := self.others.judge_again(placement.info, placement.profile)).ok:
+                return status
         if not self.others:
             return SUCCESS
         return await self._cancellable(placement, self.others.binding_wait.wait(placement.info, placement.profile))

@@ -36,7 +36,7 @@ class Tick(msgspec.Struct, frozen=True):
 class Stopping(msgspec.Struct, frozen=True):
     """The process ends soon.
 
-    No group may begin to bind its members, because it might not finish. Berth takes its taints off the nodes.
+    No group may begin to bind its members, because it might not finish. Berth removes its placeholders.
     """
 
 

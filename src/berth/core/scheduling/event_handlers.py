@@ -78,9 +78,11 @@ class EventHandlers:
     def _pod_updated(self, new: Pod) -> None:
         if new.spec.scheduling_gates and is_placeholder(new):
             self._cluster.placeholders[new.key] = new
+            self._others.placeholders.updated(new)
             return
-        if self._cluster.placeholders:
-            self._cluster.placeholders.pop(new.key, None)  # it has lost its gate
+        if self._cluster.placeholders and new.key in self._cluster.placeholders:  # it has lost its gate
+            del self._cluster.placeholders[new.key]
+            self._others.placeholders.updated(new)
         old = self._cluster.newest(new)
         if new.metadata.deletion_timestamp is not None:
             self._cluster.preemptions.pod_terminates(new.uid)
@@ -122,12 +124,12 @@ class EventHandlers:
 
     def _foreign_pod_updated(self, old: Pod | None, new: Pod) -> None:
         """Follow a pending pod of another scheduler. The pod may be nominated, or want the same room as one of ours."""
-        self._others.pod_waits(new)
         before = self._cluster.nominations.node_of(new.uid) or ""
         if before != new.status.nominated_node_name:
             self._cluster.nominations.add(self._cluster.info(new))
             if before and old is not None:
                 self._nomination_ended(old)
+        self._others.pod_waits(new)
 
     def _pod_bound(self, pending: Pod | None, new: Pod) -> None:
         start_s = self._now()
@@ -156,6 +158,8 @@ class EventHandlers:
             self._cluster.update_pod(new)
         except QuantityError as fault:
             _LOG.error("pod %s changed on node %s: %s", new.key, new.spec.node_name, fault)
+        if new.metadata.deletion_timestamp != old.metadata.deletion_timestamp:
+            self._others.pod_terminates(new)
         if self._follows_resizes and (is_resize_deferred(old) or is_resize_deferred(new)):
             follow_resize(self._parts, new)
         spent_s = self._now() - start_s
@@ -163,13 +167,18 @@ class EventHandlers:
             wake_pods(self._parts, event, old, new, spent_s=spent_s)
 
     def _pod_deleted(self, pod: Pod) -> None:
-        if self._cluster.placeholders and self._cluster.placeholders.pop(pod.key, None):
+        if self._cluster.placeholders and pod.key in self._cluster.placeholders:
+            del self._cluster.placeholders[pod.key]
+            self._others.pod_deleted(pod)
+            self._others.room_freed(pod.status.nominated_node_name)
             return
         start_s = self._now()
         self._cluster.preemptions.pod_terminates(pod.uid)
         known = self._cluster.newest(pod) or pod
         if known.spec.node_name:
             eventhandlers.pod_deleted(pod, has_node=True)
+            if self._others and (placed := self._cluster.placed(pod.uid)):
+                self._others.room_freed(placed.node_name, placed.info)
             try:
                 self._cluster.remove_pod(pod)
             except CacheError as fault:
@@ -208,6 +217,7 @@ class EventHandlers:
 
     def _nomination_ended(self, pod: Pod) -> None:
         """Wake the pods against which the nomination of *pod* has held."""
+        self._others.room_freed(pod.status.nominated_node_name)
         holds = self._cluster.preemptions.policy.nomination_holds
         wake_pods(self._parts, ASSIGNED_POD_DELETE, pod, None, lambda other: holds(pod, other.pod))
 
@@ -223,7 +233,7 @@ class EventHandlers:
         except QuantityError as fault:
             _LOG.error("node %s: status.allocatable: %s; its last good state stands", name, fault)
             return
-        self._others.node_updated(new)
+        self._others.room_freed(name)
         spent_s = self._now() - start_s
         if old is not None:
             for event in detect_node_changes(old, new, self._parts.features.gates):

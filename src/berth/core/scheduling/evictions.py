@@ -1,9 +1,9 @@
 """Evicts the victims of preemptions, and gives up nominations that cannot come true.
 
 Each preemption is a task. It writes `nominatedNodeName` before it deletes victims, so that no other Berth takes the
-room. Beside other schedulers, it also holds the node. If a victim is not bound yet, its binding is cancelled. Otherwise
-the victim gets a DisruptionTarget condition and is deleted. If a deletion fails, the preemptor is retried after a
-backoff.
+room. Beside other schedulers, it also waits for a placeholder. If a victim is not bound yet, its binding is cancelled.
+Otherwise the victim gets a DisruptionTarget condition and is deleted. If a deletion fails, the preemptor is retried
+after a backoff.
 
 If the gate SchedulerAsyncPreemption is off, the victims are deleted first, and the attempt is reported with the result.
 Other pods are scheduled meanwhile.

@@ -5,7 +5,6 @@ from typing import Any
 import msgspec
 
 from berth.api.meta import Condition, ObjectMeta, ObjectReference
-from berth.api.node import Node, Taint
 from berth.api.pod import Pod
 from berth.core.cluster.objects import Kind
 from berth.core.framework.user_calls import BackgroundCall
@@ -47,7 +46,7 @@ class DeletePod(msgspec.Struct, frozen=True):
 
 
 class CreateObject(msgspec.Struct, frozen=True):
-    """Create an object for a plugin."""
+    """Create an object."""
 
     kind: Kind[Any]
     object: Any
@@ -65,24 +64,14 @@ class PatchObject(msgspec.Struct, frozen=True):
 
 
 class DeleteObject(msgspec.Struct, frozen=True):
-    """Delete the object with this uid for a plugin."""
+    """Delete the object with this uid."""
 
     kind: Kind[Any]
     metadata: ObjectMeta
 
 
-class SetHold(msgspec.Struct, frozen=True):
-    """Put the taint *hold* on this version of a node, or remove the taint if *hold* is None.
-
-    The answer `REFUSED` means that Berth lacks the right.
-    """
-
-    node: Node
-    hold: Taint | None
-
-
 ObjectRequest = CreateObject | PatchObject | DeleteObject
-WriteRequest = BindPod | PatchPodStatus | DeletePod | SetHold | ObjectRequest
+WriteRequest = BindPod | PatchPodStatus | DeletePod | ObjectRequest
 
 
 class Write(msgspec.Struct, frozen=True):

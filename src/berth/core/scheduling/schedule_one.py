@@ -204,8 +204,8 @@ class Attempts:
         if entry.pod.spec.node_name:  # a resize does not count as an attempt to find a node
             self._observer.resize_checked(self._observer.stopwatch() - attempt.start_s)
             return
-        if not is_evicting and failure.fit_error is not None and failure.fit_error.nodes is not None:
-            self._bindings.others.passed_over.found_no_node(entry, failure.fit_error.nodes)
+        if not (is_evicting or failure.nominated_node_name):
+            self._bindings.others.attempt_failed(entry)
         duration_s = self._observer.stopwatch() - attempt.start_s
         self._observer.algorithm_finished(duration_s)
         self._observer.attempt_finished(failure.result, entry.profile, duration_s)
@@ -222,6 +222,8 @@ class Attempts:
         if not (decision.status.ok or has_new_victims):
             search_s = self._observer.stopwatch() - attempt.run_start_s
             self._queue.hold(entry, self._budgets.charge_failure(attempt.namespace, search_s))
+        if not decision.status.ok and decision.nominations is None:
+            self._bindings.others.attempt_failed(entry)
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
         self._queue.wake_for_room(entry)
 

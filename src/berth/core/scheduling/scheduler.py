@@ -72,6 +72,7 @@ class SchedulerCounts(msgspec.Struct, frozen=True):
     members: Mapping[str, int] = {}  # the pods that wait with their group; `queue` lacks them
     groups: Mapping[str, int] = {}
     resizes: Mapping[str, int] = {}  # the bound pods that wait for a resize; `queue` lacks them
+    placeholders: Mapping[str, int] = {}
 
 
 class Scheduler:
@@ -225,9 +226,9 @@ class Scheduler:
         return self._commits.is_sending
 
     @property
-    def holds_nodes(self) -> bool:
-        """True if the end of the process would leave a taint on a node."""
-        return self._others.holds.must_be_released
+    def has_placeholders(self) -> bool:
+        """True if the end of the process would leave a placeholder behind."""
+        return self._others.placeholders.must_be_removed
 
     @property
     def is_reconfiguring(self) -> bool:
@@ -277,9 +278,9 @@ class Scheduler:
         }
         queue = self._parts.queue
         members, groups = queue.group_counts()
-        return SchedulerCounts(
-            queue.counts(), self._parts.cluster.counts(), running, members, groups, queue.resize_counts()
-        )
+        cache = self._parts.cluster.counts()
+        placeholders = self._others.placeholders.counts()
+        return SchedulerCounts(queue.counts(), cache, running, members, groups, queue.resize_counts(), placeholders)
 
     def questions(self) -> Questions:
         """Return a view that reads the state and tries pods. It has caches, so keep it for a series of questions."""

@@ -89,6 +89,11 @@ class SchedulerFamilies:
         self.cache_size = registry.gauge(
             "scheduler_cache_size", "Nodes, pods and assumed pods in the scheduler's cache.", ("type",)
         )
+        self.placeholders = registry.gauge(
+            "berth_placeholders",
+            "Placeholders that keep room against another scheduler, by reason: preempting, contested or passed_over.",
+            ("reason",),
+        )
 
     def _attempts(self, registry: MetricRegistry, versioned: VersionedRegistry) -> None:
         self.attempts = registry.counter(
@@ -344,6 +349,7 @@ class SchedulerMetrics(Observer):
         queues = {**counts.queue, **counts.members}
         _set_all(self._queue.pending, {it: counts.queue.get(it, 0) + counts.members.get(it, 0) for it in queues})
         _set_all(self._cycle.cache_size, counts.cache)
+        _set_all(self._cycle.placeholders, counts.placeholders)
         _set_all(self._cycle.work, counts.running)
         for queue in ("active", "backoff", "unschedulable", "gated"):
             self._queue.queued_entities[queue, "pod", _PLACEMENT].set(counts.queue.get(queue, 0))

@@ -9,9 +9,8 @@ from urllib.parse import quote
 
 import msgspec
 
-from berth.api.holds import hold_patch
 from berth.api.meta import ObjectReference, PodKey
-from berth.core.cluster.kinds import NODE, POD
+from berth.core.cluster.kinds import POD
 from berth.core.cluster.objects import Kind
 from berth.core.log_lines import schedule_one
 from berth.core.scheduling.core_events import Answered, WriteResult
@@ -23,15 +22,14 @@ from berth.core.scheduling.instructions import (
     PatchObject,
     PatchPodStatus,
     RecordEvent,
-    SetHold,
     Write,
 )
 from berth.kube.dispatcher import Dispatcher, PatchOutcome, PatchResult
-from berth.kube.errors import ApiError, ConflictError, ForbiddenError, KubeError, NotFoundError, TooManyRequestsError
+from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError, TooManyRequestsError
 from berth.kube.event_recorder import EventRecorder
 from berth.kube.post_binding import BindResult
 from berth.kube.status_patch import KnownStatus, StatusChange
-from berth.kube.transport import JSON, JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH
+from berth.kube.transport import JSON, MERGE_PATCH, STRATEGIC_MERGE_PATCH
 
 _LOG = logging.getLogger(__name__)
 
@@ -55,8 +53,6 @@ class ApiWrites:
                     return await self._patch_pod_status(write.id, request)
                 case DeletePod():
                     return await self._delete_pod(write.id, request)
-                case SetHold():
-                    return await self._set_hold(write.id, request)
                 case _:
                     return await self._write_object(write.id, request, on_slow)
         except KubeError as fault:
@@ -159,16 +155,6 @@ class ApiWrites:
             return Answered(write_id)
         is_deleted = await self._dispatcher.delete_pod(meta.namespace, meta.name, meta.uid)
         return Answered(write_id, WriteResult.OK if is_deleted else WriteResult.GONE)
-
-    async def _set_hold(self, write_id: int, request: SetHold) -> Answered:
-        path = _path(NODE, "", request.node.metadata.name)
-        try:
-            await self.request("PATCH", path, msgspec.json.encode(hold_patch(request.node, request.hold)), JSON_PATCH)
-        except (ForbiddenError, ConflictError, NotFoundError) as fault:
-            return _answer_to(write_id, fault)
-        except KubeError as fault:  # such as 422, if the patch was made for an older list of taints
-            return _answer_to(write_id, fault, WriteResult.FAILED)
-        return Answered(write_id)
 
     async def _write_object(self, write_id: int, request: ObjectRequest, on_slow: Callable[[], None]) -> Answered:
         if not self._is_leader():

@@ -208,6 +208,7 @@ def _settings(options: RunOptions, clock: Clock) -> SchedulerSettings:
         max_in_unschedulable_s=options.pod_max_in_unschedulable_pods_duration.seconds,
         victim_patience_s=options.victim_patience.seconds,
         shares_nodes=True,
+        placeholder_namespace=options.placeholder_namespace,
     )
 
 

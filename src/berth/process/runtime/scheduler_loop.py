@@ -102,10 +102,10 @@ class SchedulerLoop:
             await self._clock.sleep(_DRAIN_POLL_S)
 
     async def drain(self) -> None:
-        """Start no more scheduling cycles, and wait until bindings, evictions and holds have ended."""
+        """Start no more scheduling cycles, and wait until bindings, evictions and placeholders have ended."""
         self._is_draining = True
         scheduler = self._scheduler
-        while (any(scheduler.counts().running.values()) or scheduler.holds_nodes) and not self._has_ended:
+        while (any(scheduler.counts().running.values()) or scheduler.has_placeholders) and not self._has_ended:
             await self._clock.sleep(_DRAIN_POLL_S)
 
     async def _extender_client(self) -> "ExtenderClient":

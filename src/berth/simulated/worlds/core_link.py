@@ -18,7 +18,6 @@ from berth.core.scheduling.instructions import (
     DeletePod,
     ObjectRequest,
     PatchPodStatus,
-    SetHold,
     Write,
     WriteRequest,
 )
@@ -84,8 +83,6 @@ def answer_write(server: SimulatedApiServer, write: Write) -> Answered:
 
 
 def _perform(server: SimulatedApiServer, request: WriteRequest) -> Any:
-    if isinstance(request, SetHold):
-        raise TypeError("a copy of a cluster has no other scheduler to hold a node against")
     if not isinstance(request, BindPod | DeletePod | PatchPodStatus):
         return _write_object(server, request)
     meta = request.pod.metadata

@@ -1,15 +1,21 @@
 import pytest
 from msgspec.structs import replace
+from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with, a_slice
+from testkit.builders.groups import a_group, members_of
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
-from berth.api.holds import hold_for
+from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
 from berth.api.node import Taint
-from berth.api.pod import ContainerPort, Toleration
+from berth.api.pod import PodResourceClaim, Toleration
+from berth.api.selectors import LabelSelector
+from berth.core.cluster import kinds
+from berth.core.cluster.group_kinds import built_in_kinds
 from berth.core.scheduling.core_events import Stopping, WriteResult
-from berth.core.scheduling.instructions import BindPod
-from berth.testing.builders import a_pod
+from berth.core.scheduling.instructions import BindPod, CreateObject
+from berth.testing.builders import a_node, a_pod, a_port
 
-PORT = [ContainerPort(host_port=80)]
+PORT = [a_port(80)]
+OF_EXTENDER = {"example.com/vgpu": "1"}
 
 
 def with_freed_slot(*foreign, **own):
@@ -19,11 +25,11 @@ def with_freed_slot(*foreign, **own):
 
 
 def test_the_other_scheduler_gets_a_slot_that_both_want_and_our_pod_is_told():
-    world = with_freed_slot(theirs("rival")).run(0.5)
+    world = with_freed_slot(theirs("rival")).run(0.25)
     world.they_bind("rival", "n1").run(20)
     assert world.node_of("own") == ""
     assert any("filled by another scheduler" in note for note in world.notes)
-    assert world.held() == []
+    assert world.kept() == []
 
 
 def test_a_pod_that_has_lost_its_slot_goes_to_other_room_without_an_event():
@@ -32,55 +38,117 @@ def test_a_pod_that_has_lost_its_slot_goes_to_other_room_without_an_event():
     assert world.they_bind("rival", "n1").run().node_of("own") == "n2"
 
 
-def test_a_slot_that_the_other_leaves_unused_is_held_before_the_binding_and_released_after_it():
+def test_a_slot_that_the_other_leaves_unused_is_kept_before_the_binding_and_released_with_it():
     world = with_freed_slot(theirs("rival"))
-    assert (world.run(0.9).held(), world.node_of("own")) == ([], "")
-    assert (world.run(0.4).held(), world.node_of("own")) == (["n1"], "")
-    assert (world.run(0.5).held(), world.node_of("own")) == (["n1"], "n1")
-    assert world.run(0.6).held() == []
+    assert (world.run(0.29).kept(), world.node_of("own")) == ([], "")
+    assert (world.run(0.22).kept(), world.node_of("own")) == (["n1"], "")
+    assert world.pod("own").status.nominated_node_name == "n1", "for autoscalers"
+    assert (world.run(0.4).kept(), world.node_of("own")) == ([], "n1")
 
 
-def test_a_binding_that_was_on_its_way_before_the_hold_is_not_overbooked():
-    world = with_freed_slot(theirs("rival")).run(1.3)
+def test_a_binding_that_was_on_its_way_before_the_placeholder_is_not_overbooked():
+    world = with_freed_slot(theirs("rival")).run(0.6)
     world.bind(world.pod("rival"), "n1")
-    assert (world.run(5).node_of("own"), world.held()) == ("", [])
+    assert (world.run(5).node_of("own"), world.pod("own").status.nominated_node_name, world.kept()) == ("", "", [])
 
 
-def test_without_holds_only_the_first_pod_waits_out_the_backoff_of_a_pod_that_never_comes():
-    world = SharedNodes(2).add(theirs("rival", "2"), a_pod("first", cpu="1"))
-    world.hold_result = WriteResult.REFUSED
-    assert world.run(10.5).node_of("first") == ""
-    assert world.run(4).node_of("first") == "n1"
-    assert world.end("first").add(a_pod("second", cpu="1")).run().node_of("second") == "n1"
+UNHINDERED = {
+    "tolerates everything": theirs("rival", tolerations=[Toleration(operator="Exists")]),
+    "has a higher priority": theirs("rival", priority=5),
+    "asks for the resource of an extender": theirs("rival", requests=OF_EXTENDER, verdict="1 Insufficient cpu."),
+}
 
 
-def test_a_pod_that_tolerates_everything_is_waited_for_in_spite_of_the_hold():
-    world = with_freed_slot(theirs("rival", tolerations=[Toleration(operator="Exists")]))
-    assert world.run(10).node_of("own") == ""
-    assert world.run(5).node_of("own") == "n1"
+@pytest.mark.parametrize("is_refused", [False, True])
+@pytest.mark.parametrize("rival", UNHINDERED.values(), ids=UNHINDERED)
+def test_a_pod_waits_but_for_a_second_at_most_for_a_rival_that(rival, is_refused):
+    world = with_freed_slot(rival)
+    world.admit = lambda pod: WriteResult.REFUSED if is_refused else pod
+    assert (world.run(0.65).node_of("own"), world.run(0.3).node_of("own")) == ("", "n1")
 
 
-NO_CONTENDERS = {
+NO_RIVALS = {
     "it is too large": theirs("rival", "2"),
     "it selects other nodes": theirs("rival", node_selector={"pool": "other"}),
     "it is gated": theirs("rival", gates=["example.com/gate"]),
     "its scheduler has never been seen at work": theirs("rival", is_tried=False),
     "both fit": theirs("rival", "0"),
     "its request is no amount": theirs("rival", "much"),
+    "its scheduler misses a resource": theirs(
+        "rival", requests=OF_EXTENDER, verdict="1 Insufficient example.com/vgpu."
+    ),
 }
 
 
-@pytest.mark.parametrize("rival", NO_CONTENDERS.values(), ids=NO_CONTENDERS)
-def test_a_pod_is_bound_at_once_and_without_a_hold_beside_a_foreign_pod_if(rival):
-    assert [type(each) for each in with_freed_slot(rival).writes] == [BindPod]
+@pytest.mark.parametrize("rival", NO_RIVALS.values(), ids=NO_RIVALS)
+def test_a_pod_is_bound_at_once_and_without_a_placeholder_beside_a_foreign_pod_if(rival):
+    assert with_freed_slot(rival).writes == [BindPod]
 
 
-def test_a_foreign_pod_that_a_taint_keeps_off_is_no_contender():
+def test_a_foreign_pod_is_no_rival_on_a_node_without_the_resource_that_other_nodes_offer():
     world = SharedNodes(1)
-    node = world.nodes["n1"]
-    world.set_node(replace(node, spec=replace(node.spec, taints=(Taint(key="ours", effect="NoSchedule"),))))
+    world.set_node(a_node("gpus", cpu="0", resources=OF_EXTENDER))
+    assert world.add(theirs("rival", requests=OF_EXTENDER), a_pod("own", cpu="1")).run().node_of("own") == "n1"
+
+
+def with_claims(*devices):
+    world = SharedNodes(1)
+    world.put(kinds.DEVICE_CLASS, a_device_class())
+    world.put(kinds.RESOURCE_SLICE, a_slice("slice", *devices, on="n1"))
+    for name in ("theirs", "ours"):
+        world.put(kinds.RESOURCE_CLAIM, a_device_claim(name))
+    claims = (PodResourceClaim(name="device", resource_claim_name="theirs"),)
+    return world.add(theirs("rival", spec={"resource_claims": claims}, tolerations=[Toleration(operator="Exists")]))
+
+
+def test_a_foreign_pod_that_waits_for_a_device_is_a_rival_only_where_one_is_free():
+    assert with_claims().add(a_pod("own", cpu="1")).run().writes == [BindPod]
+    assert with_claims("gpu").add(a_pod("own", cpu="1")).run().writes == []
+
+
+def test_the_last_device_is_not_given_twice():
+    world = with_claims("gpu").add(a_pod_with("ours", name="own")).run(0.2)
+    assert world.writes == []
+    world.they_bind("rival", "n1")
+    assert any("filled by another scheduler" in note for note in world.notes)
+
+
+def test_a_foreign_pod_that_a_taint_keeps_off_is_no_rival():
+    world = SharedNodes(1).change_node("n1", taints=(Taint(key="ours", effect="NoSchedule"),))
     world.add(theirs("rival"), a_pod("own", cpu="1", tolerations=[Toleration(key="ours", operator="Exists")]))
     assert world.run().node_of("own") == "n1"
+
+
+def test_a_foreign_pod_that_has_left_the_room_of_a_node_unused_is_no_rival_there():
+    world = SharedNodes(2, 2).add(theirs("old", "2", on="n2"), theirs("rival", "2")).run(2)
+    assert world.add(a_pod("first", cpu="2")).run().node_of("first") == "n1"
+    assert world.end("old").add(a_pod("second", cpu="2")).run().node_of("second") == "", "this room is new"
+
+
+def waits_in_turn(world, count):
+    """Let pods follow each other in the one slot of the cluster. Returns whether each had to wait."""
+    found = []
+    for _ in range(count):
+        name = f"own-{world.versions}"
+        found.append(not world.add(a_pod(name, cpu="1")).run().node_of(name))
+        world.run(1).end(name)
+    return found
+
+
+def test_a_foreign_pod_that_keeps_leaving_freed_room_unused_stops_counting_for_a_minute():
+    world = SharedNodes(1).add(theirs("rival"))
+    waits = waits_in_turn(world, 55)
+    assert waits[0]
+    assert not any(waits[4:])
+    assert any(waits_in_turn(world, 10))
+
+
+def test_such_a_pod_counts_again_when_the_resource_of_its_extender_is_freed():
+    world = SharedNodes(1).add(
+        theirs("user", "0", on="n1", requests=OF_EXTENDER), theirs("rival", requests=OF_EXTENDER)
+    )
+    assert not waits_in_turn(world, 6)[-1]
+    assert waits_in_turn(world.end("user"), 1) == [True]
 
 
 def test_foreign_pods_that_fit_beside_ours_one_by_one_but_not_together_are_waited_for():
@@ -100,32 +168,87 @@ def test_a_burst_of_new_foreign_pods_delays_nothing_on_roomy_nodes():
     assert world.run().node_of("own") != ""
 
 
-def test_a_new_foreign_pod_is_waited_for_until_its_scheduler_has_judged_it():
-    world = SharedNodes(2).add(theirs("first", is_tried=False)).they_bind("first", "n1")
-    world.add(theirs("new", is_tried=False), a_pod("own", cpu="1"))
-    assert world.run(5).node_of("own") == "", "it may be assumed there, behind a limit of requests"
-    world.update(theirs("new"))
-    assert world.run(0.2).node_of("own") == "n1"
+def repelling(label):
+    term = PodAffinityTerm(label_selector=LabelSelector(match_labels={"app": label}), topology_key="zone")
+    anti = PodAffinity(required_during_scheduling_ignored_during_execution=(term,))
+    return {"affinity": Affinity(pod_anti_affinity=anti)}
 
 
-def test_a_waiting_pod_gives_up_a_node_that_another_berth_holds_first():
-    world = with_freed_slot(theirs("rival"))
-    node = world.nodes["n1"]
-    world.set_node(replace(node, spec=replace(node.spec, taints=(hold_for("other"),))))
-    assert world.run(20).node_of("own") == ""
-    assert world.writes == []
+DRAINED = Taint(key="ToBeDeletedByClusterAutoscaler", effect="NoSchedule")
+MEANWHILE = {
+    "the node is cordoned": lambda world: world.change_node("n1", unschedulable=True),
+    "the node is tainted": lambda world: world.change_node("n1", taints=(DRAINED,)),
+    "the node loses its label": lambda world: world.set_node(a_node("n1", cpu="1")),
+    "the node shrinks": lambda world: world.set_node(a_node("n1", cpu="500m", labels={"zone": "a"})),
+    "the node is deleted": lambda world: world.remove_node("n1"),
+    "a pod that it repels lands": lambda world: world.add(theirs("it", "0", on="n1", labels={"app": "it"})),
+    "a pod that repels it lands in its zone": lambda world: world.add(
+        theirs("it", "0", on="n2", spec=repelling("own"))
+    ),
+    "another scheduler nominates a pod": lambda world: world.update(theirs("rival", nominated="n1")),
+}
+
+
+def waiting_in_zone(*pods, **options):
+    world = SharedNodes(**options)
+    for name, cpu in (("n1", "1"), ("n2", "0")):
+        world.set_node(a_node(name, cpu=cpu, labels={"zone": "a"}))
+    return world.add(theirs("rival"), *pods)
+
+
+OWN = {"labels": {"app": "own"}, "node_selector": {"zone": "a"}, "spec": repelling("it")}
+
+
+@pytest.mark.parametrize("after_s", [0.1, 0.69])
+@pytest.mark.parametrize("change", MEANWHILE.values(), ids=MEANWHILE)
+def test_a_pod_that_has_waited_is_not_bound_if_meanwhile(change, after_s):
+    world = waiting_in_zone(a_pod("own", cpu="1", **OWN)).run(after_s)
+    change(world)
+    assert (BindPod in world.run(20).writes, world.kept()) == (False, [])
+
+
+def test_a_pod_that_repels_its_equals_does_not_repel_itself():
+    world = waiting_in_zone(a_pod("own", cpu="1", labels={"app": "own"}, spec=repelling("own")))
+    assert world.run(1).node_of("own") == "n1"
+
+
+@pytest.mark.parametrize("is_cordoned", [False, True])
+def test_a_member_that_has_only_waited_for_another_member_is_judged_again(is_cordoned):
+    world = SharedNodes(1, 1, gates={"GenericWorkload": True})
+    world.set_node(a_node("n1", cpu="1", labels={"pool": "shared"}))
+    world.put(built_in_kinds("v1beta1", composite=False)[0], a_group("g", 2))
+    world.add(theirs("rival", node_selector={"pool": "shared"}), *members_of("g", 2, cpu="1")).run(0.2)
+    world.change_node("n2", unschedulable=is_cordoned).run(5)
+    assert world.writes.count(BindPod) == (0 if is_cordoned else 2)
+
+
+def test_of_two_berths_that_want_one_slot_only_one_binds():
+    worlds = [SharedNodes(1, namespace=""), SharedNodes(1, namespace="")]
+    for world, own, other in zip(worlds, "ab", "ba", strict=True):
+        world.add(theirs(other), a_pod(own, cpu="1"))
+    for _ in range(300):
+        for world, own, other in zip(worlds, "ab", worlds[::-1], strict=True):
+            pod = world.run(0.01).pod(own)
+            seen = other.pod(own)
+            if (seen.spec.node_name, seen.status.nominated_node_name) != (
+                pod.spec.node_name,
+                pod.status.nominated_node_name,
+            ):
+                status = replace(seen.status, nominated_node_name=pod.status.nominated_node_name)
+                other.update(replace(seen, spec=replace(seen.spec, node_name=pod.spec.node_name), status=status))
+    assert sum(world.writes.count(BindPod) for world in worlds) == 1
 
 
 def test_a_waiting_pod_frees_its_room_if_it_is_deleted_or_preempted():
     world = with_freed_slot(theirs("rival")).add(a_pod("important", cpu="1", priority=9)).run(5)
     assert (world.node_of("important"), world.node_of("own"), world.evicted()) == ("n1", "", [])
-    world = with_freed_slot(theirs("rival")).run(1.2).end("own").run(1)
-    assert (world.cluster.counts()["pods"], world.held()) == (0, [])
+    world = with_freed_slot(theirs("rival")).run(0.6).end("own").run(1)
+    assert (world.cluster.counts()["pods"], world.kept(), CreateObject in world.writes) == (0, [], True)
 
 
-def test_a_scheduler_that_stops_binds_no_waiting_pod_and_releases_its_hold():
-    world = with_freed_slot(theirs("rival")).run(1.2)
+def test_a_scheduler_that_stops_binds_no_waiting_pod_and_removes_its_placeholder():
+    world = with_freed_slot(theirs("rival")).run(0.55)
     world.send(Stopping())
-    assert world.scheduler.holds_nodes
+    assert world.scheduler.has_placeholders
     world.scheduler._attempts.has_work = lambda: False  # as the loop of a stopping process
-    assert (world.run(1.2).node_of("own"), world.held(), world.scheduler.holds_nodes) == ("", [], False)
+    assert (world.run(1.2).node_of("own"), world.kept(), world.scheduler.has_placeholders) == ("", [], False)

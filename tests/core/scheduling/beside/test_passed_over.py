@@ -1,71 +1,159 @@
+import random
+
+import pytest
+from testkit.builders.devices import a_pod_with
+from testkit.builders.groups import a_group, members_of
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
-from berth.api.holds import hold_on
+from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
+from berth.api.selectors import LabelSelector
+from berth.core.cluster.group_kinds import built_in_kinds
 from berth.testing.builders import a_pod
 
 NODES = [f"n{number}" for number in range(1, 11)]
+GROUP = built_in_kinds("v1beta1", composite=False)[0]
 
 
-def full(cpu="1"):
-    return SharedNodes(*[cpu] * len(NODES)).add(*(theirs(f"on-{name}", on=name) for name in NODES))
+def full(cpu="1", **options):
+    return SharedNodes(*[cpu] * len(NODES), **options).add(*(theirs(f"on-{name}", on=name) for name in NODES))
 
 
 def free(world, node_name, rival):
-    """Free a slot. The other scheduler takes it if it may, and gets a new waiting pod. True if it did."""
-    world.end(f"on-{node_name}").run(0.05)
-    may_take = hold_on(world.nodes[node_name]) is None
+    """End the pod on a node. The other scheduler takes the slot if it may. True if it did."""
+    world.delete(next(each for each in world.listed.values() if each.spec.node_name == node_name)).run(0.05)
+    may_take = world.they_may_bind(rival, node_name)
     if may_take:
-        world.they_bind(rival.metadata.name, node_name)
+        world.they_bind(rival, node_name)
     world.run(1)
     return may_take
 
 
-def passed_over(cpu="1", **rival):
-    world = full(cpu).add(a_pod("own", cpu="1"), theirs("first", **rival), theirs("second", **rival)).run(1)
-    assert free(world, "n1", world.pod("first"))
+def passed_over(own=None, cpu="1", **rival):
+    world = full(cpu).add(own or a_pod("own", cpu="1"), theirs("first", **rival), theirs("second", **rival)).run(1)
+    assert free(world, "n1", "first")
     return world
 
 
-def test_both_sides_get_slots_of_a_full_cluster():
-    world = full().add(a_pod("own-0", cpu="1"), theirs("rival-0")).run(1)
+def share_of_slots(world, nodes, backlog):
+    """Free a slot on each of the *nodes* in turn while both sides have pods that wait. Returns Berth's number."""
+    world.add(*(a_pod(f"own-{i}", cpu="1") for i in range(backlog)), theirs("rival-0")).run(1)
     ours = 0
-    for number, name in enumerate(NODES):
-        if free(world, name, world.pod(f"rival-{number - ours}")):
+    for number, name in enumerate(nodes):
+        if free(world, name, f"rival-{number - ours}"):
             world.add(theirs(f"rival-{number - ours + 1}")).run(1)
         else:
-            assert world.node_of(f"own-{ours}") == name
+            assert sum(each.spec.node_name == name for each in world.listed.values()) == 1
+            world.add(a_pod(f"own-{backlog + ours}", cpu="1")).run(1)
             ours += 1
-            world.add(a_pod(f"own-{ours}", cpu="1")).run(1)
-    assert 3 <= ours <= 5
+    return ours
 
 
-def test_the_holds_last_while_both_sides_wait_and_end_with_the_wait_of_either():
+@pytest.mark.parametrize("backlog", [1, 30])
+def test_the_sides_take_turns_on_one_node(backlog):
+    assert share_of_slots(SharedNodes(1).add(theirs("old", on="n1")), ["n1"] * 40, backlog) == 20
+
+
+def test_with_backlogs_both_sides_get_about_half_of_the_slots_that_open_anywhere():
+    assert 40 <= share_of_slots(full(), random.Random(1).choices(NODES, k=100), 30) <= 50
+
+
+def test_a_single_pod_keeps_one_node_and_gets_the_next_slot_there():
     world = passed_over()
-    assert len(world.run(120).held()) == 4
-    assert world.end("second").run(1.5).held() == []
-    assert len(world.add(theirs("third")).run(1).held()) == 4
-    assert world.end("own").run(1.5).held() == []
+    (name,) = world.kept()
+    assert not free(world, name, "second")
+    assert (world.node_of("own"), world.kept()) == (name, [])
+
+
+def test_the_placeholder_moves_to_a_node_on_which_a_pod_terminates():
+    world = passed_over()
+    other = next(each for each in NODES[1:] if each not in world.kept())
+    world.terminate(world.pod(f"on-{other}"))
+    assert world.run().kept() == [other]
+
+
+def test_the_placeholder_lasts_while_both_sides_wait_and_for_a_limited_time():
+    world = passed_over()
+    assert world.end("second").run(4).kept() == []
+    assert len(world.add(theirs("third")).run(30).kept()) == 1
+    assert world.run(30).kept() == []
+    assert passed_over().end("own").run(0.3).kept() == []
+
+
+def test_a_pod_that_has_waited_long_keeps_its_node_as_long_again():
+    world = full().add(a_pod("own", cpu="1"), theirs("first"), theirs("second")).run(1000)
+    assert free(world, "n1", "first")
+    assert (len(world.run(900).kept()), len(world.run(200).kept())) == (1, 0)
 
 
 def test_a_pod_of_higher_priority_passes_ours_rightly():
-    assert passed_over(priority=5).held() == []
-
-
-def test_the_holds_give_way_to_a_waiting_pod_of_higher_priority():
-    assert passed_over().add(theirs("urgent", priority=5)).run(1.5).held() == []
-
-
-def test_the_holds_give_way_to_a_pod_that_fits_into_room_that_ours_cannot_use():
-    world = passed_over(cpu="1100m").add(theirs("tiny", "100m")).run(1.5)
-    assert world.held() == []
-    assert len(world.they_bind("tiny", "n1").run(1).held()) == 4
+    assert passed_over(priority=5).kept() == []
 
 
 def test_a_pod_is_passed_over_even_if_the_other_scheduler_binds_before_its_attempt():
     world = full().add(a_pod("own", cpu="1"), theirs("first"), theirs("second")).run(1)
-    assert len(world.end("on-n1").they_bind("first", "n1").run(5).held()) == 4
+    assert len(world.end("on-n1").they_bind("first", "n1").run(5).kept()) == 1
 
 
 def test_a_pod_that_came_later_or_would_not_have_fitted_was_not_passed_over():
-    world = full("2").add(a_pod("large", cpu="2"), theirs("first"), theirs("second", "2")).run(1)
-    assert world.they_bind("first", "n1").run(1).add(a_pod("late", cpu="1100m")).run(5).held() == []
+    world = full("2").add(a_pod("large", cpu="3"), theirs("first"), theirs("second", "2")).run(1)
+    assert world.they_bind("first", "n1").run(1).add(a_pod("late", cpu="1100m")).run(5).kept() == []
+
+
+_NEAR_NOTHING = PodAffinityTerm(label_selector=LabelSelector(match_labels={"app": "absent"}), topology_key="zone")
+FITS_NOWHERE = {
+    "an unservable claim": a_pod_with("absent", name="own", cpu="1"),
+    "an unmet affinity": a_pod(
+        "own",
+        cpu="1",
+        spec={
+            "affinity": Affinity(
+                pod_affinity=PodAffinity(required_during_scheduling_ignored_during_execution=(_NEAR_NOTHING,))
+            )
+        },
+    ),
+    "a resource that no node has": a_pod("own", cpu="1", requests={"example.com/gpu": "1"}),
+    "a selector for no node": a_pod("own", cpu="1", node_selector={"pool": "absent"}),
+}
+
+
+@pytest.mark.parametrize("own", FITS_NOWHERE.values(), ids=FITS_NOWHERE)
+def test_nothing_is_kept_for_a_pod_with(own):
+    assert passed_over(own).writes == []
+
+
+def test_nothing_stays_kept_on_a_node_that_the_pod_can_use_no_more():
+    world = passed_over()
+    (name,) = world.kept()
+    world.change_node(name, unschedulable=True)
+    assert free(world, next(each for each in NODES if each != name), "second")
+    assert name not in world.kept()
+
+
+def test_one_namespace_gets_a_limited_number_of_placeholders():
+    world = SharedNodes(*[1] * 50).add(*(theirs(f"old-{i}", on=f"n{i}") for i in range(1, 51)))
+    world.add(*(a_pod(f"own-{i}", cpu="1") for i in range(50)), *(theirs(f"new-{i}") for i in range(200))).run(1)
+    for number in range(45):
+        assert free(world, next(name for name in world.nodes if name not in world.kept()), f"new-{number}")
+    assert len(set(world.kept())) == len(world.kept()) == 32
+
+
+def test_a_gang_of_one_member_is_passed_over_like_a_pod():
+    world = full(gates={"GenericWorkload": True})
+    world.put(GROUP, a_group("g", 1))
+    world.add(*members_of("g", 1, cpu="1"), theirs("first"), theirs("second")).run(1)
+    assert free(world, "n1", "first")
+    (name,) = world.run(5).kept()
+    assert not free(world, name, "second")
+    assert world.run(5).node_of("g-0") == name
+
+
+def test_the_room_that_is_held_for_a_gang_is_kept_against_the_other_scheduler_after_a_loss():
+    world = SharedNodes(1, 1, 1, gates={"GenericWorkload": True}).add(
+        *(theirs(f"job-{i}", on=f"n{i}") for i in (1, 2, 3))
+    )
+    world.put(GROUP, a_group("g", 3))
+    world.add(*members_of("g", 3, cpu="1"), theirs("first"), theirs("second")).run(90)
+    assert world.kept() == []
+    assert free(world, "n1", "first")
+    assert not any(free(world.run(5), name, "second") for name in ("n2", "n3", "n1"))
+    assert ({world.run(15).node_of(f"g-{i}") for i in range(3)}, world.kept()) == ({"n1", "n2", "n3"}, [])

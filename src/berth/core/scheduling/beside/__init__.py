@@ -1,5 +1,6 @@
 """Shares nodes with other schedulers, so that no room is given twice and neither side starves.
 
-No scheduling cycle is changed. `foreign_pods` knows what the others may bind, `binding_wait` delays a binding that
-could collide with theirs, `holds` taints nodes to keep them away, and `passed_over` gets a pod its turn.
+No scheduling cycle and no node is changed. `foreign_pods` knows what the others may bind, `binding_wait` delays a
+binding that could collide with theirs, `placeholders` makes them keep room, and `passed_over` finds the pods that keep
+losing room to them.
 """

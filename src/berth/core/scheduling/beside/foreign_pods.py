@@ -1,77 +1,62 @@
-"""`ForeignPods`: the pods that wait for other schedulers, and the nodes that these may put them on.
+"""`ForeignPods`: the pods that wait for other schedulers, and which of them are rivals for the room of our pods.
 
-Berth cannot see another scheduler's configuration, so it judges these pods by the built-in filters. In doubt a pod
-counts as fitting: that costs a short wait, while the opposite mistake gives room twice.
+Berth cannot see another scheduler's configuration, so it judges these pods by its built-in filters. It also learns from
+what they do: a pod that leaves suitable room unused waits for something else, and is no rival.
 """
 
-import enum
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Final
 
 import msgspec
-import numpy as np
-from msgspec.structs import replace
 
-from berth.api.holds import HOLD_KEY
-from berth.api.log_record import muted
 from berth.api.meta import PodUid
-from berth.api.node import Taint
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.api.requests import PODS
-from berth.core.cluster.columns import Rows
-from berth.core.cluster.node_view import NodeView
-from berth.core.cluster.nodes import NodeTable
+from berth.api.requests import is_extended
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
-from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.profile import Profile
-from berth.core.framework.run import run_pre_filter
-from berth.core.framework.status import Code
 from berth.core.framework.traits import Checks
+from berth.core.framework.unfinished import MustWait
 from berth.core.plugins.node_ports import WantedPorts
-from berth.core.plugins.taint_toleration import has_untolerated_taint
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.filters import FEASIBLE, CycleError, numbered_filters, run_filters, status_of
+from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks, run_on_node
 
 # Pods may name a scheduler that does not exist. One that has bound nothing for so long is taken for such a one.
 _SILENT_S: Final = 600.0
-# A search for devices can take seconds, and taints are checked without the holds.
-_SKIPPED_CHECKS: Final = (Checks.DEVICES, Checks.TAINTS)
-MOST_FILTERED: Final = 32  # templates in one question; each takes some tenths of a millisecond
-
-
-class Outlook(enum.IntEnum):
-    """The chances of a pod on a node."""
-
-    NEVER = enum.auto()
-    LATER = enum.auto()  # once other pods have left
-    FITS = enum.auto()
+_UNUSED_S: Final = 1.0  # many times what kube-scheduler needs to take room; less would mistake a busy moment for a no
+_IGNORED_S: Final = 60.0  # then the pods get another chance, because the reason for their wait may have ended
+_MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
+_FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
 
 
 class Template(msgspec.Struct, eq=False):
     """Waiting pods with equal specs.
 
     Attributes:
-        is_unschedulable: their scheduler has found no node for them, so they will go wherever room is freed.
-        seen_s: when Berth first saw each of them, oldest first.
-        unused_s: the longest time for which they have left room unused that Berth kept clear for them.
+        verdict: the message with which their scheduler has found no node for them. None if it has not tried them yet.
+        newest_s: when Berth saw the last of them arrive.
+        unused_s: the time for which they have left newly freed room unused, counted until *counted_s*.
+        ignored_until_s: they are no rivals before this time.
     """
 
     key: Hashable
     sample: PodInfo
-    is_unschedulable: bool
-    seen_s: dict[PodUid, float] = {}
+    verdict: str | None
+    uids: set[PodUid] = set()
+    newest_s: float = 0.0
     unused_s: float = 0.0
+    counted_s: float = 0.0
+    ignored_until_s: float = 0.0
 
     @property
-    def oldest_s(self) -> float:
-        return next(iter(self.seen_s.values()))
+    def scheduler_name(self) -> str:
+        return self.sample.pod.spec.scheduler_name
 
-    @property
-    def newest_s(self) -> float:
-        return next(reversed(self.seen_s.values()))
+    def count_again(self) -> None:
+        self.unused_s = 0.0
+        self.ignored_until_s = 0.0
 
 
 class ForeignPods:
@@ -81,9 +66,11 @@ class ForeignPods:
         self._parts = parts
         self._cluster = parts.cluster
         self._table = parts.cluster.table
+        self._tasks = parts.tasks
         self._templates: dict[Hashable, Template] = {}
         self._template_of: dict[PodUid, Template] = {}
-        self._last_binding_s: dict[str, float] = {}  # by scheduler name
+        self._at_work_s: dict[str, float] = {}  # by scheduler name: its last sign of life
+        self._freed_s: dict[int | None, float] = {}  # by row: the last change that may let a further pod in
 
     def __bool__(self) -> bool:
         return bool(self._templates)
@@ -91,194 +78,168 @@ class ForeignPods:
     def is_foreign(self, pod: Pod) -> bool:
         return pod.spec.scheduler_name not in self._parts.profiles.by_name
 
+    # -- changes ----------------------------------------------------------------------------------------------------
+
     def update(self, pod: Pod) -> None:
         """Follow a pending pod of another scheduler."""
         info = self._cluster.info(pod)
-        if pod.spec.scheduling_gates or pod.metadata.deletion_timestamp or not _has_valid_requests(info):
+        if pod.spec.scheduling_gates or pod.metadata.deletion_timestamp or not has_valid_requests(info):
             self.remove(pod.uid)
             return
-        is_unschedulable = any(
-            it.type == "PodScheduled" and it.reason == "Unschedulable" for it in pod.status.conditions
+        verdicts = (
+            it.message for it in pod.status.conditions if (it.type, it.reason) == ("PodScheduled", "Unschedulable")
         )
-        key = pod.metadata.namespace, info.spec_template, info.volumes, is_unschedulable
-        known = self._template_of.get(pod.uid)
-        if known is not None and known.key == key:
-            return
-        self.remove(pod.uid)
-        template = self._templates.setdefault(key, Template(key, info, is_unschedulable))
-        template.seen_s[pod.uid] = self._parts.tasks.now_s
-        template.unused_s = 0.0
-        self._template_of[pod.uid] = template
+        verdict = next(verdicts, None)
+        key = pod.metadata.namespace, info.spec_template, info.volumes, verdict is None
+        template = self._templates.setdefault(key, Template(key, info, verdict))
+        template.verdict = verdict
+        if pod.uid not in template.uids:
+            self.remove(pod.uid)
+            template.sample = info  # the claims of an earlier pod go with that pod
+            template.uids.add(pod.uid)
+            template.newest_s = self._tasks.now_s
+            self._template_of[pod.uid] = template
+        elif template.sample.uid == pod.uid:
+            template.sample = info
 
     def remove(self, uid: PodUid) -> None:
         if template := self._template_of.pop(uid, None):
-            del template.seen_s[uid]
-            if not template.seen_s:
+            template.uids.remove(uid)
+            if not template.uids:
                 del self._templates[template.key]
 
     def was_bound(self, pod: Pod) -> None:
-        """Note that the scheduler of *pod* is at work."""
-        self._last_binding_s[pod.spec.scheduler_name] = self._parts.tasks.now_s
+        """Note that another scheduler has bound *pod*. So the pods that equal it can be bound too."""
+        self.is_at_work(pod.spec.scheduler_name)
+        if template := self._template_of.get(pod.uid):
+            template.count_again()
+
+    def is_at_work(self, scheduler_name: str) -> None:
+        self._at_work_s[scheduler_name] = self._tasks.now_s
+
+    def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
+        """Note that a node may take further pods. The extended resources of an *ended* pod may be what others await."""
+        self._freed_s[self._table.row_of(node_name)] = self._tasks.now_s
+        if ended is not None and (extended := set(filter(is_extended, ended.taken))):
+            for each in self._templates.values():
+                if not extended.isdisjoint(each.sample.asked):
+                    each.count_again()
+
+    def left_unused(self, templates: Iterable[Template], row: int) -> None:
+        """Note that these rivals have not taken the room on a node so far, although nothing kept them from it."""
+        now_s = self._tasks.now_s
+        for each in templates:
+            each.unused_s += now_s - max(each.counted_s, self._chance_since_s(each, row))
+            each.counted_s = now_s
+            if each.unused_s >= _UNUSED_S:
+                each.unused_s = 0.0
+                each.ignored_until_s = now_s + _IGNORED_S
+
+    # -- questions --------------------------------------------------------------------------------------------------
+
+    def at_work(self) -> set[str]:
+        """Return the names of the other schedulers that have shown a sign of life lately."""
+        since_s = self._tasks.now_s - _SILENT_S
+        return {
+            name for name, time_s in self._at_work_s.items() if time_s > since_s
+        } - self._parts.profiles.by_name.keys()
 
     def waiting(self) -> list[Template]:
         """Return the waiting pods, without those that name a scheduler which seems not to exist."""
-        at_work = self._at_work()
+        at_work = self.at_work()
         return [
             each
             for each in self._templates.values()
-            if self.is_foreign(each.sample.pod)
-            and (each.is_unschedulable or each.sample.pod.spec.scheduler_name in at_work)
+            if self.is_foreign(each.sample.pod) and (each.verdict is not None or each.scheduler_name in at_work)
         ]
 
-    def may_refill(self, victims: Iterable[PodInfo]) -> bool:
-        """True if another scheduler may take the room of *victims*, for their replacements or for other pods."""
-        is_replaced = any(self.is_foreign(each.pod) and each.pod.metadata.controller_uid for each in victims)
-        return is_replaced or bool(self._at_work() or self.waiting())
+    def rivals(
+        self, pod: PodInfo, row: int, profile: Profile, fitting: dict[Template, bool], *, was_open: bool
+    ) -> list[Template]:
+        """Return the pods that may be bound to the node on which *pod* is assumed, if not all of them fit beside it.
 
-    def _at_work(self) -> set[str]:
-        since_s = self._parts.tasks.now_s - _SILENT_S
-        names = {name for name, time_s in self._last_binding_s.items() if time_s > since_s}
-        return names - self._parts.profiles.by_name.keys()
+        A node has 4 free CPUs, and Berth assumes a pod of 2 on it. One waiting pod of 2 CPUs is no rival, because both
+        fit. Two such pods are. A pod of 5 CPUs is none, because its scheduler sees too little room as well.
 
-    def contenders(self, pod: PodInfo, row: int, profile: Profile, fitting: dict[Template, bool]) -> list[Template]:
-        """The pods that may be bound to the node on which *pod* is assumed, if not all of them fit beside it.
-
-        A node has 4 free CPUs, and Berth assumes a pod of 2 on it. One waiting pod of 2 CPUs is no contender, because
-        both fit. Two such pods are. A pod of 5 CPUs is none, because its scheduler sees too little room as well.
-
-        *fitting* caches the results of the filters between calls for one pod.
+        *fitting* caches the results of the filters between calls for one pod. If the node *was_open* to other
+        schedulers, unschedulable pods that have left its room unused are no rivals there.
         """
+        now_s = self._tasks.now_s
         free = free_on(self._table, row)
-        found = self.waiting()
+        found = [each for each in self.waiting() if now_s >= each.ignored_until_s]
+        if was_open:
+            found = [it for it in found if it.verdict is None or now_s < self._chance_since_s(it, row) + _UNUSED_S]
         if not self._would_collide(pod, free, found):
             return []
-        assumed = [each for each in self._table.pods(row).values() if self._cluster.is_assumed(each.uid)]
-        visible = without(free, assumed)  # the others do not know our assumed pods
-        found = [each for each in found if has_room(visible, each.sample)]
-        if unknown := [each for each in found if each not in fitting][: max(0, MOST_FILTERED - len(fitting))]:
-            with self._hidden(assumed):
-                outlooks = self.outlooks(unknown, np.array([row], dtype=np.intp), profile)
-            fitting.update((each, outlook == [Outlook.FITS]) for each, outlook in outlooks.items())
-        found = [each for each in found if fitting.get(each, True)]
+        assumed = self.assumed_on(row)
+        visible = free_on(self._table, row, without=assumed)  # the others do not know our assumed pods
+        found = [each for each in found if self._has_room(visible, each)]
+        if unknown := [each for each in found if each not in fitting][: max(0, _MOST_FILTERED - len(fitting))]:
+            with as_if(self._cluster, assumed):
+                self._filter(unknown, row, profile, fitting, pod)
+        found = [each for each in found if fitting.get(each, True)]  # a wait costs less than room that is given twice
         return found if self._would_collide(pod, free, found) else []
+
+    def assumed_on(self, row: int) -> list[PodInfo]:
+        return [each for each in self._table.pods(row).values() if self._cluster.is_assumed(each.uid)]
+
+    def _chance_since_s(self, template: Template, row: int) -> float:
+        return max(template.newest_s, self._freed_s.get(row, 0.0))
+
+    def _has_room(self, free: Mapping[str, int], template: Template) -> bool:
+        """Say whether the *free* amounts are enough. The verdict tells if a resource that no node offers counts."""
+        unoffered = template.sample.asked.keys() - free.keys()
+        is_counted = any(f"Insufficient {name}" in (template.verdict or "") for name in unoffered)
+        return not (is_counted or lacks(self._cluster, free, template.sample))
+
+    def _filter(
+        self, templates: Iterable[Template], row: int, profile: Profile, fitting: dict[Template, bool], ours: PodInfo
+    ) -> None:
+        """Put into *fitting* whether each template passes the built-in filters, as far as the time allows."""
+        # `_has_room` has judged the resources. The devices that our pod has reserved look free to other schedulers.
+        rules = (Checks.RESOURCES, Checks.DEVICES) if needs_devices(self._cluster, ours) else (Checks.RESOURCES,)
+        skipped = {name for name, it in profile.traits.items() if it.is_users or it.quotas or it.checks in rules}
+        stopwatch = self._parts.observer.stopwatch
+        end_s = stopwatch() + _FILTERING_S
+        for each in templates:
+            try:
+                is_judged = not each.sample.is_large and stopwatch() < end_s
+                fitting[each] = not is_judged or run_on_node(self._cluster, profile, skipped, each.sample, row).ok
+            except MustWait:
+                fitting[each] = True
 
     def _would_collide(self, pod: PodInfo, free: Mapping[str, int], templates: Sequence[Template]) -> bool:
         """Say whether the foreign pods that may come need more room than the node has left.
 
         New pods spread over the cluster, so only one node's share of them counts. Unschedulable pods all count.
         """
-        num_new = sum(len(each.seen_s) for each in templates if not each.is_unschedulable)
+        num_new = sum(len(each.uids) for each in templates if each.verdict is None)
         share = num_new // len(self._table) + 2  # rounded up, and one more for an uneven spread
         demand = Counter[str]()
         for each in templates:
-            if exclude_each_other(pod, each.sample):
+            if exclude_each_other(self._cluster, pod, each.sample):
                 return True
-            count = len(each.seen_s)
-            if not each.is_unschedulable:
+            count = len(each.uids)
+            if each.verdict is None:
                 count = min(count, share)
                 share -= count
-            for name, amount in _with_slot(each.sample.asked).items():
+            for name, amount in amounts_of(each.sample.asked).items():
                 demand[name] += count * amount
-        return any(demand[name] > max(0, free[name]) for name in _with_slot(pod.asked) if name in free)
-
-    @contextmanager
-    def _hidden(self, pods: Sequence[PodInfo]) -> Iterator[None]:
-        with self._cluster.question():
-            for pod in pods:
-                self._cluster.hide(pod)
-            try:
-                yield
-            finally:
-                for pod in pods:
-                    self._cluster.show(pod)
-
-    def outlooks(self, templates: Iterable[Template], rows: Rows, profile: Profile) -> dict[Template, list[Outlook]]:
-        """Judge each template on each of *rows*, by the built-in filters of *profile*. Holds are ignored."""
-        names = {name for name, it in profile.traits.items() if not it.is_users and it.checks not in _SKIPPED_CHECKS}
-        built_in = replace(
-            profile,
-            pre_filter=tuple(each for each in profile.pre_filter if each.name in names),
-            filter=tuple(each for each in profile.filter if each.name in names),
-        )
-        with self._cluster.question(), muted():
-            return {each: self._outlook(each.sample, rows, built_in) for each in templates}
-
-    def _outlook(self, pod: PodInfo, rows: Rows, profile: Profile) -> list[Outlook]:
-        if pod.is_large:  # its filters would stall our pods
-            return [
-                Outlook.FITS if has_room(free_on(self._table, row), pod) else Outlook.LATER for row in rows.tolist()
-            ]
-        state = CycleState()
-        narrowed = run_pre_filter(profile, state, pod)
-        if not narrowed.status.ok:
-            return [_outlook_of(narrowed.status.code)] * len(rows)
-        try:
-            results = run_filters(numbered_filters(profile), state, pod, NodeView(rows))
-        except CycleError:  # its own scheduler reports that
-            return [Outlook.NEVER] * len(rows)
-        found = []
-        for row, result in zip(rows.tolist(), results.tolist(), strict=True):
-            if _is_kept_off(pod, self._table.taints.get(row)):
-                found.append(Outlook.NEVER)
-            else:
-                found.append(Outlook.FITS if result == FEASIBLE else _outlook_of(status_of(profile, result).code))
-        return found
+        return any(demand[name] > max(0, free[name]) for name in amounts_of(pod.asked) if name in free)
 
 
-def free_on(table: NodeTable, row: int) -> dict[str, int]:
-    """Return the free amount of each resource of a node, and its free slots for pods. An amount may be negative."""
-    free = {PODS: table.allowed_pods.item(row) - table.pod_count.item(row)}
-    for name in table.resources():
-        index = table.resource_index(name)
-        if index is not None and (allocatable := table.allocatable.item(index, row)):
-            free[name] = allocatable - table.requested.item(index, row)
-    return free
+def needs_devices(cluster: Cluster, pod: PodInfo) -> bool:
+    return bool(pod.pod.spec.resource_claims or cluster.device_classes.backed(pod.asked))
 
 
-def without(free: Mapping[str, int], pods: Iterable[PodInfo]) -> dict[str, int]:
-    """Return what the *free* amounts of a node would be if the given *pods* were not there."""
-    more = dict(free)
-    for pod in pods:
-        for name, amount in _with_slot(pod.taken).items():
-            if name in more:
-                more[name] += amount
-    return more
-
-
-def has_room(free: Mapping[str, int], pod: PodInfo) -> bool:
-    """Say whether the *free* amounts are enough for *pod*.
-
-    Resources that the node does not offer are not judged, because devices or an extender may provide them.
-    """
-    return all(amount <= free.get(name, amount) for name, amount in _with_slot(pod.asked).items())
-
-
-def is_overfilled(free: Mapping[str, int], pod: PodInfo) -> bool:
-    """True if the node of an assumed *pod* has too little of something that the pod needs."""
-    return any(free.get(name, 0) < 0 for name in _with_slot(pod.asked))
-
-
-def exclude_each_other(one: PodInfo, other: PodInfo) -> bool:
+def exclude_each_other(cluster: Cluster, one: PodInfo, other: PodInfo) -> bool:
     """True if two pods want the same host port, or may be given the same device."""
-    if one.pod.spec.resource_claims and other.pod.spec.resource_claims:
+    if needs_devices(cluster, one) and needs_devices(cluster, other):
         return True
     return bool(one.host_ports and other.host_ports and WantedPorts(one.host_ports).conflicts(other.host_ports))
 
 
-def _with_slot(amounts: Mapping[str, int]) -> dict[str, int]:
-    return {name: amount for name, amount in amounts.items() if amount > 0} | {PODS: 1}
-
-
-def _outlook_of(code: Code) -> Outlook:
-    return Outlook.LATER if code is Code.UNSCHEDULABLE else Outlook.NEVER
-
-
-def _is_kept_off(pod: PodInfo, taints: Sequence[Taint]) -> bool:
-    lasting = [taint for taint in taints if taint.key != HOLD_KEY]
-    return has_untolerated_taint(pod.tolerations, lasting, comparison_operators=True)
-
-
-def _has_valid_requests(pod: PodInfo) -> bool:
+def has_valid_requests(pod: PodInfo) -> bool:
     try:
         pod.prepare_counting()
     except QuantityError:  # no scheduler can place it

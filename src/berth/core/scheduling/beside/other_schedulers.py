@@ -1,21 +1,23 @@
 """`OtherSchedulers`: the calls with which the rest of the core reaches this folder."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
-from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
+from berth.core.framework.profile import Profile
+from berth.core.framework.status import SUCCESS, Status
+from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.binding_wait import BindingWait
 from berth.core.scheduling.beside.foreign_pods import ForeignPods
-from berth.core.scheduling.beside.holds import Holds
 from berth.core.scheduling.beside.passed_over import PassedOver
+from berth.core.scheduling.beside.placeholders import Placeholders
 
 
 class OtherSchedulers:
     """Follows the other schedulers that use the same nodes.
 
-    The object is false while none of our bindings can collide with theirs, and always in a copy of a cluster.
+    The object is false while no foreign pod waits, and always in a copy of a cluster.
     """
 
     def __init__(self, parts: Parts) -> None:
@@ -23,44 +25,83 @@ class OtherSchedulers:
         self._tasks = parts.tasks
         self._is_live = parts.settings.shares_nodes
         self._foreign = ForeignPods(parts)
-        self.holds = Holds(parts)
-        self.passed_over = PassedOver(parts, self._foreign, self.holds)
-        self.binding_wait = BindingWait(parts, self._foreign, self.holds, self.passed_over)
+        self._passed_over = PassedOver(parts, self._foreign)
+        self.placeholders = Placeholders(parts, self._foreign, self._passed_over.wanted)
+        self.binding_wait = BindingWait(parts, self._foreign, self.placeholders)
 
     def __bool__(self) -> bool:
-        return bool(self._foreign or self.holds)
+        return bool(self._foreign)
 
     def pod_waits(self, pod: Pod) -> None:
-        """Follow a pending pod of another scheduler."""
-        if self._is_live:
-            self._foreign.update(pod)
+        """Follow a pending pod of another scheduler. The cache has its nomination already."""
+        if not self._is_live:
+            return
+        self._foreign.update(pod)
+        if (nominated := self._cluster.nominations.info_of(pod.uid)) is not None:
+            self.binding_wait.foreign_pod_came(nominated, pod.status.nominated_node_name)
+        if self._cluster.nominations or self._passed_over:
+            self.placeholders.check_soon()
 
     def pod_deleted(self, pod: Pod) -> None:
+        """Follow the deletion of a pending pod or a placeholder."""
         self._foreign.remove(pod.uid)
+        self.placeholders.deleted(pod)
+
+    def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
+        if self._foreign:
+            self._foreign.room_freed(node_name, ended)
+
+    def pod_terminates(self, pod: Pod) -> None:
+        placed = self._cluster.placed(pod.uid) if self._passed_over else None
+        if placed is not None and self._passed_over.pod_terminates(placed.info):
+            self.placeholders.review()
 
     def pod_bound(self, pod: Pod) -> None:
         """Follow the binding of a pod that was seen pending. The cache has it already."""
+        if self._is_live and self._foreign.is_foreign(pod):
+            self._foreign_pod_bound(pod)
+        elif self._passed_over:
+            self._passed_over.own_pod_bound(pod.uid, pod.spec.node_name)
         self._foreign.remove(pod.uid)
-        if not (self._is_live and self._foreign.is_foreign(pod) and (placed := self._cluster.placed(pod.uid))):
-            return
+        self.placeholders.pod_bound(pod.uid)
+
+    def _foreign_pod_bound(self, pod: Pod) -> None:
         self._foreign.was_bound(pod)
-        self.binding_wait.foreign_pod_bound(placed.info)
-        self.passed_over.foreign_pod_bound(placed.info)
+        if (placed := self._cluster.placed(pod.uid)) is None:
+            return
         name = placed.node_name
-        for own in (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name)):
+        self.binding_wait.foreign_pod_came(placed.info, name)
+        self._passed_over.foreign_pod_bound(placed.info)
+        if self._passed_over:
+            self.placeholders.check_soon()
+        if not (waiting := (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name))):
+            return
+        safe = {each.uid for each in self.placeholders.keeping_off(pod, name, self._tasks.now_s)}
+        for own in (each for each in waiting if each.uid not in safe):
             group = self._cluster.group_of(own.pod)
             for uid in group.pending if group else (own.uid,):
                 self._cluster.preemption_backoff.room_taken(uid, self._tasks.now_s)
 
-    def node_updated(self, node: Node) -> None:
-        if self._is_live:
-            self.holds.node_updated(node)
+    def attempt_failed(self, entry: QueueEntry) -> None:
+        """Follow an attempt that found no node and evicts no pod."""
+        if self._is_live and len(entry.members) == 1:
+            since_s = entry.initial_attempt_timestamp_s or self._tasks.now_s
+            if self._passed_over.attempt_failed(entry.info, since_s):
+                self.placeholders.review()
 
-    async def keep_away(self, nominated: Iterable[tuple[PodInfo, str]], victims: Sequence[PodInfo]) -> None:
-        """Hold the nodes of *nominated* pods, if another scheduler may take the room of their *victims*."""
-        if self._is_live and self._foreign.may_refill(victims):
-            await self.holds.take_all(nominated)
+    def judge_again(self, pod: PodInfo, profile: Profile) -> Status:
+        """Run the filters again for an assumed pod that has waited, if another scheduler uses the nodes."""
+        return self.binding_wait.judge_again(pod, profile) if self._foreign or self._foreign.at_work() else SUCCESS
+
+    async def keep_away(self, nominated: Sequence[tuple[PodInfo, str]], victims: Sequence[PodInfo]) -> None:
+        """Keep the room of *nominated* pods, if another scheduler may take it. It may have to replace the *victims*."""
+        if not self._is_live:
+            return
+        for each in victims:
+            if self._foreign.is_foreign(each.pod) and each.pod.metadata.controller_uid:
+                self._foreign.is_at_work(each.pod.spec.scheduler_name)
+        await self.placeholders.keep_before_evicting(nominated)
 
     def stop(self) -> None:
-        self.holds.stop()
+        self.placeholders.stop()
         self.binding_wait.stop()

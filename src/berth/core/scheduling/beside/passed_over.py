@@ -1,46 +1,46 @@
-"""`PassedOver`: holds nodes in advance for pods that have lost freed room to another scheduler.
+"""`PassedOver`: finds the pods that have lost freed room to another scheduler, and a node on which each waits for more.
 
 Berth does not race, so the other scheduler would get every slot. Say that ten nodes are full, and that each side has a
-waiting pod. The first slot goes to the other side. Berth then holds four nodes. If the next slot opens on another node,
-it holds sixteen, here all ten. Its pod gets the next slot, the holds end, and it is the other side's turn.
+waiting pod. The first slot goes to the other side. Berth then chooses the node on which a pod is likely to end next,
+and a placeholder keeps the next slot there. Berth's pod gets that slot, and the following one goes to the other side.
 
-Such a hold keeps nobody from room that our pod cannot use. It is lifted while a foreign pod fits on the node as it is,
-or while one of higher priority waits for the node.
+A gang or a large pod needs the room of several pods. Held room gathers that, and gets placeholders after a first loss.
 """
 
 import zlib
 from collections import deque
+from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 import msgspec
 import numpy as np
 
-from berth.api.holds import hold_for
 from berth.api.meta import PodUid
-from berth.api.node import Taint
+from berth.core.cluster.columns import Rows
+from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.row_set import RowSet
+from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Code
-from berth.core.queueing.entries import QueueEntry
+from berth.core.framework.unfinished import MustWait, Progress
+from berth.core.queueing.held_room import Hold
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.beside.foreign_pods import (
-    MOST_FILTERED,
-    ForeignPods,
-    Outlook,
-    Template,
-    free_on,
-    has_room,
-    without,
-)
-from berth.core.scheduling.beside.holds import Holds
-from berth.core.scheduling.diagnosis import RejectedNodes
+from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests
+from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks
+from berth.core.scheduling.diagnosis import FitError
+from berth.core.scheduling.filters import CycleError
+from berth.core.scheduling.find_nodes import Found, Outcome
+from berth.core.scheduling.question_finders import QuestionFinders
 
-_GROWTH: Final = 4  # of a pod's held nodes with each loss; three losses reach the limit
-_MOST_NODES: Final = 64  # for all pods together; each costs two writes, which bindings have to share the rate with
-_MOST_PODS: Final = _MOST_NODES // _GROWTH
-_REVIEW_S: Final = 0.5  # a foreign pod that fits on a held node waits about twice as long
-_MORE_TO_COME_S: Final = 3.0  # after a loss, the holds do not wait for the other side's next pod to show up
+_MOST_PODS: Final = 128  # with a placeholder, of single pods and of held room each; so many are refreshed in 13 s
+_MOST_OF_NAMESPACE: Final = 32  # of the single pods, so that one tenant cannot take all
+# A pod keeps its node for this time, or for as long as it has waited. With a fixed time, long jobs would starve it.
+_LEAST_PATIENCE_S: Final = 60.0
+_MORE_TO_COME_S: Final = 3.0  # after a loss, the placeholder does not wait for the other side's next pod to show up
 _RECENT_S: Final = 11.0  # a pod that freed room has woken is tried within its longest backoff
-_MOST_RECENT: Final = 8  # each failed attempt looks at all of them, and one loss is enough to begin a turn
+_MOST_RECENT: Final = 8  # each failed attempt looks at all of them, and one loss is enough
+_MOST_COMPARED: Final = 64  # nodes; the pods of so many are read within some milliseconds
 
 
 class _Binding(NamedTuple):
@@ -48,134 +48,162 @@ class _Binding(NamedTuple):
     time_s: float
 
 
-class _Turn(msgspec.Struct):
-    """The claim of a passed-over *pod* to the next free room: the nodes held for it, and how many it may hold."""
+class _Loser(msgspec.Struct):
+    """A pod that was passed over. It waits for the end of the pod *awaited*, or of any other on that node.
+
+    Attributes:
+        rows: the nodes on which it lacks only room.
+    """
 
     pod: PodInfo
-    nodes: list[str] = []
-    num_nodes: int = 1
-    lost_s: float = 0.0
+    awaited: PodInfo
+    rows: RowSet
+    lost_s: float
+    until_s: float
+
+    @property
+    def node_name(self) -> str:
+        return self.awaited.pod.spec.node_name
 
 
 class PassedOver:
-    """The pods that have lost room to another scheduler and get the next, in the order of their first loss."""
+    """The pods that have lost room to another scheduler. The object is false if there are none."""
 
-    def __init__(self, parts: Parts, foreign: ForeignPods, holds: Holds) -> None:
+    def __init__(self, parts: Parts, foreign: ForeignPods) -> None:
         self._parts = parts
+        self._cluster = parts.cluster
         self._table = parts.cluster.table
         self._foreign = foreign
-        self._holds = holds
-        self._turns: dict[PodUid, _Turn] = {}
+        self._finders = QuestionFinders(parts)
+        self._losers: dict[PodUid, _Loser] = {}
+        self._holds: list[Hold] = []
         self._recent: deque[_Binding] = deque(maxlen=_MOST_RECENT)
-        self._is_reviewing = False
+
+    def __bool__(self) -> bool:
+        return bool(self._losers or self._holds)
+
+    def wanted(self) -> list[tuple[PodInfo, str]]:
+        """Return the pods that need a placeholder, each with its node. No pod does while no foreign pod waits."""
+        now_s = self._parts.tasks.now_s
+        self._losers = {uid: it for uid, it in self._losers.items() if now_s < it.until_s and self._waits(it.pod)}
+        self._holds = [each for each in self._holds if self._parts.queue.held_room.of(each.owner) is each]
+        is_contested = bool(self and self._foreign.waiting())
+        singles = [it for it in self._losers.values() if is_contested or now_s < it.lost_s + _MORE_TO_COME_S]
+        members = islice((pod for hold in self._holds for pod in hold.members), _MOST_PODS if is_contested else 0)
+        return [*((it.pod, it.node_name) for it in singles), *((it, it.pod.spec.node_name) for it in members)]
 
     def foreign_pod_bound(self, pod: PodInfo) -> None:
-        """Remember a binding, because the other scheduler may have been faster than the attempt of our pod."""
+        """Remember a binding, because the attempt of the pod that it has passed over is still to come."""
         self._recent.append(_Binding(pod, self._parts.tasks.now_s))
+        for hold in self._parts.queue.held_room:
+            is_on_its_nodes = hold not in self._holds and pod.pod.spec.node_name in hold.node_names
+            if is_on_its_nodes and hold.members[0].priority >= pod.priority:
+                self._holds.append(hold)
 
-    def goes_before(self, pod: PodInfo, foreign: PodInfo) -> bool:
-        """Say whether our *pod* may keep a *foreign* pod from free room. The rule is that of nominations."""
-        return self._parts.cluster.preemptions.policy.nomination_holds(pod.pod, foreign.pod)
+    def own_pod_bound(self, uid: PodUid, node_name: str) -> None:
+        """End the wait of a bound pod, or else of one that waited on its node. The next slot is the other side's."""
+        there = (each for each, loser in self._losers.items() if loser.node_name == node_name)
+        self._losers.pop(uid if uid in self._losers else next(there, uid), None)
 
-    def lost(self, pod: PodInfo, node_name: str) -> None:
-        """Note that a foreign pod has taken the room of *pod*, although *pod* goes before it."""
-        for each in [each for each in self._recent if each.pod.pod.spec.node_name == node_name]:
-            self._recent.remove(each)  # one binding passes over one pod, once
-        if pod.uid not in self._turns and len(self._turns) >= _MOST_PODS:
-            return
-        turn = self._turns.setdefault(pod.uid, _Turn(pod))
-        turn.lost_s = self._parts.tasks.now_s
-        turn.num_nodes = min(_GROWTH * turn.num_nodes, _MOST_NODES)
-        if node_name not in turn.nodes:
-            turn.nodes = [node_name, *turn.nodes][: turn.num_nodes]
-        if not self._is_reviewing:
-            self._is_reviewing = True
-            self._parts.tasks.start(self._review())
+    def attempt_failed(self, pod: PodInfo, waits_since_s: float) -> bool:
+        """Find out whether a pod that found no node was passed over. Returns True if it has got a node to wait on.
 
-    def found_no_node(self, entry: QueueEntry, rejected: RejectedNodes) -> None:
-        """If the pod was passed over, choose the nodes to hold for it among those on which it only lacks room."""
-        pod = entry.info
-        if taken := next((each for each in self._recent if self._took_room(each, entry, rejected)), None):
-            self.lost(pod, taken.pod.pod.spec.node_name)
-        turn = self._turns.get(pod.uid)
-        if turn is None:
-            return
-        rows = rejected.rows_of(Code.UNSCHEDULABLE)
-        kept = [name for name in turn.nodes if self._table.row_of(name) in rows]
-        further = np.roll(rows, zlib.crc32(pod.uid.encode()))[: turn.num_nodes]  # each pod begins elsewhere
-        turn.nodes = list(dict.fromkeys([*kept, *map(self._table.name, further.tolist())]))[: turn.num_nodes]
-        self._update_holds()
-
-    def _took_room(self, binding: _Binding, entry: QueueEntry, rejected: RejectedNodes) -> bool:
-        """True if the pod of *entry* was waiting already, and would fit but for that binding."""
-        since_s = max(entry.initial_attempt_timestamp_s or 0.0, self._parts.tasks.now_s - _RECENT_S)
-        name = binding.pod.pod.spec.node_name
-        row = self._table.row_of(name)
-        if binding.time_s < since_s or row is None or not self.goes_before(entry.info, binding.pod):
-            return False
-        free = free_on(self._table, row)
-        if has_room(free, entry.info) or not has_room(without(free, [binding.pod]), entry.info):
-            return False
-        return rejected.get(name).code is Code.UNSCHEDULABLE
-
-    def won(self, pod: PodInfo, node_name: str) -> None:
-        """Note that *pod* gets room that a foreign pod wanted.
-
-        This ends its turn, or else another turn on that node.
+        Each binding gives one more pod a node. The first of these pods also chooses its node again after each loss.
         """
-        holders = [uid for uid, turn in self._turns.items() if node_name in turn.nodes]
-        if holders:
-            del self._turns[pod.uid if pod.uid in self._turns else holders[0]]
-            self._update_holds()
+        if (loser := self._losers.get(pod.uid)) and not self._lacks_only_room(pod, loser.node_name):
+            del self._losers[pod.uid]
+            loser = None
+        if not self._recent or (loser and pod.uid != next(iter(self._losers))):
+            return False
+        now_s = self._parts.tasks.now_s
+        since_s = max(waits_since_s, now_s - _RECENT_S, loser.lost_s + 1e-6 if loser else 0.0)
+        taken = next((it for it in self._recent if it.time_s >= since_s and self._took_room(it.pod, pod)), None)
+        if taken is None or not self._may_wait(pod) or not self._fits_without(pod, taken.pod):
+            return False
+        if loser is None:
+            self._recent.remove(taken)
+        outcome = self._search(pod)
+        if not isinstance(outcome, FitError) or outcome.nodes is None:
+            return False
+        rows = outcome.nodes.rows_of(Code.UNSCHEDULABLE)
+        awaited = min(self._next_to_end(pod, rows), key=lambda each: each[0], default=((), taken.pod))[1]
+        awaited = awaited if self._fits_without(pod, awaited) else taken.pod
+        until_s = now_s + max(_LEAST_PATIENCE_S, now_s - waits_since_s)
+        self._losers[pod.uid] = _Loser(pod, awaited, RowSet.of(rows), now_s, until_s)
+        return True
 
-    async def _review(self) -> None:
-        tasks = self._parts.tasks
-        try:
-            while self._turns:
-                await tasks.sleep_until(tasks.now_s + _REVIEW_S)
-                self._update_holds()
-        finally:
-            self._is_reviewing = False
-
-    def _update_holds(self) -> None:
-        self._turns = {uid: turn for uid, turn in self._turns.items() if self._waits(turn.pod)}
-        self._holds.hold_in_advance(self._wanted() if self._holds.are_allowed else {})
+    def pod_terminates(self, ending: PodInfo) -> bool:
+        """Give the node of a terminating pod to a pod that waits for a running one. Returns True if there was one."""
+        name = ending.pod.spec.node_name
+        row = self._table.row_of(name)
+        if row is None or any(each.node_name == name for each in self._losers.values()):
+            return False
+        free = free_on(self._table, row, without=[ending])
+        for loser in self._losers.values():
+            is_waiting_long = loser.awaited.pod.metadata.deletion_timestamp is None
+            if is_waiting_long and row in loser.rows and not lacks(self._cluster, free, loser.pod):
+                loser.awaited = ending if self._fits_without(loser.pod, ending) else loser.awaited
+                return loser.awaited is ending
+        return False
 
     def _waits(self, pod: PodInfo) -> bool:
-        pending = self._parts.cluster.pending(pod.pod)
-        return not (pending is None or pending.metadata.deletion_timestamp or self._foreign.is_foreign(pending))
+        pending = self._cluster.pending(pod.pod)
+        entry = self._parts.queue.get(pod.key)
+        if pending is None or (entry is not None and entry.gated):
+            return False
+        return not (pending.metadata.deletion_timestamp or self._foreign.is_foreign(pending))
 
-    def _wanted(self) -> dict[str, Taint]:
-        pod_by_row: dict[int, PodInfo] = {}
-        for turn in self._turns.values():
-            for row in map(self._table.row_of, turn.nodes):
-                if row is not None and len(pod_by_row) < _MOST_NODES:
-                    pod_by_row.setdefault(row, turn.pod)
-        if not pod_by_row:
-            return {}
-        rows = sorted(pod_by_row)
-        profile = self._parts.profiles.by_name[pod_by_row[rows[0]].pod.spec.scheduler_name]
-        outlooks = self._foreign.outlooks(self._most_affected(pod_by_row), np.array(rows, dtype=np.intp), profile)
+    def _may_wait(self, pod: PodInfo) -> bool:
+        namespaces = [each.pod.pod.metadata.namespace for uid, each in self._losers.items() if uid != pod.uid]
+        return len(namespaces) < _MOST_PODS and namespaces.count(pod.pod.metadata.namespace) < _MOST_OF_NAMESPACE
+
+    def _took_room(self, foreign: PodInfo, pod: PodInfo) -> bool:
+        """Say whether *pod* has no lower priority than a *foreign* pod, and lacks no more than that pod has taken."""
+        row = self._table.row_of(foreign.pod.spec.node_name)
+        if row is None or pod.priority < foreign.priority or not has_valid_requests(pod):
+            return False
+        return _frees(foreign, lacks(self._cluster, free_on(self._table, row), pod))
+
+    def _lacks_only_room(self, pod: PodInfo, node_name: str) -> bool:
+        """Say whether the end of some pod would still let *pod* onto a node."""
+        row = self._table.row_of(node_name)
+        candidates = () if row is None else self._next_to_end(pod, np.array([row]))
+        return any(self._fits_without(pod, each) for _, each in candidates)
+
+    def _next_to_end(self, pod: PodInfo, rows: Rows) -> Iterator[tuple[tuple[object, ...], PodInfo]]:
+        """Yield for each node a pod whose end would make room for *pod*, with a key that is least for the likeliest.
+
+        Nodes on which no other pod waits come first. Then come known ends, pods of Jobs, and many and old pods.
+        """
         now_s = self._parts.tasks.now_s
-        wanted: dict[str, Taint] = {}
-        for index, row in enumerate(rows):
-            pod = pod_by_row[row]
-            rivals = {each: found[index] for each, found in outlooks.items() if found[index] is not Outlook.NEVER}
-            gives_way = Outlook.FITS in rivals.values() or not all(self.goes_before(pod, it.sample) for it in rivals)
-            if (rivals or now_s < self._turns[pod.uid].lost_s + _MORE_TO_COME_S) and not gives_way:
-                wanted[self._table.name(row)] = hold_for(pod.pod.spec.scheduler_name)
-        return wanted
+        taken = {each.node_name for uid, each in self._losers.items() if uid != pod.uid}
+        for row in np.roll(rows, zlib.crc32(pod.uid.encode()))[:_MOST_COMPARED].tolist():  # each pod begins elsewhere
+            lacking = lacks(self._cluster, free_on(self._table, row), pod)
+            ends = sorted(
+                (latest_end_s(it.pod, now_s), not may_end(it.pod), it.pod.metadata.creation_timestamp or "", it.uid)
+                for it in self._table.pods(row).values()
+                if _frees(it, lacking)
+            )
+            if ends:
+                key = self._table.name(row) in taken, *ends[0][:2], -len(ends), [each[2] for each in ends], row
+                yield key, self._table.pods(row)[ends[0][3]]
 
-    def _most_affected(self, pod_by_row: dict[int, PodInfo]) -> list[Template]:
-        """Choose the foreign pods to judge: first those that a hold may have to give way to, then the newest."""
-        ours = {pod.uid: pod for pod in pod_by_row.values()}.values()
-        most_free: dict[str, int] = {}
-        for row in pod_by_row:
-            for name, amount in free_on(self._table, row).items():
-                most_free[name] = max(amount, most_free.get(name, amount))
+    def _fits_without(self, pod: PodInfo, other: PodInfo) -> bool:
+        """Say whether *pod* would pass all filters on the node of an *other* pod, if that were gone."""
+        row = self._table.row_of(other.pod.spec.node_name)
+        present = None if row is None else self._table.pods(row).get(other.uid)
+        return present is not None and isinstance(self._search(pod, [present], np.array([row], dtype=np.intp)), Found)
 
-        def urgency(each: Template) -> tuple[bool, float]:
-            goes_first = not all(self.goes_before(pod, each.sample) for pod in ours)
-            return goes_first or has_room(most_free, each.sample), each.newest_s
+    def _search(self, pod: PodInfo, gone: Sequence[PodInfo] = (), within: Rows | None = None) -> Outcome | None:
+        finder = self._finders.of(pod.pod.spec.scheduler_name)
+        try:
+            with as_if(self._cluster, gone):
+                return finder.schedule(CycleState(progress=Progress((), {})), pod, 0, within=within)
+        except (CycleError, MustWait):  # without a reason to think that the pod fits, no room is kept for it
+            return None
 
-        return sorted(self._foreign.waiting(), key=urgency, reverse=True)[:MOST_FILTERED]
+
+def _frees(pod: PodInfo, lacking: dict[str, int]) -> bool:
+    """Say whether something is *lacking*, and the end of *pod* would free all of it."""
+    taken = amounts_of(pod.taken)
+    return bool(lacking) and all(taken.get(name, 0) >= amount for name, amount in lacking.items())

@@ -54,6 +54,7 @@ class _Member(msgspec.Struct, eq=False):
     group: Group
     is_counted: bool
     stage: _Stage = _Stage.PREPARING
+    ready_s: float = math.inf
     failure: Failure | None = None  # the last one
     turn: Future[None] = msgspec.field(default_factory=Future)  # resolved at BINDING and RELEASED
 
@@ -148,7 +149,7 @@ class GroupBinding:
         return keys
 
     def _check_room(self) -> None:
-        """Fail the ready members whose node has been filled meanwhile.
+        """Fail the ready members that have lost their node while they waited for other members.
 
         Another scheduler does not see their room, and a kubelet would refuse only some of them.
         """
@@ -159,6 +160,10 @@ class GroupBinding:
             requests = counted_requests(self._plugins, member.assignment.state)
             if resource := overcommitted_resource(self._parts.cluster.table, name, requests):
                 self._fail(member, Failure(error(f"node {name} no longer has enough {resource}")))
+            elif member.ready_s < self._tasks.now_s:
+                status = self._bindings.others.judge_again(member.assignment.pod, self._plugins)
+                if not status.ok:
+                    self._fail(member, failure_of_one_node(status))
 
     def _release_hopeless(self) -> None:
         if not self._at[_Stage.RELEASED]:
@@ -266,6 +271,7 @@ class GroupBinding:
             if failure := await self._prepare(member, placement):
                 self._fail(member, failure)
             elif member.stage is _Stage.PREPARING:
+                member.ready_s = self._tasks.now_s
                 self._move(member, _Stage.READY)
             while member.stage < _Stage.BOUND:
                 await member.turn

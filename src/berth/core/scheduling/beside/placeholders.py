@@ -1,0 +1,335 @@
+"""`Placeholders`: keeps one placeholder for each of our pods whose room another scheduler must leave free.
+
+It compares the placeholders that have a reason with those that exist, and writes the difference. So a failed write is
+repeated, and a new leader removes what a killed one has left. Only timers and attempts start a write, and a standby has
+neither.
+"""
+
+import enum
+import logging
+import math
+from collections import Counter
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import msgspec
+
+from berth.api.json_objects import rfc3339
+from berth.api.meta import PodUid
+from berth.api.placeholders import changes_by_admission, is_placeholder, placeholder_for, placeholder_name
+from berth.api.pod import Pod
+from berth.core.cluster.kinds import POD
+from berth.core.cluster.pods import HostPort, PodInfo
+from berth.core.log_lines.few_warnings import FewWarnings
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests
+from berth.core.scheduling.core_events import Answered, WriteResult
+from berth.core.scheduling.instructions import CreateObject, DeleteObject, PatchObject, RecordEvent
+
+_LOG = logging.getLogger(__name__)
+
+_CHECK_S: Final = 0.25  # a placeholder outlives its reason by so long, unless its pod was bound
+_BEFORE_EVICTING_S: Final = 5.0  # the longest wait for a placeholder; a slow API server must not stop preemption
+_POLL_S: Final = 0.02  # adds little to the time of the two writes
+_RETRY_S: Final = 1.0  # after a failed write
+_REFUSED_S: Final = 60.0  # the right may be granted later, and one refused request a minute is no burden
+_REFRESH_S: Final = 10.0  # kube-scheduler 1.34 forgets the nomination of a gated pod at a restart, until it is updated
+_REFRESHES_PER_S: Final = 10  # for all placeholders together; a fifth of the default rate of requests
+_DEFAULT_SCHEDULER: Final = "default-scheduler"
+_WITH_OTHER_QUEUES: Final = frozenset({"volcano", "yunikorn", "kai-scheduler"})  # these ignore gated pods
+
+
+class Reason(enum.Enum):
+    """The reason for a placeholder. The name is the label of the gauge, and the value ends the text of the event."""
+
+    PREEMPTING = "it waits for evicted pods to end"
+    CONTESTED = "a pod of that scheduler could take the same room"
+    PASSED_OVER = "that scheduler has taken room that it waited for"
+
+
+class _Kept(msgspec.Struct, eq=False):
+    """The room that is to be kept for a pod.
+
+    Attributes:
+        name: that of the placeholder.
+        nominated_s: since when the placeholder is nominated. Infinite until then.
+        written_s: the last write of its status.
+    """
+
+    name: str
+    pod: PodInfo
+    node_name: str
+    reason: Reason
+    scheduler_name: str
+    nominated_s: float = math.inf
+    written_s: float = -math.inf
+
+
+class Placeholders:
+    """Creates, nominates and deletes placeholders. *passed_over* returns the pods that lost room, each with a node."""
+
+    def __init__(
+        self, parts: Parts, foreign: ForeignPods, passed_over: Callable[[], Iterable[tuple[PodInfo, str]]]
+    ) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._tasks = parts.tasks
+        self._namespace = parts.settings.placeholder_namespace
+        self._foreign = foreign
+        self._passed_over = passed_over
+        self._kept: dict[PodUid, _Kept] = {}
+        self._existing: dict[str, Pod] = {}  # by name
+        self._busy_until_s: dict[str, float] = {}  # by name; infinite while a write is under way
+        # By the namespace of our pod. A tenant can cause a refusal, which must not harm other tenants.
+        self._refused_until_s: dict[str, float] = {}
+        self._is_proven = False  # until a creation has succeeded, only one is sent at a time
+        self._num_creating = 0
+        self._warnings = FewWarnings(_LOG, monotonic=parts.tasks.clock)
+        self._is_checking = False
+        self._has_led = False
+        self._is_stopping = False
+
+    # -- questions --------------------------------------------------------------------------------------------------
+
+    @property
+    def must_be_removed(self) -> bool:
+        """True if the end of the process would leave a placeholder of this leader."""
+        return self._has_led and bool(self._existing or self._num_creating)
+
+    def counts(self) -> dict[str, int]:
+        counts = Counter(each.reason for each in self._kept.values() if each.nominated_s < math.inf)
+        return {reason.name.lower(): counts[reason] for reason in Reason}
+
+    def nodes(self) -> set[str]:
+        return {each.node_name for each in self._kept.values() if each.nominated_s < math.inf}
+
+    def keeping_off(self, foreign: Pod, node_name: str, since_s: float) -> list[PodInfo]:
+        """Return our pods whose placeholders have kept their room on a node from a *foreign* pod since that time."""
+        return [
+            each.pod
+            for each in self._kept.values()
+            if each.node_name == node_name and each.nominated_s <= since_s
+            if each.scheduler_name == foreign.spec.scheduler_name and each.pod.priority >= foreign.priority
+        ]
+
+    # -- changes ----------------------------------------------------------------------------------------------------
+
+    def updated(self, placeholder: Pod) -> None:
+        if placeholder.metadata.namespace == self._namespace:
+            self._existing[placeholder.metadata.name] = placeholder
+            self.check_soon()
+
+    def deleted(self, pod: Pod) -> None:
+        known = self._existing.get(pod.metadata.name)
+        if known is not None and known.uid == pod.uid:
+            del self._existing[pod.metadata.name]
+
+    def keep(self, pod: PodInfo, node_name: str, reason: Reason) -> None:
+        """Keep room for as long as *pod* is assumed, or is nominated for that node."""
+        if kept := self._room_for(pod, node_name, reason, self._other_scheduler()):
+            self._kept[pod.uid] = kept
+            self._write_for(kept)
+            self.check_soon()
+
+    async def keep_before_evicting(self, nominated: Sequence[tuple[PodInfo, str]]) -> None:
+        """Keep the room of nominated pods, and wait for that. All schedulers then see it before the victims go."""
+        for pod, node_name in nominated:
+            self.keep(pod, node_name, Reason.PREEMPTING)
+        until_s = self._tasks.now_s + _BEFORE_EVICTING_S
+        for pod, _ in nominated:
+            while self._is_coming(pod) and self._tasks.now_s < until_s:
+                await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
+
+    def pod_bound(self, uid: PodUid) -> None:
+        """Delete a pod's placeholder at once, because other schedulers count its room twice until then."""
+        if (kept := self._kept.pop(uid, None)) and kept.name in self._existing:
+            self._start(kept.name, self._remove, self._existing[kept.name])
+
+    def stop(self) -> None:
+        """Remove all placeholders but those of pods that are being bound, because the process may have no successor."""
+        self._is_stopping = True
+
+    def check_soon(self) -> None:
+        if self._namespace and not self._is_checking:
+            self._is_checking = True
+            self._tasks.start(self._check())
+
+    async def _check(self) -> None:
+        try:
+            while True:
+                await self._tasks.sleep_until(self._tasks.now_s + _CHECK_S)
+                self.review()
+                if not (self._kept or self._existing or self._busy_until_s):
+                    return
+        finally:
+            self._is_checking = False
+
+    def review(self) -> None:
+        """Find out which placeholders have a reason, and write the difference."""
+        nominations = self._cluster.nominations
+        other = self._other_scheduler()
+        wanted = [(pod, node_name, Reason.PASSED_OVER) for pod, node_name in self._passed_over()]
+        for node_name in nominations.nodes():
+            ours = (pod for pod in nominations.pods_on(node_name) if not self._foreign.is_foreign(pod.pod))
+            wanted += [(pod, node_name, Reason.PREEMPTING) for pod in ours]
+        rooms = filter(None, (self._room_for(*each, other) for each in wanted))
+        assumed = {uid: kept for uid, kept in self._kept.items() if self._cluster.is_assumed(uid)}
+        self._kept = {each.pod.uid: each for each in rooms} | assumed
+        self._has_led = True
+        self._busy_until_s = {name: end_s for name, end_s in self._busy_until_s.items() if end_s > self._tasks.now_s}
+        names = {each.name for each in self._kept.values()}
+        for name, pod in list(self._existing.items()):
+            if name not in names or pod.metadata.deletion_timestamp or not is_placeholder(pod):
+                self._start(name, self._remove, pod)
+        for kept in self._kept.values():
+            self._write_for(kept)
+        if self._kept:
+            self.check_soon()
+
+    def _other_scheduler(self) -> str:
+        """Choose the one scheduler that gets new placeholders. Two names may be profiles of the same process."""
+        waiting = {each.scheduler_name for each in self._foreign.waiting()} - _WITH_OTHER_QUEUES
+        names = waiting or self._foreign.at_work() - _WITH_OTHER_QUEUES
+        return _DEFAULT_SCHEDULER if _DEFAULT_SCHEDULER in names else min(names, default="")
+
+    def _room_for(self, pod: PodInfo, node_name: str, reason: Reason, scheduler_name: str) -> _Kept | None:
+        if self._is_stopping or not self._namespace:
+            return None
+        if (kept := self._kept.get(pod.uid)) and kept.node_name == node_name:
+            return kept
+        name = placeholder_name(pod.pod, node_name)
+        if inherited := self._existing.get(name):
+            scheduler_name = inherited.spec.scheduler_name
+        return (
+            _Kept(name, pod, node_name, reason, scheduler_name) if scheduler_name and has_valid_requests(pod) else None
+        )
+
+    def _is_refused(self, pod: PodInfo) -> bool:
+        return self._tasks.now_s < self._refused_until_s.get(pod.pod.metadata.namespace, 0.0)
+
+    def _is_coming(self, pod: PodInfo) -> bool:
+        kept = self._kept.get(pod.uid)
+        return kept is not None and kept.nominated_s == math.inf and not self._is_refused(pod)
+
+    # -- writes -----------------------------------------------------------------------------------------------------
+
+    def _write_for(self, kept: _Kept) -> None:
+        existing = self._existing.get(kept.name)
+        if existing is None:
+            kept.nominated_s = math.inf
+            may_create = not self._is_refused(kept.pod) and (self._is_proven or not self._num_creating)
+            if may_create and self._start(kept.name, self._create, kept):
+                self._num_creating += 1
+            return
+        period_s = max(_REFRESH_S, len(self._kept) / _REFRESHES_PER_S)
+        if existing.status.nominated_node_name != kept.node_name:  # a more important preemptor clears it
+            period_s = _RETRY_S
+        if self._tasks.now_s >= kept.written_s + period_s:
+            self._start(kept.name, self._nominate, kept)
+
+    def _start(self, name: str, write: Callable[[Any], Coroutine[Any, Any, float]], subject: _Kept | Pod) -> bool:
+        """Start a *write*, unless the placeholder is busy. The write returns the pause before the next one."""
+
+        async def run() -> None:
+            pause_s = _RETRY_S
+            try:
+                pause_s = await write(subject)
+            finally:
+                self._busy_until_s[name] = self._tasks.now_s + pause_s
+
+        if self._tasks.now_s < self._busy_until_s.get(name, 0.0):
+            return False
+        self._has_led = True
+        self._busy_until_s[name] = math.inf
+        self._tasks.start(run())
+        return True
+
+    async def _create(self, kept: _Kept) -> float:
+        try:
+            answer = await self._post(kept, kept.pod.host_ports)
+            if answer.result is WriteResult.REFUSED and kept.pod.host_ports:  # only privileged namespaces allow them
+                answer = await self._post(kept, ())
+        finally:
+            self._num_creating -= 1
+        if answer.result is not WriteResult.OK:
+            return self._failed(kept, answer)
+        created = self._existing.setdefault(kept.name, answer.object)
+        if changes := changes_by_admission(created, kept.pod.pod, kept.pod.asked, kept.scheduler_name):
+            self._refused(kept, f"admission has changed its {changes}")
+            return await self._remove(created)
+        if not self._is_proven:
+            self._is_proven = True
+            self.review()
+        return await self._nominate(kept)
+
+    async def _post(self, kept: _Kept, ports: Sequence[HostPort]) -> Answered:
+        pod = kept.pod
+        body = placeholder_for(
+            pod.pod, kept.node_name, pod.asked, ports, namespace=self._namespace, scheduler_name=kept.scheduler_name
+        )
+        return await self._tasks.write(CreateObject(POD, body))
+
+    async def _nominate(self, kept: _Kept) -> float:
+        placeholder = self._existing.get(kept.name)
+        if placeholder is None or self._kept.get(kept.pod.uid) is not kept:
+            return 0.0
+        kept.written_s = self._tasks.now_s
+        # The time makes each write an update.
+        message = f"Keeps room for the pod {kept.pod.key}, as of {rfc3339(datetime.fromtimestamp(kept.written_s, UTC))}"
+        is_new = kept.nominated_s == math.inf
+        patch = {"status": {"nominatedNodeName": kept.node_name, "message": message}}
+        answer = await self._tasks.write(
+            PatchObject(POD, placeholder.metadata, patch, "status", only_informs=not is_new)
+        )
+        if answer.result is WriteResult.GONE:
+            self.deleted(placeholder)
+        elif answer.result is not WriteResult.OK:
+            kept.written_s = -math.inf
+            pause_s = self._failed(kept, answer)
+            return await self._remove(placeholder) if answer.result is WriteResult.REFUSED else pause_s
+        elif is_new:
+            kept.nominated_s = self._tasks.now_s
+            self._refused_until_s.pop(kept.pod.pod.metadata.namespace, None)
+            note = f"The placeholder {placeholder.key} keeps room on {kept.node_name} against {kept.scheduler_name}"
+            self._tell(kept, "Normal", "PlaceholderCreated", f"{note}, because {kept.reason.value}")
+        return 0.0
+
+    async def _remove(self, placeholder: Pod) -> float:
+        """Delete a placeholder. If a finalizer or a refusal makes it stay, clear its nomination."""
+        meta = placeholder.metadata
+        answer = Answered(0) if meta.deletion_timestamp else await self._tasks.write(DeleteObject(POD, meta))
+        is_refused = answer.result is WriteResult.REFUSED
+        if (is_refused or meta.deletion_timestamp) and placeholder.status.nominated_node_name:
+            cleared = await self._tasks.write(PatchObject(POD, meta, {"status": {"nominatedNodeName": ""}}, "status"))
+            answer = answer if is_refused else cleared
+        if answer.result in (WriteResult.REFUSED, WriteResult.FAILED):
+            self._warnings.warn("removing placeholder %s: %s", placeholder.key, answer.error)
+            return _REFUSED_S if is_refused else _RETRY_S
+        if meta.deletion_timestamp or self._existing.get(meta.name, placeholder).metadata.deletion_timestamp is None:
+            self.deleted(placeholder)
+        return 0.0
+
+    def _failed(self, kept: _Kept, answer: Answered) -> float:
+        if answer.result in (WriteResult.REFUSED, WriteResult.GONE):  # it is the namespace that is gone
+            self._refused(kept, answer.message)
+        elif answer.result is WriteResult.FAILED:
+            self._warnings.warn("placeholder for pod %s: %s", kept.pod.key, answer.error)
+        return _RETRY_S
+
+    def _refused(self, kept: _Kept, cause: str) -> None:
+        now_s = self._tasks.now_s
+        namespace = kept.pod.pod.metadata.namespace
+        if namespace not in self._refused_until_s:
+            self._warnings.warn("a placeholder for pod %s was refused; see berth doctor: %s", kept.pod.key, cause)
+            note = (
+                f"No room is kept against {kept.scheduler_name} for pods of this namespace; see berth doctor: {cause}"
+            )
+            self._tell(kept, "Warning", "PlaceholderRefused", note)
+        recent = {name: end_s for name, end_s in self._refused_until_s.items() if now_s < end_s + 10 * _REFUSED_S}
+        self._refused_until_s = recent | {namespace: now_s + _REFUSED_S}
+        self._is_proven = False
+
+    def _tell(self, kept: _Kept, event_type: str, reason: str, note: str) -> None:
+        pod = kept.pod.pod
+        self._tasks.emit(RecordEvent(pod, event_type, reason, "Scheduling", note, pod.spec.scheduler_name))
