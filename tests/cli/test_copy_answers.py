@@ -281,8 +281,8 @@ def test_a_pod_without_its_nodes_gets_the_words_of_its_scheduler(files):
 
 def test_a_hold_of_berth_needs_no_repair(files):
     text = files("p", a_node("n", taints=[a_taint(HOLD_KEY, "berth")]), a_pod("p"))
-    assert "; next step: wait, because a hold ends by itself" in text
-    assert "TaintToleration (held by Berth for a moment)" in text
+    assert "; next step: run berth release-holds" in text
+    assert "TaintToleration (held by an earlier release of Berth)" in text
 
 
 def test_a_name_with_a_slash_ends_no_search(files):

@@ -73,8 +73,10 @@ NOT_READY = replaced(
 FURTHER = {
     "The only node has room for it, but is out of service, with the taint node.kubernetes.io/not-ready: "
     "n has the condition Ready=False, 'no network plugin'.": [NOT_READY, a_pod("stuck")],
-    "The only node has room for it, but is held by Berth for a moment, so that two schedulers do not take the same "
-    f"room, with the taint {HOLD_KEY}=berth.": [a_node("n", taints=[a_taint(HOLD_KEY, "berth")]), a_pod("stuck")],
+    f"The only node has room for it, but is held by an earlier release of Berth, with the taint {HOLD_KEY}=berth.": [
+        a_node("n", taints=[a_taint(HOLD_KEY, "berth")]),
+        a_pod("stuck"),
+    ],
     **{
         f"The only node has room for it, but is held by berth move for another pod, with the taint {key}=p.": [
             a_node("n", taints=[a_taint(key, "p")]),

@@ -9,7 +9,7 @@ from berth.api.node import Node, Taint
 from berth.api.pod import Toleration
 from berth.tools.explain.words import quoted
 
-HELD_BY_BERTH: Final = "held by Berth for a moment"
+HELD_BY_BERTH: Final = "held by an earlier release of Berth"
 
 
 class Meaning(NamedTuple):
@@ -28,8 +28,8 @@ _DOWN: Final = Meaning("out of service, with", "bring a node back into service")
 _LEAVING: Final = Meaning("being removed by an autoscaler, with", "wait for another node, or add one")
 _STARTING: Final = Meaning("not set up yet, with", "check the agent or the cloud controller that removes this taint")
 _HELD: Final = Meaning(
-    "held by Berth for a moment, so that two schedulers do not take the same room, with",
-    "wait, because a hold ends by itself; if no Berth runs any more, run berth release-holds",
+    f"{HELD_BY_BERTH}, with",
+    "run berth release-holds",
     HELD_BY_BERTH,
 )
 _MOVING: Final = Meaning("held by berth move for another pod, with", "wait until the move has ended")
