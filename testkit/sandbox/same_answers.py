@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from testkit.live.kept_room import a_placeholder
 from testkit.live.manifests import REQUIRED
 
 from berth.api.json_objects import JsonObject
@@ -34,6 +35,9 @@ BATCH = "/apis/batch/v1/namespaces/default"
 MARKS = {"labels": {"l": "1"}, "annotations": {"a": "1"}}
 NO_UID = "00000000-0000-0000-0000-000000000000"
 NO_FINALIZERS = {"metadata": {"finalizers": None}}
+PLACEHOLDER = a_placeholder("team/train", "n", namespace="default", exists=False)
+del PLACEHOLDER["spec"]["priorityClassName"]  # only the embedded server would repeat an empty one
+ITS_PATH = f"{PODS}/{PLACEHOLDER['metadata']['name']}"
 
 
 def pod(name: str, **spec: Any) -> JsonObject:
@@ -532,6 +536,15 @@ SCENARIOS: dict[str, list[Step]] = {
         ("POST", f"{APPS}/daemonsets", workload()),
         ("PATCH", f"{APPS}/daemonsets/w", {"spec": {"template": {"spec": container(image="x:2")}}}, STRATEGIC),
         ("DELETE", f"{APPS}/daemonsets/w"),
+    ],
+    "a placeholder is nominated, but never bound": [
+        ("POST", PODS, PLACEHOLDER),
+        ("PATCH", f"{ITS_PATH}/status", {"status": PLACEHOLDER["status"]}, STRATEGIC),
+        ("PATCH", f"{ITS_PATH}/status", {"status": {"message": "again"}}, MERGE),
+        ("GET", ITS_PATH, None, None, TABLE),
+        ("POST", f"{ITS_PATH}/binding", binding(PLACEHOLDER["metadata"]["name"], "n")),
+        ("DELETE", ITS_PATH),
+        ("GET", ITS_PATH),
     ],
     "schedules of jobs": [
         ("POST", f"{BATCH}/cronjobs", {"metadata": {"name": "c"}, "spec": {"schedule": "@daily", "jobTemplate": JOB}}),
