@@ -224,7 +224,7 @@ def test_a_second_scheduler_is_not_told_to_preempt_kube_schedulers_pods(
         return ask("p p.yaml --config config.yaml --time 5m")
 
     assert ("is evicted" in answer(0)) == is_offered
-    assert ("Unless Berth holds the node" in answer(1)) == (of_victims != "berth")
+    assert ("Unless a placeholder keeps the room" in answer(1)) == (of_victims != "berth")
 
 
 def test_the_pods_of_a_custom_group_are_found_without_its_plugin(ask: Ask) -> None:

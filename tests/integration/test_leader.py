@@ -20,7 +20,8 @@ from msgspec.structs import replace
 from testkit.browser import berth_ui
 from testkit.fakes.http_api import FakeServer
 from testkit.fakes.proxies import FakeProxy
-from testkit.live.manifests import a_node, a_pod
+from testkit.live.kept_room import a_placeholder
+from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.scene import Scene
 from testkit.servers.client import object_path
 from testkit.servers.clusters import RealCluster
@@ -145,6 +146,24 @@ def test_a_token_gets_the_queue_from_the_leader_and_repairs_from_a_copy(installe
     assert found["source"].startswith(f"the leader berth/{HOST}; ")
     assert found["queue"]["place"] == "unschedulable"
     assert {"request", "node"} <= {each["kind"] for each in found["repairs"]}
+
+
+def test_a_developer_learns_from_the_leader_that_room_is_kept(installed: Installed, tmp_path: Path) -> None:
+    scene = Scene(RealCluster(installed.plane), tmp_path)
+    node = a_node("secret-spare", taints=[a_taint("spare")])
+    placeholder = a_placeholder("secret-team/secret-job", "secret-spare", namespace="berth", exists=False)
+    scene.create(node, placeholder, a_pod("rival", cpu="3", tolerations=[{"key": "spare"}]))
+    try:
+        scene.api.patch(f"{object_path(placeholder)}/status", {"status": placeholder["status"]})
+        scene.api.patch(object_path(node), {"spec": node["spec"]})  # without the taint of new nodes
+        hidden, neighbour, named = (installed.why(user, pod="rival") for user in ("developer", "neighbour", "admin"))
+    finally:
+        for each in (placeholder, node, a_pod("rival")):
+            scene.api.delete(object_path(each))
+    assert hidden["cause"] == "It would fit on 1 node, but Berth keeps that room for another team's pod."
+    assert "secret" not in json.dumps(hidden)
+    assert neighbour["cause"] == "It would fit on 1 node, but Berth keeps that room for secret-team/secret-job."
+    assert named["cause"] == "It would fit on secret-spare, but Berth keeps that room for secret-team/secret-job."
 
 
 def read_json(url: str) -> Any:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, section
 from berth.api.kueue import Workload
-from berth.api.meta import Labels
+from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
 from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_quotas, with_default_rules
 from berth.cli.named_pods import Named, no_pods_error, one_pod, pod_keys_of, refusals_of
@@ -25,7 +25,8 @@ from berth.simulated.worlds.snapshot import InputError, PastDecision, Snapshot
 from berth.tools.explain import last_attempt
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Explanation, MissingPods, Overview, SharedCause
-from berth.tools.explain.explanation import explain, explain_by_status, last_message, with_repairs
+from berth.tools.explain.explanation import explain, explain_by_status, explain_placeholder, last_message, with_repairs
+from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.kueue_holds import has_kueue_gate
 from berth.tools.explain.missing_pods import WORKLOADS, held_pods, held_workload, no_pods
 from berth.tools.explain.overview import MAX_EXPLAINED, overview
@@ -75,6 +76,8 @@ class CopyAnswers:
         return [each for each in self.world.notes if self.world.source.version is None or not each.startswith(_GAP)]
 
     def about_one(self, named: Named) -> Explanation:
+        if placeholder := self.world.cluster.placeholders.get(PodKey(f"{named.namespace}/{named.name}")):
+            return replace(explain_placeholder(placeholder), source=self.source)
         found = self.explained(one_pod(self.world, named))
         if self._may_be_repaired(found):
             self._show_cause(found)
@@ -209,11 +212,11 @@ class CopyAnswers:
     def _may_be_repaired(self, found: Explanation) -> bool:
         """Return True if a search for repairs is useful: the pod waits, and the copy has the rules that reject it."""
         pod = self.world.pod(found.pod)
-        if pod is None or found.state != "waiting" or found.because.kind in ("last-attempt", "not-tried"):
+        if pod is None or found.state != "waiting" or found.because.kind in ("last-attempt", "not-tried", KEPT_ROOM):
             return False
         if has_kueue_gate(pod):
             return False
-        if any([each.detail for each in kind.no] == [HELD_BY_BERTH] for kind in found.nodes):  # waiting is enough
+        if any([each.detail for each in kind.no] == [HELD_BY_BERTH] for kind in found.nodes):  # the advice is enough
             return False
         has_rules = pod.spec.scheduler_name in self.world.scheduler.questions().profiles
         return self._has_nodes and (has_rules or found.because.kind == "no-scheduler")

@@ -10,19 +10,21 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.cli.leader_options import leader_of, without_leader
+from berth.cli.leader_options import leader_for_copy, leader_of, without_leader
 from berth.cli.named_pods import Named
 from berth.cli.own_namespace import read_own_namespace
 from berth.cli.progress_line import ShowCause, show_nothing
 from berth.cli.source_options import LIVE, open_session, read_sources
+from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.kube.errors import ApiError, KubeError, TransportError
 from berth.simulated.controllers.state import Id, id_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.document import NOT_TRIED, VERSION, Explanation
 from berth.tools.explain.explanation import NOT_STARTED_YET
+from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.quotes import Quotes
-from berth.tools.sources.leader import NoLeaderError
+from berth.tools.sources.leader import NoLeaderError, NotInstalledError
 from berth.tools.sources.live import ListsForbiddenError
 
 _WHAT_IFS: Final = ("config", "emulated_version", "feature_gates", "seed", "at")
@@ -54,7 +56,7 @@ def explain_live(
     try:
         told = asyncio.run(_ask(args, named))
     except NoLeaderError as error:
-        return _from_lists(args, named, on_copy, without_leader(args, error))
+        return _from_lists(args, named, on_copy, error)
     if told.state != "waiting" and NOT_TRIED not in told.limits:
         return _with_quotes(args, named, told) if told.state == "binding" or NOT_STARTED_YET in told.cause else told
     show_cause(told)
@@ -99,15 +101,33 @@ def _verdicts(found: Explanation) -> list[tuple[int, list[tuple[str, ...]]]]:
     return sorted((kind.count, [each.reasons for each in kind.no]) for kind in found.nodes)
 
 
-def _from_lists(args: Namespace, named: Named, on_copy: Callable[[Snapshot], Explanation], reason: str) -> Explanation:
+def _from_lists(
+    args: Namespace, named: Named, on_copy: Callable[[Snapshot], Explanation], no_leader: NoLeaderError
+) -> Explanation:
+    reason = without_leader(args, no_leader)
     try:
         snapshot = read_sources(args, [LIVE])
     except ListsForbiddenError:
+        is_foreign = isinstance(no_leader, NotInstalledError) and args.scheduler_name == DEFAULT_SCHEDULER_NAME
+        if is_foreign and (told := _about_kept_room(args, named)):
+            return told
         snapshot = read_own_namespace(args, named.namespace, named.name)
         return on_copy(replace(snapshot, origin=snapshot.origin + reason))
     except InputError as error:
         raise type(error)(f"{error}{reason}") from error
     return on_copy(snapshot if snapshot.config is None else replace(snapshot, origin=snapshot.origin + reason))
+
+
+def _about_kept_room(args: Namespace, named: Named) -> Explanation | None:
+    """Return the answer of a Berth beside kube-scheduler if its placeholders are in the pod's way.
+
+    One namespace does not show them. Of other causes, that leader knows less than the pod's own status.
+    """
+    try:
+        told = asyncio.run(_ask(args, named, is_beside=True))
+    except NoLeaderError:  # no Berth needs to run, and the answer says that only one namespace was read
+        return None
+    return told if told.because.kind == KEPT_ROOM else None
 
 
 def _with_own_repairs(args: Namespace, named: Named, told: Explanation, no_copy: str) -> Explanation:
@@ -132,7 +152,7 @@ def _with_quotes(args: Namespace, named: Named, told: Explanation) -> Explanatio
     return quotes.added_to(told, decoded(pod, Pod)) if (pod := objects.get(Id(*named))) else told
 
 
-async def _ask(args: Namespace, named: Named, query: str = "") -> Explanation:
+async def _ask(args: Namespace, named: Named, query: str = "", *, is_beside: bool = False) -> Explanation:
     """Ask the leader to explain a pod. This also sets ``--scheduler-name``, so that a copy uses the same leader."""
     namespace = quote(named.namespace, safe="")
     name = quote(named.name, safe="")
@@ -144,7 +164,7 @@ async def _ask(args: Namespace, named: Named, query: str = "") -> Explanation:
             raise InputError(f"API server {session.server}: {error}") from error
         except (ApiError, msgspec.DecodeError) as error:  # the lists may have the pod, or a similar name
             raise NoLeaderError(f"the pod cannot be read: {error}") from error
-        leader = await leader_of(args, session)
+        leader = await (leader_for_copy if is_beside else leader_of)(args, session)
         told = await leader.read(f"/explain/{namespace}/{name}{query}", Explanation)
     if told.version != VERSION:
         raise NoLeaderError(f"{leader.name} answers in version {told.version}, and this release reads {VERSION}")

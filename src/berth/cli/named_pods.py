@@ -5,13 +5,14 @@ from difflib import get_close_matches
 from typing import Final, NamedTuple
 
 from berth.api.json_objects import JsonObject, items, section, without
-from berth.api.meta import Labels
+from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.sandbox.serving.query_selectors import label_tests
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
+from berth.tools.explain.kept_room import placeholder_text
 from berth.tools.explain.words import listed
 from berth.tools.repairs.settings import SHORT_NAMES, kind_of
 
@@ -43,7 +44,7 @@ def parse_name(text: str, namespace: str) -> Named:
 def names_in(manifests: Snapshot, namespace: str) -> list[Named]:
     """Return the pods and workloads of the manifests. One that has only ``generateName`` is given a name."""
     names = []
-    for number, each in enumerate(manifests.objects):
+    for number, each in enumerate((*manifests.objects, *manifests.placeholders)):
         if each["kind"] in _SHORT_NAMES:
             meta = each["metadata"]
             meta["name"] = meta.get("name") or f"{meta.get('generateName')}{number}"
@@ -64,7 +65,10 @@ def parse_selector(text: str) -> Callable[[Labels], bool]:
 
 
 def one_pod(world: SimulatedCluster, named: Named) -> Pod:
-    if pod := world.pod(f"{named.namespace}/{named.name}"):
+    key = PodKey(f"{named.namespace}/{named.name}")
+    if placeholder := world.cluster.placeholders.get(key):
+        raise InputError(f"{named.name} {placeholder_text(placeholder)}")
+    if pod := world.pod(key):
         return pod
     known = [each["metadata"] for each in world.all("Pod")]
     elsewhere = [f"-n {each['namespace']}" for each in known if each["name"] == named.name]

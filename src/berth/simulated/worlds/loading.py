@@ -15,6 +15,7 @@ from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.controllers.pods import is_active, ready_since
 from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.controllers.volumes import class_name_of
+from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import device_claim_names
 from berth.simulated.worlds.pod_lives import in_phase
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer, naming
@@ -50,6 +51,14 @@ def load_existing(server: SimulatedApiServer, snapshot: Snapshot) -> list[JsonOb
     return in_order_to_apply(manifests)
 
 
+def checked_placeholders(server: SimulatedApiServer, snapshot: Snapshot) -> Iterator[Pod]:
+    """Yield the snapshot's placeholders. One that does not exist yet has no nomination, since its creation drops it."""
+    for obj in snapshot.placeholders:
+        with naming(obj, snapshot.places):
+            pod = decoded(_completed(server, obj if obj["metadata"].get("uid") else {**obj, "status": {}}), Pod)
+        yield pod
+
+
 def in_order_to_apply(manifests: list[JsonObject]) -> list[JsonObject]:
     return sorted(manifests, key=lambda each: _ORDER.get(each["kind"], 1))
 
@@ -69,17 +78,17 @@ def _completed(server: SimulatedApiServer, obj: JsonObject) -> JsonObject:
 
 def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
     try:
-        decoded = msgspec.convert(obj, struct)
-        if isinstance(decoded, Pod):
-            lists = [each.resources.requests for each in (*decoded.spec.containers, *decoded.spec.init_containers)]
+        typed = msgspec.convert(obj, struct)
+        if isinstance(typed, Pod):
+            lists = [each.resources.requests for each in (*typed.spec.containers, *typed.spec.init_containers)]
         else:
-            lists = [decoded.status.allocatable]
+            lists = [typed.status.allocatable]
         for amounts in lists:
             for text in amounts.values():
                 canonical(text)
     except (msgspec.ValidationError, QuantityError):
         return False
-    has_owners = all(each.uid and each.kind and each.name for each in decoded.metadata.owner_references)
+    has_owners = all(each.uid and each.kind and each.name for each in typed.metadata.owner_references)
     return has_owners and "spec" in obj and "deletionTimestamp" not in obj["metadata"]
 
 

@@ -8,7 +8,6 @@ attempts. So after a trial, a tie may fall on another node.
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -26,12 +25,12 @@ from berth.simulated.apiserver.storage.store import Change, Entry
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
-from berth.simulated.worlds.loading import load_existing, note_gaps
+from berth.simulated.worlds.loading import checked_placeholders, load_existing, note_gaps
 from berth.simulated.worlds.node_copies import node_objects_like
 from berth.simulated.worlds.pod_lives import PodEvent, PodLives, Timing
 from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, key_in_store, kind_name, naming
 from berth.simulated.worlds.simulated_scheduler import SimulatedScheduler, limits_of, queue_order
-from berth.simulated.worlds.snapshot import Snapshot
+from berth.simulated.worlds.snapshot import Snapshot, with_placeholders_apart
 from berth.simulated.worlds.workloads import PLAYED, SimulatedControllers, pending_copy
 
 __all__ = ["PodEvent", "SimulatedCluster", "Timing"]
@@ -66,6 +65,7 @@ class SimulatedCluster:
         timing: Timing | None = None,
         observer: Observer | None = None,
     ) -> None:
+        snapshot = with_placeholders_apart(snapshot)
         self.effective = effective
         self._timing = timing = timing or Timing()
         self._origin = replace(snapshot, objects=(), seed=snapshot.seed if seed is None else seed)
@@ -74,13 +74,19 @@ class SimulatedCluster:
         self._lives = PodLives(server, self._controllers, timing)
         self.history = self._lives.history
         self.stopping = self._lives.stopping
-        self._new_core = partial(SimulatedScheduler, server, effective, self._origin.seed, observer)
+        self._observer = observer
+        self._placeholders = {pod.key: pod for pod in checked_placeholders(server, snapshot)}
         self._core = self._new_core()
         self._is_core_loaded = False
         self._journals: list[dict[Id, Entry | None]] = []  # for each open trial, the objects before their first change
         self._joining: tuple[str, ...] = ()  # new nodes, cordoned until their DaemonSets' pods were tried
         self._progress_s = server.now_s
         self._load(snapshot)
+
+    def _new_core(self) -> SimulatedScheduler:
+        core = SimulatedScheduler(self._server, self.effective, self._origin.seed, self._observer)
+        core.cluster.placeholders.update(self._placeholders)
+        return core
 
     def _load(self, snapshot: Snapshot) -> None:
         server = self._server

@@ -4,8 +4,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject
+from berth.api.placeholders import PLACEHOLDER
 from berth.simulated.worlds.skipped import Skipped
 
 DEFAULT_NOW_S: Final = 1_767_225_600.0  # 2026-01-01, for sources without any time
@@ -56,6 +58,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         skipped: the parts of files that have no effect in a world.
         server: the API server's version, if the rules of *version* stood in for it in a dump or a recording.
         kueue: like the events, these are only quoted. None unless the source is a live cluster.
+        placeholders: no objects of a world either. Only explanations and dumps read them.
     """
 
     objects: Sequence[JsonObject] = ()
@@ -73,6 +76,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     skipped: Sequence[Skipped] = ()
     server: str = ""
     kueue: KueueLists | None = None
+    placeholders: Sequence[JsonObject] = ()
 
     @property
     def has_unread_devices(self) -> bool:
@@ -80,6 +84,22 @@ class Snapshot(msgspec.Struct, frozen=True):
         if any(each.reason == "early-devices" for each in self.skipped):
             return True
         return bool(self.server) and not any(it["kind"] in ("ResourceClaim", "ResourceSlice") for it in self.objects)
+
+
+def with_placeholders_apart(snapshot: Snapshot) -> Snapshot:
+    """Move the placeholders out of the snapshot's objects, so that no tool takes them for pods that wait."""
+    found = list(filter(_is_placeholder, snapshot.objects))
+    if not found:
+        return snapshot
+    objects = [each for each in snapshot.objects if not _is_placeholder(each)]
+    return replace(snapshot, objects=objects, placeholders=(*snapshot.placeholders, *found))
+
+
+def _is_placeholder(obj: JsonObject) -> bool:
+    """Say whether an object, whose fields are not checked yet, is a pod with the gate of a placeholder."""
+    spec = obj.get("spec") if obj["kind"] == "Pod" else None
+    gates = spec.get("schedulingGates") if isinstance(spec, dict) else None
+    return isinstance(gates, list) and {"name": PLACEHOLDER} in gates
 
 
 def title_of(obj: JsonObject) -> str:

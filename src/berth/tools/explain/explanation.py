@@ -6,6 +6,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.kueue import GANG_ANNOTATION
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster, PlacedPod
 from berth.core.cluster.groups import Form, Group
@@ -18,6 +19,7 @@ from berth.core.scheduling.questions import Attempt, Cause, CycleError, Question
 from berth.core.scheduling.shared_rules import held_for_it_text, kept_room_text
 from berth.tools.explain import claim_facts, last_attempt, pod_facts, quota_facts
 from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State
+from berth.tools.explain.kept_room import IS_PLACEHOLDER, of_kept_room, placeholder_text
 from berth.tools.explain.leaving_pods import MOST_PODS_READ, with_leaving_pods
 from berth.tools.explain.node_scores import choice_text, node_scores
 from berth.tools.explain.obstacles import Obstacle
@@ -31,7 +33,7 @@ _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBindin
 _GATES: Final = "SchedulingGates"
 _PROMPT_S: Final = 5.0  # a scheduler that runs and is not swamped has tried a new pod by then
 _VICTIMS_MAY_RETURN: Final = (
-    "A victim has another schedulerName. Unless Berth holds the node, a separate kube-scheduler "
+    "A victim has another schedulerName. Unless a placeholder keeps the room, a separate kube-scheduler "
     "may put each replacement into the same room."
 )
 _MAY_BE_KEPT: Final = (
@@ -71,6 +73,8 @@ def explain(
     *now_s* if trials have advanced the copy's clock. Set *is_just_bound* only if nothing has changed since the decision
     about this pod. The *turns* of the teams' queues are costly, so callers share them between pods.
     """
+    if is_placeholder(pod):
+        return explain_placeholder(pod)
     cluster = questions.cluster
     placed = questions.cluster.placed(pod.uid)
     if pod.status.phase in ("Succeeded", "Failed"):
@@ -94,6 +98,11 @@ def explain(
     )
 
 
+def explain_placeholder(pod: Pod) -> Explanation:
+    """Say what a placeholder is. It needs no node, so it has the state of a pod that has ended."""
+    return replace(_about(pod, "ended", f"{placeholder_text(pod)}."), because=Because(IS_PLACEHOLDER))
+
+
 def explain_untried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
     """Explain a pod from its last attempt and its place in the queue, when a new cycle would cost too much."""
     cluster = questions.cluster
@@ -102,7 +111,7 @@ def explain_untried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanati
         text = f"{'is being bound' if placed.assumed else 'went'} to {placed.node_name}."
         found = _about(pod, "binding" if placed.assumed else "bound", text)
         return replace(found, node=placed.node_name, limits=(NOT_TRIED,))
-    if pod.metadata.deletion_timestamp:
+    if pod.metadata.deletion_timestamp or is_placeholder(pod):
         return explain(questions, pod)
     clause = f"its last attempt ended with: {message}" if message else "no attempt is reported yet"
     obstacle = Obstacle(Because("not-tried"), clause, "explain it on a copy of the cluster")
@@ -275,8 +284,14 @@ def _if_neglected(found: Explanation, pod: Pod, now_s: float) -> Explanation:
 
 
 def _pending(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
+    if kept := of_kept_room(questions, pod, viewer):
+        return replace(_waits(pod, kept), message=last_message(pod))
     if pod.spec.scheduler_name not in questions.profiles:
         return _waits(pod, _without_profile(questions, pod))
+    return _tried(questions, pod, viewer)
+
+
+def _tried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
     if not len(questions.cluster.table) and last_attempt.counts_nodes(last_message(pod)):
         advice = "add the nodes to the sources, or to the cluster"
         return _waits(pod, _of_last_attempt(questions, pod, "no node is known here, and its scheduler reports", advice))
@@ -300,7 +315,7 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
         obstacle = _of_gate(questions, pod, attempt, viewer)
     elif attempt.victims and FUTILE in last_message(pod):
         clause = "it has stopped evicting, because another scheduler has twice taken the freed room"
-        obstacle = Obstacle(Because("preemption"), clause, "let Berth hold nodes; see berth doctor")
+        obstacle = Obstacle(Because("preemption"), clause, "let Berth keep room with placeholders; see berth doctor")
     elif attempt.victims and preemption:
         clause = f"it fits after a preemption: {preemption.text}"
         more = tuple(filter(None, [quota_facts.reclaim_success(questions, pod, attempt)]))

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from berth.api import kueue, storage, volcano
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
 from berth.api.meta import ApiStruct, Condition, ObjectMeta
+from berth.api.placeholders import FOR_POD
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.scheduling.shared_rules import POLICY_ANNOTATION
 from berth.tools.records import lines
@@ -31,6 +32,7 @@ _KEPT_ANNOTATIONS: Final = frozenset(
         EXTENDED_RESOURCE_CLAIM,
         ELASTIC_ANNOTATION,
         POLICY_ANNOTATION,
+        FOR_POD,
         *kueue.READ_ANNOTATIONS,
         *volcano.READ_ANNOTATIONS,
         "cluster-autoscaler.kubernetes.io/safe-to-evict",

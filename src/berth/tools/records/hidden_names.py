@@ -12,6 +12,7 @@ import msgspec
 
 from berth.api import volcano
 from berth.api.json_objects import JsonObject
+from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.quotas.volcano import VOLCANO_QUEUE
@@ -34,7 +35,7 @@ _NAMES: Final = frozenset(
         *("volumeHandle", "volumeID", "diskURI", "iqn", "monitors"),
         *("pool", "device", "counterSet", "request", "requests"),
         *(key for row in CUSTOM_FORMS.values() for key in row.keys),
-        *(volcano.TASK_KEY, volcano.NAMESPACES_ANNOTATION),
+        *(volcano.TASK_KEY, volcano.NAMESPACES_ANNOTATION, FOR_POD),
     }
 )
 # Keys of maps, CEL expressions and Berth's own code refer to these names.
@@ -108,7 +109,8 @@ def _renamed_line(text: bytes, rename: _Rename) -> bytes:
 def _renamed(value: Any, path: _Path, rename: _Rename) -> Any:
     if isinstance(value, str):
         is_queue = path[-1] in _QUEUE_FIELDS
-        return rename(value) if _is_name(path) or (is_queue and value not in _KEPT_QUEUES) else value
+        is_name = _is_name(path) and value != PLACEHOLDER  # with another gate, a placeholder would be a waiting pod
+        return rename(value) if is_name or (is_queue and value not in _KEPT_QUEUES) else value
     if isinstance(value, list):
         return [_renamed(each, path, rename) for each in value]
     if not isinstance(value, dict):

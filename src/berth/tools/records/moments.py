@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, rfc3339, section
 from berth.api.meta import Condition
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP, SUCCEEDED_POD
 from berth.core.config.versions import DEFAULT, ROWS
@@ -183,7 +184,7 @@ class _State:
         for key in sorted(self._objects, key=lambda key: self._rows.get(key, math.inf)):
             allocated = self._assumed.get((lines.ALLOCATION, *key[1:])) if key[0] == "resourceclaim" else None
             obj = allocated or self._assumed.get(key) or self._objects[key]
-            if isinstance(obj, Pod) and not obj.spec.node_name:
+            if isinstance(obj, Pod) and not (obj.spec.node_name or is_placeholder(obj)):
                 obj = self._as_believed(obj, nominated.get(obj.uid, ""))
             if obj.metadata.uid not in replaced:
                 found.append(manifest_of(key[0], obj, minor))

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM
 from berth.api.json_objects import JsonObject, section, without
+from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.config.effective import EffectiveConfig
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -120,6 +121,8 @@ class _Player:
                 self._spared[pod.metadata.controller_uid].append(self._originals.get(pod.uid, pod))
 
     def _updated(self, kind: str, new: Any) -> None:
+        if kind == "pod" and is_placeholder(new):
+            return
         key = kind, new.metadata.uid
         old = self._known.get(key)
         self._known[key] = new

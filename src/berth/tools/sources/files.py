@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from berth.api.documents import TextError
 from berth.api.json_objects import JsonObject, parse_time
 from berth.simulated.worlds.skipped import Skipped
-from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, InputError, Snapshot
+from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, InputError, Snapshot, with_placeholders_apart
 from berth.tools.explain.words import counted, listed
 from berth.tools.records.moments import moment_of, read_moment
 from berth.tools.records.segments import FIRST_BYTES, is_recording
@@ -39,6 +39,7 @@ def read_files(names: Sequence[str | Path], namespace: str = "default", at: str 
 
 def joined(sources: Sequence[Snapshot]) -> Snapshot:
     """Merge sources into one snapshot. The first one that knows the scheduler gives version and configuration."""
+    sources = list(map(with_placeholders_apart, sources))
     objects = [obj for each in sources for obj in each.objects if obj["kind"] != "Event"]
     skipped = [part for each in sources for part in each.skipped]
     if not any(each.version for each in sources) and not any(_exists(obj) and obj["kind"] == "Pod" for obj in objects):
@@ -55,6 +56,7 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
         notes=tuple(dict.fromkeys(notes)),
         places={title: place for each in sources for title, place in each.places.items()},
         skipped=skipped,
+        placeholders=[obj for each in sources for obj in each.placeholders],
     )
 
 

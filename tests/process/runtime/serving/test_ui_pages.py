@@ -2,19 +2,23 @@
 
 import asyncio
 import json
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from multidict import CIMultiDict
 from testkit.builders.config import with_profile
 from testkit.builders.groups import members_of
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
+from testkit.live.kept_room import a_placeholder
 from testkit.worlds import ended
 
 from berth.core.scheduling.questions import Questions
 from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.recent_decisions import RecentDecisions
+from berth.process.runtime.serving.messages import Request
 from berth.process.runtime.serving.time_budget import TimeBudget
-from berth.process.runtime.serving.ui_pages import Frames
+from berth.process.runtime.serving.ui_pages import Frames, UiPages
 from berth.testing import a_node, a_pod, a_pod_group
 
 
@@ -75,3 +79,16 @@ async def test_a_second_scheduler_does_not_deny_the_default_one() -> None:
     (cause,) = (await look(frames_of(world.scheduler)))["causes"]
     assert cause["kind"] == "other-scheduler"
     assert cause["text"] == 'It is left to the scheduler "default-scheduler", whose rules are not known here.'
+
+
+@in_virtual_time
+async def test_a_placeholder_neither_waits_nor_is_found() -> None:
+    world = ended(a_node("a"), a_pod("train", on="a"), a_placeholder("default/train", "a"))
+    keys = ["default/train", *world.cluster.placeholders]
+    pods = SimpleNamespace(store=dict.fromkeys(tuple(key.split("/")) for key in keys))
+    process: Any = SimpleNamespace(scheduler=world.scheduler, informers=SimpleNamespace(pods=pods), unserved_version="")
+    budget = TimeBudget(lambda: False, loop_clock())
+    pages = UiPages(process, RecentDecisions(loop_clock()), "1.37", budget, pytest.fail)  # type: ignore[arg-type]
+    request = Request(method="GET", path="/ui/find", query={"text": ["train"]}, headers=CIMultiDict(), tls=None)
+    assert (len(keys), json.loads((await pages.answer(request)).body)) == (2, ["default/train"])
+    assert (await look(frames_of(world.scheduler)))["waiting"] == 0

@@ -171,7 +171,7 @@ class Recorder:
         meta = obj.metadata
         known: Any
         if kind is POD:
-            known = cluster.newest(obj)
+            known = cluster.newest(obj) or cluster.placeholders.get(obj.key)
         else:
             known = cluster.node(meta.name) if kind is NODE else cluster.objects.get(kind, meta.name, meta.namespace)
         return known.metadata.resource_version if known else ""

@@ -24,6 +24,7 @@ def state_lines(parts: Parts, kinds: Mapping[str, Kind[Any]]) -> Iterator[Histor
         *[_objects(cluster, name, kind) for name, kind in kinds.items()],
         [AssumedLine(assumed=lines.ALLOCATION, object=each) for each in cluster.device_claims.pending_allocations()],
         _pending_pods(parts),
+        [ObjectLine(kind="pod", now=each) for each in cluster.placeholders.values()],
         map(_placed_pod, cluster.placed_pods()),
         [nominated_line(cluster, name) for name in cluster.nominations.nodes()],
         (stuck_line(cluster), lines.StateEnd(table.images.sizes_bytes(), reached)),

@@ -155,7 +155,8 @@ class UiPages:
         found = list[str]()
         for start in range(0, len(names), _PODS_PER_STEP):
             yield
-            found = best_matches(text, [*found, *map("/".join, names[start : start + _PODS_PER_STEP])])
+            keys = map("/".join, names[start : start + _PODS_PER_STEP])
+            found = best_matches(text, [*found, *(key for key in keys if key not in self._cluster.placeholders)])
         return _as_json(found)
 
 
