@@ -50,6 +50,8 @@ class OtherSchedulers:
     def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
         if self._foreign:
             self._foreign.room_freed(node_name, ended)
+        if ended is not None:
+            self._passed_over.pod_ended(ended)
 
     def pod_terminates(self, pod: Pod) -> None:
         placed = self._cluster.placed(pod.uid) if self._passed_over else None

@@ -17,6 +17,7 @@ import msgspec
 import numpy as np
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
@@ -78,6 +79,7 @@ class PassedOver:
         self._losers: dict[PodUid, _Loser] = {}
         self._holds: list[Hold] = []
         self._recent: deque[_Binding] = deque(maxlen=_MOST_RECENT)
+        self._last_owner: str | None = None  # the controller of the pod that has ended last
 
     def __bool__(self) -> bool:
         return bool(self._losers or self._holds)
@@ -91,6 +93,9 @@ class PassedOver:
         singles = [it for it in self._losers.values() if is_contested or now_s < it.lost_s + _MORE_TO_COME_S]
         members = islice((pod for hold in self._holds for pod in hold.members), _MOST_PODS if is_contested else 0)
         return [*((it.pod, it.node_name) for it in singles), *((it, it.pod.spec.node_name) for it in members)]
+
+    def pod_ended(self, pod: PodInfo) -> None:
+        self._last_owner = pod.pod.metadata.controller_uid
 
     def foreign_pod_bound(self, pod: PodInfo) -> None:
         """Remember a binding, because the attempt of the pod that it has passed over is still to come."""
@@ -173,20 +178,29 @@ class PassedOver:
     def _next_to_end(self, pod: PodInfo, rows: Rows) -> Iterator[tuple[tuple[object, ...], PodInfo]]:
         """Yield for each node a pod whose end would make room for *pod*, with a key that is least for the likeliest.
 
-        Nodes on which no other pod waits come first. Then come known ends, pods of Jobs, and many and old pods.
+        Nodes on which no other pod waits come first. Then come known ends, pods that may end, and many and old pods.
         """
         now_s = self._parts.tasks.now_s
         taken = {each.node_name for uid, each in self._losers.items() if uid != pod.uid}
         for row in np.roll(rows, zlib.crc32(pod.uid.encode()))[:_MOST_COMPARED].tolist():  # each pod begins elsewhere
             lacking = lacks(self._cluster, free_on(self._table, row), pod)
             ends = sorted(
-                (latest_end_s(it.pod, now_s), not may_end(it.pod), it.pod.metadata.creation_timestamp or "", it.uid)
+                (
+                    latest_end_s(it.pod, now_s),
+                    not self._may_end(it.pod),
+                    it.pod.metadata.creation_timestamp or "",
+                    it.uid,
+                )
                 for it in self._table.pods(row).values()
                 if _frees(it, lacking)
             )
             if ends:
                 key = self._table.name(row) in taken, *ends[0][:2], -len(ends), [each[2] for each in ends], row
                 yield key, self._table.pods(row)[ends[0][3]]
+
+    def _may_end(self, pod: Pod) -> bool:
+        """Say whether a pod ends by itself, or belongs to a workload that is just being replaced or scaled down."""
+        return may_end(pod) or pod.metadata.controller_uid == self._last_owner
 
     def _fits_without(self, pod: PodInfo, other: PodInfo) -> bool:
         """Say whether *pod* would pass all filters on the node of an *other* pod, if that were gone."""
