@@ -24,7 +24,7 @@ COMMANDS = {
     "simulate": "play other pods, nodes or configurations on a copy of a cluster",
     "size": "count the nodes of a given size that manifests need, without a cluster",
     "move": "carry out a plan that makes room for a pod: hold nodes, and evict other pods",
-    "release-holds": "remove the taints that a killed scheduler has left on nodes",
+    "release-holds": "remove the placeholders and taints that a killed scheduler or move has left",
     "ui": "show waiting pods, nodes and decisions in a browser",
     "config": "check, show or compare configuration files",
     "dump": "write all that scheduling depends on to one file, without secrets",

@@ -1,65 +1,142 @@
-"""`berth release-holds`: takes off the holds of a scheduler that has ended for good."""
+"""`berth release-holds`: removes the placeholders and taints that a killed scheduler or move has left."""
 
 import asyncio
+import sys
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
+from typing import Final, NamedTuple
 
 import msgspec
 
-from berth.api.holds import hold_for, hold_on, hold_patch
-from berth.api.json_objects import items
-from berth.api.node import Node, Taint
+from berth.api.holds import HOLD_KEY, hold_for
+from berth.api.json_objects import JsonObject, items, section
+from berth.api.move_taints import MOVE_TAINT_KEYS
+from berth.api.node import Taint
+from berth.api.placeholders import FOR_SCHEDULER
+from berth.api.pod import Pod
+from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.invocation import called
 from berth.cli.source_options import add_cluster_options, exit_code_of, open_session
 from berth.kube.discovery import server_version
-from berth.kube.errors import NotFoundError
+from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError
 from berth.kube.session import Api
-from berth.kube.transport import JSON_PATCH
-from berth.tools.mover.move_requests import NODES, MoveClient, patiently
+from berth.simulated.worlds.snapshot import InputError
+from berth.tools.mover.move_requests import HOLDER, NODES, TRANSIENT, MoveClient, MoveRequest, patiently
 from berth.tools.reports.terminal import safe
+
+
+class _Removal(NamedTuple):
+    """The removal of one placeholder or taint, and the line that reports it."""
+
+    run: Callable[[], Awaitable[object]]
+    line: str
 
 
 def release_holds(arguments: Sequence[str]) -> int:
     """Run `berth release-holds`, and return the exit code."""
-    return exit_code_of(partial(_run, release_holds_parser().parse_args(arguments)))
+    options = release_holds_parser().parse_args(arguments)
+    return exit_code_of(lambda: asyncio.run(_release_all(options)))
 
 
 def release_holds_parser() -> ArgumentParser:
     description = (
-        "Remove the taints with which Berth holds nodes against other schedulers. "
-        "A running Berth removes its own, so this is for one that was killed and will not return."
+        "Remove what keeps room for Berth: its placeholders, the taints that earlier releases set on nodes, and the "
+        "taints of berth move. A running scheduler or move removes its own, so this is for one that was killed."
     )
     parser = ArgumentParser(prog=called("release-holds"), description=description)
-    parser.add_argument("names", nargs="*", metavar="SCHEDULER_NAME", help="only the holds of these; default: all")
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help="only those of these scheduler names or taint values; default: all")
+    add("--only", action="append", choices=list(_KINDS), help="remove only this kind; repeatable")
     add_cluster_options(parser)
     return parser
 
 
-def _run(options: Namespace) -> int:
-    asyncio.run(_release_all(options))
-    return 0
-
-
-async def _release_all(options: Namespace) -> None:
-    wanted = set(map(hold_for, options.names))
+async def _release_all(options: Namespace) -> int:
+    kinds = [kind for kind in _KINDS if kind in (options.only or _KINDS)]
     async with open_session(options) as session:
         await server_version(session)  # without a cluster, this fails at once
-        nodes = msgspec.convert(items(await MoveClient(session).get(NODES) or {}, "items"), list[Node])
-        holds = {node.metadata.name: hold for node in nodes if (hold := hold_on(node))}
-        holds = {name: hold for name, hold in holds.items() if hold in wanted or not wanted}
-        for name, hold in holds.items():
-            await patiently(partial(_release, session, name, hold))
-            print(safe(f"the hold for {hold.value} is off {name}"))
-        if not holds:
-            print("No node is held.")
+        outcomes = [each for kind in kinds for each in await _release(session, kind, options.names)]
+    if not outcomes:
+        print("There is no placeholder to remove." if kinds == ["placeholders"] else "No node is held.")
+    return 0 if all(outcomes) else 1
 
 
-async def _release(session: Api, name: str, hold: Taint) -> None:
-    path = f"{NODES}/{name}"
+async def _release(session: Api, kind: str, names: Collection[str]) -> list[bool]:
+    """Remove the holds of one kind, and print each result. Returns True for each removal, and False for each error."""
+    outcomes = []
     try:
-        node = msgspec.json.decode(await session.request("GET", path), type=Node)
-        if hold_on(node) == hold:
-            await session.request("PATCH", path, msgspec.json.encode(hold_patch(node, None)), content_type=JSON_PATCH)
-    except NotFoundError:  # the hold has gone with its node
+        for run, line in await _KINDS[kind](session, names):
+            try:
+                await run()
+            except TRANSIENT:  # each further removal would be tried for as long
+                raise
+            except ApiError as refusal:
+                _report(kind, refusal)
+                outcomes.append(False)
+            else:
+                print(safe(line), flush=True)
+                outcomes.append(True)
+    except (KubeError, InputError) as error:
+        _report(kind, error)
+        outcomes.append(False)
+    return outcomes
+
+
+def _report(kind: str, error: Exception) -> None:
+    print(safe(f"Error: {kind}: {error}"), file=sys.stderr)
+
+
+async def _of_placeholders(session: Api, names: Collection[str]) -> list[_Removal]:
+    return [
+        _Removal(partial(patiently, partial(_delete, session, pod)), f"{described(pod)} is deleted")
+        for pod in await placeholders(session)
+        if not names or pod.metadata.annotations.get(FOR_SCHEDULER) in names
+    ]
+
+
+async def _delete(session: Api, pod: Pod) -> None:
+    path = f"/api/v1/namespaces/{pod.metadata.namespace}/pods/{pod.metadata.name}"
+    try:
+        await session.request("DELETE", path, msgspec.json.encode({"preconditions": {"uid": pod.uid}}))
+    except (NotFoundError, ConflictError):  # it has gone meanwhile; after a conflict, another pod has its name
         return
+
+
+async def _of_schedulers(session: Api, names: Collection[str]) -> list[_Removal]:
+    return await _of_taints(session, [HOLD_KEY], [hold_for(name).value for name in names])
+
+
+async def _of_moves(session: Api, names: Collection[str]) -> list[_Removal]:
+    return await _of_taints(session, MOVE_TAINT_KEYS, names)
+
+
+async def _of_taints(session: Api, keys: Collection[str], values: Collection[str]) -> list[_Removal]:
+    return [
+        _Removal(partial(_untaint, session, name, taint), f"the hold for {taint.value} is off {name}")
+        for name, taints in (await taints_by_node(session, keys)).items()
+        for taint in taints
+        if not values or taint.value in values
+    ]
+
+
+async def _untaint(session: Api, name: str, taint: Taint) -> None:
+    try:
+        await MoveClient(session).change(f"{NODES}/{name}", lambda node: _without(node, taint) if node else None)
+    except NotFoundError:  # the taint has gone with its node
+        return
+
+
+def _without(node: JsonObject, taint: Taint) -> MoveRequest | None:
+    """Return the patch that takes *taint* off this version of a node. A move's annotation goes with its last taint."""
+    taints = items(section(node, "spec"), "taints")
+    kept = [each for each in taints if (each["key"], each.get("value", "")) != (taint.key, taint.value)]
+    if kept == taints:
+        return None
+    metadata = {"resourceVersion": node["metadata"]["resourceVersion"]}
+    if taint.key in MOVE_TAINT_KEYS and not any(each["key"] in MOVE_TAINT_KEYS for each in kept):
+        metadata["annotations"] = {HOLDER: None}
+    return MoveRequest("PATCH", f"{NODES}/{node['metadata']['name']}", {"metadata": metadata, "spec": {"taints": kept}})
+
+
+_KINDS: Final = {"placeholders": _of_placeholders, "taints": _of_schedulers, "moves": _of_moves}

@@ -1,0 +1,144 @@
+"""`berth release-holds` on the embedded API server. `tests/integration/test_placeholder_chart.py` has a real one."""
+
+import pytest
+from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.servers.client import NODES
+from testkit.servers.clusters import EmbeddedCluster
+
+from berth.api.holds import HOLD_KEY, hold_for
+from berth.api.move_taints import MOVE_TAINT_KEYS
+from berth.api.placeholders import FOR_POD, FOR_SCHEDULER, PLACEHOLDER
+from berth.cli.main import main
+from berth.kube.errors import ForbiddenError
+from berth.kube.session import ApiSession
+from berth.tools.mover.move_requests import HOLDER
+
+NEW_KEY, OLD_KEY = MOVE_TAINT_KEYS
+ODD = "a name/that no taint can have"
+FOREIGN = {"key": "example.com/draining", "effect": "NoExecute", "timeAdded": "2030-01-01T00:00:00Z"}
+GATES = [{"name": PLACEHOLDER}]
+PLACEHOLDERS = {"default/one", "kube-public/two"}
+TAINTS = {"a=berth", f"b={hold_for(ODD).value}"}
+MOVES = {"a=web", "b=web", "b=berth-packing", "a is annotated", "b is annotated"}
+OTHERS = {"default/only-labelled", "default/only-gated", "a="}
+
+
+def a_placeholder(namespace, name, scheduler_name):
+    pod = a_pod(name, labels={PLACEHOLDER: "true"}, schedulingGates=GATES)
+    pod["metadata"] |= {"namespace": namespace, "annotations": {FOR_POD: "team/web", FOR_SCHEDULER: scheduler_name}}
+    return pod
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.setattr("berth.cli.existing_holds._PAGE", 1)
+    taints = {
+        "a": [a_taint(HOLD_KEY, "berth"), FOREIGN, a_taint(NEW_KEY, "web")],
+        "b": [a_taint(HOLD_KEY, hold_for(ODD).value), a_taint(OLD_KEY, "web"), a_taint(NEW_KEY, "berth-packing")],
+    }
+    with EmbeddedCluster(tmp_path) as started:
+        api = started.api
+        for name, each in taints.items():
+            api.create(a_node(name))
+            api.patch(f"{NODES}/{name}", {"metadata": {"annotations": {HOLDER: "run"}}, "spec": {"taints": each}})
+        api.create(a_placeholder("default", "one", "berth"))
+        api.create(a_placeholder("kube-public", "two", ODD))
+        api.create(a_pod("only-labelled", labels={PLACEHOLDER: "true"}))
+        api.create(a_pod("only-gated", schedulingGates=GATES))
+        api.patch("/api/v1/namespaces/default/pods/one/status", {"status": {"nominatedNodeName": "a"}})
+        yield started
+
+
+def release(cluster, *words):
+    return main(["release-holds", *words, f"--kubeconfig={cluster.kubeconfig}"])
+
+
+def removed(cluster):
+    left = {"{namespace}/{name}".format(**pod["metadata"]) for pod in cluster.api.items("/api/v1/pods")}
+    for node in cluster.api.items(NODES):
+        name = node["metadata"]["name"]
+        left |= {f"{name}={taint.get('value', '')}" for taint in node["spec"].get("taints") or ()}
+        left |= {f"{name} is annotated" for key in node["metadata"].get("annotations", ()) if key == HOLDER}
+    return (PLACEHOLDERS | TAINTS | MOVES | OTHERS) - left
+
+
+CHOICES = {
+    "all by default": ([], PLACEHOLDERS | TAINTS | MOVES),
+    "only placeholders": (["--only=placeholders"], PLACEHOLDERS),
+    "only the scheduler's taints": (["--only=taints"], TAINTS),
+    "two kinds": (["--only=moves", "--only=taints"], MOVES | TAINTS),
+    "those of one scheduler": (["berth"], {"default/one", "a=berth"}),
+    "those of a name that a taint has as a checksum": ([ODD], (PLACEHOLDERS | TAINTS) - {"default/one", "a=berth"}),
+    "one move, whose annotation stays with another taint": (["web"], {"a=web", "b=web", "a is annotated"}),
+    "those of an unknown name": (["another"], set()),
+}
+
+
+@pytest.mark.parametrize(("words", "wanted"), CHOICES.values(), ids=CHOICES)
+def test_exactly_the_chosen_holds_are_removed(words, wanted, cluster):
+    assert release(cluster, *words) == 0
+    assert removed(cluster) == wanted
+    assert FOREIGN in cluster.api.get(f"{NODES}/a")["spec"]["taints"]
+
+
+def test_each_removal_has_a_line(cluster, capsys):
+    for words in (["berth"], ["berth"], ["berth", "--only=placeholders"]):
+        release(cluster, *words)
+    assert capsys.readouterr().out.splitlines() == [
+        "the placeholder default/one for team/web on a is deleted",
+        "the hold for berth is off a",
+        "No node is held.",
+        "There is no placeholder to remove.",
+    ]
+
+
+REFUSED = {
+    "to list pods": ("GET /api/v1/pods", TAINTS | MOVES, "placeholders"),
+    "to delete in one namespace": (
+        "DELETE /api/v1/namespaces/default",
+        {"kube-public/two"} | TAINTS | MOVES,
+        "placeholders",
+    ),
+    "to patch nodes": (f"PATCH {NODES}", PLACEHOLDERS, "moves"),
+    "to read anything": ("GET /api/v1", set(), "taints"),
+}
+
+
+@pytest.mark.parametrize(("refused", "wanted", "kind"), REFUSED.values(), ids=REFUSED)
+def test_a_missing_right_is_reported_and_stops_nothing_else(refused, wanted, kind, cluster, capsys, monkeypatch):
+    request = ApiSession.request
+
+    async def refusing(session, method, path, *more, **options):
+        if f"{method} {path}".startswith(refused):
+            raise ForbiddenError(403, "Forbidden", "not yours")
+        return await request(session, method, path, *more, **options)
+
+    monkeypatch.setattr(ApiSession, "request", refusing)
+    assert release(cluster) == 1
+    assert removed(cluster) == wanted
+    printed = capsys.readouterr()
+    assert f"Error: {kind}: 403 Forbidden: not yours\n" in printed.err
+    assert "No node is held." not in printed.out
+
+
+def test_what_changes_before_its_removal_is_judged_anew(cluster, monkeypatch):
+    def replace_placeholder():
+        cluster.api.delete("/api/v1/namespaces/default/pods/one")
+        cluster.api.create(a_pod("one"))
+
+    changes = {
+        "DELETE /api/v1/namespaces/default/pods/one": replace_placeholder,
+        f"PATCH {NODES}/a": lambda: cluster.api.patch(f"{NODES}/a", {"spec": {"taints": [a_taint("late", "1")]}}),
+        f"PATCH {NODES}/b": lambda: cluster.api.delete(f"{NODES}/b"),
+    }
+    request = ApiSession.request
+
+    async def late(session, method, path, *more, **options):
+        changes.pop(f"{method} {path}", lambda: None)()
+        return await request(session, method, path, *more, **options)
+
+    monkeypatch.setattr(ApiSession, "request", late)
+    assert release(cluster) == 0
+    assert changes == {}
+    assert "default/one" not in removed(cluster)
+    assert [node["spec"]["taints"] for node in cluster.api.items(NODES)] == [[a_taint("late", "1")]]
