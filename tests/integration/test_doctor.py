@@ -34,7 +34,7 @@ def flags_for(folder: Path, kubeconfig: Path, watched: tuple[str, str], **fields
     config = a_document(clientConnection={"kubeconfig": str(kubeconfig)}, profiles=profiles, **fields)
     (folder / "config.yaml").write_text(json.dumps(config))
     (folder / "mine.py").write_text(PLUGIN.format(watched))
-    return [f"--config={folder}/config.yaml", f"--plugin-dir={folder}"]
+    return [f"--config={folder}/config.yaml", f"--plugin-dir={folder}", "--placeholder-namespace=kube-public"]
 
 
 def test_the_printed_roles_mend_the_missing_rights_and_suffice(
@@ -59,7 +59,9 @@ def test_the_printed_roles_mend_the_missing_rights_and_suffice(
     scene.create(a_node("n1"), a_pod("p"))
     scene.bound("p")
     assert doctor(flags) == 0
-    assert "note   the lease default/examined is held by " in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "note   the lease default/examined is held by " in printed
+    assert "ok     holds are on" in printed
 
 
 def test_a_wrong_clock_a_missing_resource_and_a_dead_extender_are_named(

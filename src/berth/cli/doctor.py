@@ -12,10 +12,12 @@ from urllib.parse import urlsplit
 import msgspec
 import yaml
 
+from berth.api.holds import HOLD_KEY
 from berth.cli.checked_config import CheckedConfig, check_config, counted
+from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.flags import EarlyExit, parse_flags
-from berth.cli.hold_check import refusal_of_hold
-from berth.cli.rights import Right, readers_by_kind, rights_to_schedule, rights_to_serve, roles
+from berth.cli.placeholder_check import fault_of_placeholder
+from berth.cli.rights import Right, readers_by_kind, rights_to_hold, rights_to_schedule, rights_to_serve, roles
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.config.faults import ConfigError
 from berth.core.config.options import RunOptions, ignored_flags
@@ -31,6 +33,8 @@ from berth.kube.proxy import proxy_for
 from berth.kube.session import Api, ApiSession
 from berth.process.runtime.config_loading import load_config
 from berth.process.runtime.extenders.extender_tls import tls_context
+from berth.simulated.worlds.snapshot import InputError
+from berth.tools.reports.terminal import safe
 
 _USAGE: Final = """Usage: berth doctor [--rbac] [flags of berth run]
 
@@ -38,6 +42,9 @@ Checks configuration, API server, clock, API groups, rights, holds, extenders an
 Exits with 1 if something is wrong.
 
   --rbac  instead, print the roles with the least rights that Berth needs; this needs no cluster"""
+_ABOUT_PLACEHOLDERS: Final = """\
+# The Role in {} is only for placeholders, beside another scheduler. Create that namespace first, with the
+# chart's admission policy, so that no pod can run in it. --placeholder-namespace="" leaves the Role out."""
 _OK = "ok"
 _NOTE = "note"
 _WRONG = "wrong"
@@ -63,7 +70,9 @@ def doctor(arguments: Sequence[str]) -> int:
     except ConfigError as error:
         print(error, file=sys.stderr)
         return 1
-    rights = (*rights_to_schedule(scheduler, scheduler.kinds), *rights_to_serve(options))
+    rights = (*rights_to_schedule(scheduler, scheduler.kinds), *rights_to_serve(options), *rights_to_hold(options))
+    if options.placeholder_namespace:
+        print(_ABOUT_PLACEHOLDERS.format(options.placeholder_namespace))
     print(yaml.safe_dump_all(roles(rights), sort_keys=False, default_flow_style=None, width=120), end="")
     return 0
 
@@ -83,7 +92,7 @@ async def _guarded(subject: str, findings: Findings) -> Findings:
     except ConfigError as error:
         for fault in error.faults:
             yield _WRONG, str(fault)
-    except KubeError as error:
+    except (KubeError, InputError) as error:
         yield _WRONG, f"{subject}: {error}"
 
 
@@ -102,7 +111,9 @@ async def _examine(options: RunOptions) -> Findings:
             "account and clock": _account_and_clock(session),
             "API groups and rights": _groups_and_rights(session, options, checked.scheduler),
             "pod groups": _ignored_groups(session, checked.scheduler),
-            "holds": _holds(session, checked.scheduler),
+            "holds": _holds(session, options, checked.scheduler),
+            "placeholders": _placeholders(session),
+            "taints": _old_taints(session),
             "extenders": _extenders(checked.effective.config.extenders),
             "lease": _lease(session, checked.effective.config.leader_election),
         }
@@ -183,14 +194,37 @@ async def _ignored_groups(session: Api, scheduler: Scheduler) -> Findings:
             yield _NOTE, f"{version} has podgroups, but {lack}: such gangs may start in part; see the chart's {value}"
 
 
-async def _holds(session: Api, scheduler: Scheduler) -> Findings:
-    without = "holds are off: beside another scheduler, a pod stops evicting after two futile rounds"
-    if not await _may(session, "patch", Right(("patch",), "", "nodes", "holds")):
-        yield _NOTE, f"{without}; the account may not patch nodes"
-    elif refusal := await refusal_of_hold(session, next(iter(scheduler.profiles))):
-        yield _NOTE, f"{without}; {refusal}"
+async def _holds(session: Api, options: RunOptions, scheduler: Scheduler) -> Findings:
+    off = "holds are off: beside another scheduler, a pod stops evicting after two futile rounds"
+    namespace = options.placeholder_namespace
+    if not namespace:
+        yield _NOTE, f"{off}; --placeholder-namespace is empty"
+        return
+    name = next(iter(scheduler.profiles))
+    if fault := await fault_of_placeholder(session, namespace, name):
+        yield _NOTE, safe(f"{off}; a placeholder in {namespace} (--placeholder-namespace): {fault}")
+        return
+    for verb, resource in (("patch", "pods/status"), ("delete", "pods")):
+        right = Right((verb,), "", resource, "placeholders", namespace)
+        if not await _may(session, verb, right):
+            yield _WRONG, f"holds are off: the account may create placeholders, but may not {verb} {_target(right)}"
+            return
+    yield _OK, f"holds are on: beside another scheduler, placeholders in {namespace} keep room for Berth's pods"
+    if fault := await fault_of_placeholder(session, namespace, name, has_port=True):
+        yield _NOTE, safe(f"placeholders keep no host ports; see the chart's placeholders.hostPorts: {fault}")
     else:
-        yield _OK, "holds are on: beside another scheduler, a taint keeps freed room for Berth's pods"
+        yield _OK, "placeholders keep host ports too"
+
+
+async def _placeholders(session: Api) -> Findings:
+    for pod in await placeholders(session):
+        yield _NOTE, safe(f"there is {described(pod)}")
+
+
+async def _old_taints(session: Api) -> Findings:
+    if names := list(await taints_by_node(session, [HOLD_KEY])):
+        closed = f"an earlier release has left the taint {HOLD_KEY} on {', '.join(names)}"
+        yield _WRONG, f"{closed}; to remove it, run: berth release-holds --only=taints"
 
 
 async def _may(session: Api, verb: str, right: Right) -> bool:

@@ -104,6 +104,12 @@ def rights_to_serve(options: RunOptions) -> Iterator[Right]:
         yield Right(("get", "list", "watch"), "", "configmaps", purpose, "kube-system", name)
 
 
+def rights_to_hold(options: RunOptions) -> Iterator[Right]:
+    """Yield the rights for placeholders, beyond those to watch pods and to patch their status."""
+    if options.placeholder_namespace:
+        yield Right(("create", "delete"), "", "pods", "placeholders", options.placeholder_namespace, is_optional=True)
+
+
 def roles(rights: Iterable[Right]) -> list[dict[str, Any]]:
     """A ClusterRole, and a Role for each namespace that *rights* name."""
     rules: dict[str, dict[object, dict[str, list[str]]]] = {}

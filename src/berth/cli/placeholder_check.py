@@ -1,0 +1,66 @@
+"""The check of `berth doctor` whether the API server takes Berth's placeholders as they are.
+
+A review of rights cannot tell, because admission may refuse or change what RBAC allows.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+from uuid import uuid4
+
+import msgspec
+
+from berth.api.meta import ObjectMeta
+from berth.api.placeholders import PLACEHOLDER, is_placeholder, placeholder_for
+from berth.api.pod import Container, Pod, PodSpec
+from berth.api.requests import CPU, MEMORY, amount, pod_requests, quantity_text
+from berth.kube.errors import ApiError, ForbiddenError
+from berth.kube.session import Api
+
+_OTHER_SCHEDULER: Final = "default-scheduler"
+_ANY_IMAGE: Final = "registry.k8s.io/pause:3.10"  # a placeholder's image is never pulled
+_REQUESTS: Final = {CPU: 100, MEMORY: 128 * 2**20}  # a small pod, which ordinary limits of a namespace admit
+_HOST_PORT: Final = ("", "TCP", 8080)  # any port, since a dry run takes none
+
+
+class _PodList(msgspec.Struct):
+    items: list[Pod] | None = None
+
+
+async def fault_of_placeholder(session: Api, namespace: str, scheduler_name: str, *, has_port: bool = False) -> str:
+    """Create a placeholder as a dry run. Returns the refusal, or what admission has changed, or an empty string."""
+    spec = PodSpec(scheduler_name=scheduler_name, containers=(Container(image=await _admitted_image(session)),))
+    pod = Pod(metadata=ObjectMeta(namespace="berth", name="doctor", uid=str(uuid4())), spec=spec)
+    ports = [_HOST_PORT] if has_port else []
+    body = placeholder_for(pod, "node", _REQUESTS, ports, namespace=namespace, scheduler_name=_OTHER_SCHEDULER)
+    path = f"/api/v1/namespaces/{namespace}/pods?dryRun=All"
+    try:
+        answer = await session.request("POST", path, msgspec.json.encode(body))
+    except ApiError as refusal:
+        return str(refusal)
+    changes = " and ".join(_changes(msgspec.json.decode(answer, type=Pod), has_port))
+    return changes and f"admission {changes}"
+
+
+async def _admitted_image(session: Api) -> str:
+    """Return the image of some pod of the cluster, so that a policy on registries does not refuse the dry run."""
+    try:
+        pods = msgspec.json.decode(await session.request("GET", "/api/v1/pods?limit=1"), type=_PodList).items
+    except ForbiddenError:  # the check of rights reports that
+        return _ANY_IMAGE
+    return pods[0].spec.containers[0].image if pods else _ANY_IMAGE
+
+
+def _changes(admitted: Pod, has_port: bool) -> Iterator[str]:
+    if not is_placeholder(admitted):
+        yield f"removes the scheduling gate {PLACEHOLDER}"
+    if admitted.spec.scheduler_name != _OTHER_SCHEDULER:
+        yield f"changes the scheduler name from {_OTHER_SCHEDULER} to {admitted.spec.scheduler_name}"
+    requests = {name: amount(name, nano) for name, nano in pod_requests(admitted).items() if nano}
+    if requests != _REQUESTS:
+        yield f"changes the requests from {_shown(_REQUESTS)} to {_shown(requests) or 'none'}"
+    if has_port and not any(port.host_port for each in admitted.spec.containers for port in each.ports):
+        yield "removes the host port"
+
+
+def _shown(requests: dict[str, int]) -> str:
+    return ",".join(f"{name}={quantity_text(name, number)}" for name, number in sorted(requests.items()))

@@ -1,0 +1,59 @@
+"""The dry run of a placeholder names each refusal, and each change by admission that matters."""
+
+import asyncio
+import json
+
+import pytest
+from testkit.live.manifests import a_pod
+
+from berth.cli.placeholder_check import fault_of_placeholder
+from berth.kube.errors import error_from_response
+
+
+class Admission:
+    """An API server with one pod. It refuses a new pod with a status code, or changes its spec."""
+
+    def __init__(self, outcome):
+        self._outcome = outcome
+
+    async def request(self, method, path, body=None):
+        if method == "GET":
+            return json.dumps({"items": [a_pod("any", containers=[{"image": "admitted"}])]}).encode()
+        assert path == "/api/v1/namespaces/kept/pods?dryRun=All"
+        if isinstance(self._outcome, int):
+            raise error_from_response(self._outcome, b"denied")
+        pod = json.loads(body)
+        assert pod["spec"]["containers"][0]["image"] == "admitted"
+        return json.dumps(pod | {"spec": pod["spec"] | self._outcome}).encode()
+
+
+def fault(outcome, has_port=False):
+    return asyncio.run(fault_of_placeholder(Admission(outcome), "kept", "berth", has_port=has_port))
+
+
+@pytest.mark.parametrize("code", [400, 403, 404, 409, 422, 429, 500])
+def test_any_refusal_counts(code):
+    assert fault(code).startswith(f"{code} ")
+    assert fault(code).endswith(": denied")
+
+
+CHANGES = {
+    "a toleration is harmless": ({"tolerations": [{"operator": "Exists"}]}, ""),
+    "the gate": ({"schedulingGates": []}, "admission removes the scheduling gate berth.dev/placeholder"),
+    "the scheduler": ({"schedulerName": "x"}, "admission changes the scheduler name from default-scheduler to x"),
+    "a sidecar": (
+        {"initContainers": [{"restartPolicy": "Always", "resources": {"requests": {"cpu": "1"}}}]},
+        "admission changes the requests from cpu=100m,memory=128Mi to cpu=1100m,memory=128Mi",
+    ),
+}
+
+
+@pytest.mark.parametrize(("change", "wanted"), CHANGES.values(), ids=CHANGES)
+def test_a_change_by_admission_is_named(change, wanted):
+    assert fault(change) == wanted
+
+
+def test_a_port_must_survive_admission():
+    assert fault({}, has_port=True) == ""
+    without = {"containers": [{"resources": {"requests": {"cpu": "0.1", "memory": "128Mi"}}}]}
+    assert fault(without, has_port=True) == "admission removes the host port"
