@@ -69,6 +69,14 @@ _EXITS = (
     "simulate missing.yaml -n default",
 )
 _NEVER_SEEN_BY_USERS = {"berth/closed", "berth.dev/unused", "berth.dev/v1"}
+_HOLDS_ROLE = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "kube-system:berth:holds"}
+# Objects of earlier manifests. The manual's upgrade deletes them, which `tests/released/test_upgrades.py` checks.
+_DELETED_BY_UPGRADE = (
+    "second-scheduler ClusterRole kube-system:berth:holds",
+    f"second-scheduler ClusterRoleBinding kube-system:berth:holds {json.dumps(_HOLDS_ROLE)}",
+    "second-scheduler ValidatingAdmissionPolicy kube-system.berth.holds",
+    "second-scheduler ValidatingAdmissionPolicyBinding kube-system.berth.holds",
+)
 _JSON_TYPES = {
     shapes.BoolType: "boolean",
     shapes.IntType: "integer",
@@ -161,6 +169,7 @@ def chart() -> Iterator[str]:
 
 def manifests() -> Iterator[str]:
     """`kubectl apply` leaves a renamed object behind, and cannot change a selector or the role of a binding."""
+    yield from (f"manifest {line}" for line in _DELETED_BY_UPGRADE)
     for file in (ROOT / "deploy").glob("*/berth.yaml"):
         for each in yaml.safe_load_all(file.read_text("utf-8")):
             place = "/".join(filter(None, map(each["metadata"].get, ("namespace", "name"))))

@@ -61,6 +61,13 @@ packing:
       limits:
         memory: 4Gi
 
+# In the mode second: pods that never run, and make kube-scheduler keep room for Berth's pods. rbac.holds turns them off.
+placeholders:
+  # The chart creates and deletes it, unless rbac.create is false. Empty: the release's full name with -placeholders,
+  # and then the release's namespace unless that is kube-system.
+  namespace: ""
+  hostPorts: false  # true: they keep host ports too, for which their namespace gets the Pod Security level privileged
+
 # Adds a copy of the first profile, named volcano, and implies podGroups.volcano. Stop Volcano's scheduler first.
 volcanoProfile: false
 
@@ -145,8 +152,7 @@ rbac:
   preemption: true  # delete pods of lower priority
   volumes: true  # write to PersistentVolumes and PersistentVolumeClaims
   devices: true  # write to ResourceClaims
-  # In the mode second: Berth may taint nodes, to hold freed room against other schedulers. An admission policy refuses
-  # all its other changes of nodes, and helm uninstall runs a Job that removes what is left.
+  # In the mode second: Berth may create placeholders. false deletes their namespace, and them with it.
   holds: true
   extraRules: []
   # RBAC subjects that may ask the leader about the pods that they can get. They may forward ports to all pods of the

@@ -247,12 +247,16 @@ spec:
         - effect: NoSchedule
           key: node-role.kubernetes.io/control-plane
           operator: Exists
+        - effect: NoSchedule
+          key: status-taint.cluster-autoscaler.kubernetes.io/berth-hold
+          operator: Exists
       containers:
         - name: berth
           image: "berth:0.1.0"
           imagePullPolicy: IfNotPresent
           args:
             - --config=/etc/berth/config.yaml
+            - --placeholder-namespace=
           ports:
             - name: https
               containerPort: 10259

@@ -1,3 +1,13 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: "berth-placeholders"
+  labels:
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.1.0
+    pod-security.kubernetes.io/enforce: restricted
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -43,19 +53,6 @@ data:
       resourceNamespace: kube-system
     profiles:
     - schedulerName: berth
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  labels:
-    app.kubernetes.io/instance: berth
-    app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.1.0
-  name: kube-system:berth:holds
-rules:
-  - apiGroups: [""]
-    resources: [nodes]
-    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -125,23 +122,6 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  labels:
-    app.kubernetes.io/instance: berth
-    app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.1.0
-  name: kube-system:berth:holds
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: kube-system:berth:holds
-subjects:
-  - kind: ServiceAccount
-    name: berth
-    namespace: kube-system
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
   name: kube-system:berth
   labels:
     app.kubernetes.io/name: berth
@@ -155,6 +135,21 @@ subjects:
   - kind: ServiceAccount
     name: berth
     namespace: kube-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: berth-placeholders
+  namespace: "berth-placeholders"
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  # Beside another scheduler: placeholders, in their namespace only.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [create, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -178,6 +173,24 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: berth-placeholders
+  namespace: "berth-placeholders"
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/version: "0.1.0"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: berth-placeholders
+subjects:
+  - kind: ServiceAccount
+    name: berth
+    namespace: kube-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -286,6 +299,7 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - --config=/etc/berth/config.yaml
+            - --placeholder-namespace=berth-placeholders
           ports:
             - name: https
               containerPort: 10259
@@ -343,54 +357,41 @@ spec:
                     app.kubernetes.io/name: berth
                     app.kubernetes.io/instance: berth
 ---
-# RBAC cannot limit a patch to one field. This policy does: the account may change the taint of holds, and nothing else.
+# A pod with a scheduling gate cannot be bound. So with this policy, the right to create pods here runs nothing.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: kube-system.berth.placeholders
   labels:
-    app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.1.0
-  name: kube-system.berth.holds
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/version: "0.1.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: "berth-placeholders"
     resourceRules:
       - apiGroups: [""]
         apiVersions: [v1]
-        operations: [UPDATE]
-        resources: [nodes]
-  matchConditions:
-    - name: from-berth
-      expression: request.userInfo.username == "system:serviceaccount:kube-system:berth"
-  variables:
-    - name: keys
-      expression: '["status-taint.cluster-autoscaler.kubernetes.io/berth-hold"]'
-    - name: new
-      expression: dyn(object)
-    - name: old
-      expression: dyn(oldObject)
+        operations: [CREATE, UPDATE]
+        resources: [pods]
   validations:
-    - message: Berth may change only the taint of its holds
+    - message: a pod in this namespace must have the scheduling gate berth.dev/placeholder, and no node
       reason: Forbidden
       expression: >-
-        [[variables.new, variables.old], [variables.old, variables.new]].all(pair,
-        pair[0].metadata.all(k, k == "managedFields" || (k in pair[1].metadata && pair[0].metadata[k] == pair[1].metadata[k])) &&
-        pair[0].spec.all(k, k == "taints" || (k in pair[1].spec && pair[0].spec[k] == pair[1].spec[k]))) &&
-        variables.new.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys)) ==
-        variables.old.spec.?taints.orValue([]).filter(t, !(t.key in variables.keys))
-    - message: a hold must have the effect NoSchedule
-      reason: Forbidden
-      expression: variables.new.spec.?taints.orValue([]).all(t, !(t.key in variables.keys) || t.effect == "NoSchedule")
+        object.spec.?schedulingGates.orValue([]).exists(gate, gate.name == "berth.dev/placeholder") &&
+        object.spec.?nodeName.orValue("") == ""
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: kube-system.berth.placeholders
   labels:
-    app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
-    app.kubernetes.io/version: 0.1.0
-  name: kube-system.berth.holds
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/version: "0.1.0"
 spec:
-  policyName: kube-system.berth.holds
+  policyName: kube-system.berth.placeholders
   validationActions: [Deny]

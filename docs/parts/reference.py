@@ -178,7 +178,8 @@ def rights() -> str:
     granted: dict[str, dict[str, list[str]]] = {}
     purpose = ""
     resources = ""
-    for line in (CHART / "templates" / "rbac.yaml").read_text("utf-8").splitlines():
+    texts = [(CHART / "templates" / name).read_text("utf-8") for name in ("rbac.yaml", "placeholders.yaml")]
+    for line in "".join(texts).splitlines():
         key, _, value = line.strip(" -").partition(" ")
         if key == "#":
             purpose = value
@@ -188,7 +189,6 @@ def rights() -> str:
             resources += " (only its own)"
         elif key == "verbs:":
             granted.setdefault(purpose, {}).setdefault(value.strip("[]"), []).append(resources)
-    granted["Beside another scheduler: the taint that holds a node. A policy refuses all else."] = {"patch": ["nodes"]}
     rows = [
         (purpose, "<br>".join(f"**{verbs}** {', '.join(on)}" for verbs, on in by_verbs.items()))
         for purpose, by_verbs in granted.items()

@@ -22,11 +22,13 @@ from testkit.servers.controlplane import free_ports
 from testkit.servers.scheduler import SchedulerProcess
 
 from berth.api.json_objects import JsonObject
+from berth.api.placeholders import DEFAULT_NAMESPACE
 
 FOLDER = Path(__file__).parents[2] / "deploy" / "second-scheduler"
 ACCOUNT, OPERATOR_ACCOUNT = RECORDED
 GROUPS = ["system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated"]
 SLOW = {"qps": 5, "burst": 5}  # so that bindings wait for their turn
+PLACEHOLDERS = f"/api/v1/namespaces/{DEFAULT_NAMESPACE}/pods"
 _REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 _READER = Permission("get", "", "configmaps", "extension-apiserver-authentication")
 
@@ -55,10 +57,12 @@ def permissions_of(role: JsonObject) -> list[Permission]:
     ]
 
 
+# The role of each permission. Deleting pods is in two roles, and stands here for that of the ClusterRole.
 GRANTED = {
     permission: object_path(role)
+    for kind in ("Role", "ClusterRole")
     for role in manifests()
-    if role["kind"] in ("ClusterRole", "Role")
+    if role["kind"] == kind
     for permission in permissions_of(role)
 }
 
@@ -195,7 +199,8 @@ class Deployed:
             "resource": resource,
             "subresource": subresource,
         }
-        attributes |= {"name": permission.name, "namespace": "kube-system" if resource != "nodes" else ""}
+        namespace = DEFAULT_NAMESPACE if permission == Permission("create", "", "pods") else "kube-system"
+        attributes |= {"name": permission.name, "namespace": namespace if resource != "nodes" else ""}
         review = {
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SubjectAccessReview",

@@ -14,8 +14,11 @@ from deploy.render import CHART, HERE, RELEASES, rendered
 from e2e import helm
 from testkit.builders.config import decoded, faults_of
 
+from berth.api.holds import HOLD_KEY
 from berth.api.move_taints import MOVE_TAINT_KEYS
+from berth.cli.flags import parse_flags
 from berth.cli.move import move_parser
+from berth.cli.release_holds import release_holds_parser
 from berth.cli.simulate import simulate_parser
 from berth.core.config.comparison import needing_restart
 from berth.core.config.releases import MINORS
@@ -176,6 +179,58 @@ def test_scheduled_moves_are_off_by_default_and_run_valid_commands_with_few_righ
     assert listed ^ read == {("", "nodes"), ("", "pods/eviction")}
 
 
+# values and the release's namespace -> the flag's value, and the Pod Security level if the chart makes the namespace
+PLACEHOLDERS = {
+    "by default": ({}, "kube-system", "berth-placeholders", "restricted"),
+    "in another namespace": ({}, "team", "berth-placeholders-team", "restricted"),
+    "with the values of an earlier release": (
+        {"placeholders": None, "rbac": {"holds": None}},
+        "kube-system",
+        "berth-placeholders",
+        "restricted",
+    ),
+    "with a name and ports": ({"placeholders": {"namespace": "123", "hostPorts": True}}, "team", "123", "privileged"),
+    "with the user's own roles": ({"rbac": {"create": False}}, "kube-system", "berth-placeholders", None),
+    "turned off": ({"rbac": {"holds": False}}, "kube-system", "", None),
+    "in kube-scheduler's place": ({"mode": "replacement"}, "kube-system", "", None),
+}
+
+
+@pytest.mark.parametrize(("values", "own", "namespace", "level"), PLACEHOLDERS.values(), ids=PLACEHOLDERS)
+def test_flag_namespace_and_role_of_placeholders_agree(values, own, namespace, level, render):
+    found = objects(render(values, namespace=own))
+    pod = found["Deployment", "berth"]["spec"]["template"]["spec"]
+    assert parse_flags(pod["containers"][0]["args"]).placeholder_namespace == namespace
+    assert {"key": HOLD_KEY, "operator": "Exists", "effect": "NoSchedule"} in pod["tolerations"]
+    made = {name: each["metadata"]["labels"] for (kind, name), each in found.items() if kind == "Namespace"}
+    levels = {name: labels["pod-security.kubernetes.io/enforce"] for name, labels in made.items()}
+    assert levels == ({namespace: level} if level else {})
+    inside = [kind for (kind, _), each in found.items() if each["metadata"].get("namespace") == namespace]
+    assert inside == (["Role", "RoleBinding"] if level else [])
+
+
+UPGRADE = "post-upgrade,post-rollback"
+OLD_TAINTS = (["taints"], [])
+OF_PACKING = (["moves"], [PACKING])
+JOBS = {
+    "by default": ({}, {UPGRADE: [OLD_TAINTS, OF_PACKING]}),
+    "without holds": ({"rbac": {"holds": False}}, {UPGRADE: [OLD_TAINTS, OF_PACKING]}),
+    "with moves": ({"packing": {"moves": {"enabled": True}}}, {UPGRADE: [OLD_TAINTS], "post-delete": [OF_PACKING]}),
+    "with the user's own roles": ({"rbac": {"create": False}}, {}),
+}
+
+
+@pytest.mark.parametrize(("values", "wanted"), JOBS.values(), ids=JOBS)
+def test_without_a_cluster_the_hooks_remove_all_taints_that_may_be_left(values, wanted, render):
+    found = {}
+    for job in (each for (kind, _), each in objects(render(values)).items() if kind == "Job"):
+        pod = job["spec"]["template"]["spec"]
+        assert HOLD_KEY in [each["key"] for each in pod["tolerations"]]
+        parsed = [release_holds_parser().parse_args(each["args"][1:]) for each in pod["containers"]]
+        found[job["metadata"]["annotations"]["helm.sh/hook"]] = [(each.only, each.names) for each in parsed]
+    assert found == wanted
+
+
 FROM_VOLCANO = {"name": "CapacityScheduling", "args": {"queuesFrom": "Volcano"}}
 
 
@@ -209,6 +264,8 @@ REFUSED = {
     "a plugin file that would not be loaded": ({"plugins": {"files": {"mine": "pass"}}}, "'mine' not allowed"),
     "a misspelt value": ({"replicas": 3}, "additional properties 'replicas' not allowed"),
     "a misspelt value further in": ({"image": {"tags": "1"}}, "additional properties 'tags' not allowed"),
+    "placeholders among other pods": ({"placeholders": {"namespace": "default"}}, "placeholders.namespace is default"),
+    "an invalid namespace": ({"placeholders": {"namespace": "a.b"}}, "'a.b' does not match pattern"),
     "an unknown mode": ({"mode": "third"}, "value must be one of 'second', 'replacement'"),
     "quotas from two APIs": (
         {"quotas": {"from": "ElasticQuota"}, "config": {"profiles": [{"pluginConfig": [FROM_VOLCANO]}]}},
@@ -235,6 +292,7 @@ def test_values_that_cannot_work_are_refused(values: dict[str, Any], reason: str
 RELEASES_SIDE_BY_SIDE = {
     "of other names": [("one", "kube-system"), ("two", "kube-system")],
     "of one name in two namespaces": [("one", "team-a"), ("one", "team-b")],
+    "whose names and namespaces join alike": [("c-berth", "a-b"), ("b-c-berth", "a")],
     "of long names that differ at the end": [("a" * 52 + "1", "kube-system"), ("a" * 52 + "2", "kube-system")],
 }
 
@@ -246,7 +304,9 @@ def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: A
         for release in releases
     )
     assert {each[0] for each in first & second} == {"CustomResourceDefinition"}  # an installation skips an existing one
-    assert all(len(name) <= 63 for kind, name, _ in first | second if kind in ("Deployment", "Service"))
+    assert all(
+        len(name) <= 63 for kind, name, _ in first | second if kind in ("Deployment", "Service", "Namespace", "Job")
+    )
 
 
 def test_the_selector_never_changes(render: Any) -> None:

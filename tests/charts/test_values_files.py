@@ -18,4 +18,6 @@ def test_all_objects_pass_strict_validation(file: Path, real_api: ApiClient) -> 
     manifests = list(yaml.safe_load_all(helm.render(CHART, "strict", "kube-system", f"--values={file}")))
     assert "Deployment" in {each["kind"] for each in manifests}
     for each in manifests:
+        if "namespace" in each["metadata"]:  # a dry run does not create that of placeholders
+            each["metadata"]["namespace"] = "kube-system"
         real_api.post(collection_path(each), each, {"dryRun": "All", "fieldValidation": "Strict"})

@@ -25,9 +25,14 @@ def granted(manifests: str) -> set[tuple[str, ...]]:
     }
 
 
-def test_the_default_configuration_needs_the_rights_of_the_chart(capsys: pytest.CaptureFixture[str]) -> None:
-    assert doctor(["--rbac", "--authentication-skip-lookup"]) == 0  # for the lookup, the chart binds an existing role
-    assert granted(capsys.readouterr().out) == granted((HERE / "replacement" / "berth.yaml").read_text("utf-8"))
+@pytest.mark.parametrize(("mode", "flags"), [("second-scheduler", []), ("replacement", ["--placeholder-namespace="])])
+def test_the_default_configuration_needs_the_rights_of_the_chart(
+    mode: str, flags: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    # For the lookup, the chart binds an existing role.
+    assert doctor(["--rbac", "--authentication-skip-lookup", "--leader-elect-resource-name=berth", *flags]) == 0
+    manifests = (HERE / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler]", "[berth]")
+    assert granted(capsys.readouterr().out) == granted(manifests)
 
 
 WITH_GROUPS = {
@@ -52,8 +57,7 @@ def test_pod_groups_and_quotas_need_the_rights_of_the_chart(
     values: object, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "values").write_text(json.dumps(values))
-    # The right to hold is safe only with the chart's admission policy, so the doctor prints no role for it.
-    options = (f"--values={tmp_path}/values", "--set=operator.enabled=false,rbac.holds=false", "--kube-version=1.37.0")
+    options = (f"--values={tmp_path}/values", "--set=operator.enabled=false", "--kube-version=1.37.0", "--no-hooks")
     text = helm.render(CHART, "berth", "kube-system", *options)
     found = {each["kind"]: each for each in yaml.safe_load_all(text)}
     (tmp_path / "config").write_text(found["ConfigMap"]["data"]["config.yaml"])
@@ -65,7 +69,9 @@ def test_pod_groups_and_quotas_need_the_rights_of_the_chart(
 def test_features_that_are_off_need_no_rights(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     plugins = {"multiPoint": {"disabled": names("*"), "enabled": names("PrioritySort", "DefaultBinder")}}
     (tmp_path / "config").write_text(json.dumps(with_profile(plugins=plugins)))
-    doctor(["--rbac", f"--config={tmp_path}/config", "--secure-port=0", "--leader-elect=false"])
+    doctor(
+        ["--rbac", f"--config={tmp_path}/config", "--secure-port=0", "--leader-elect=false", "--placeholder-namespace="]
+    )
     rights = granted(capsys.readouterr().out)
     assert {right[1] for right in rights} == {"pods", "nodes", "pods/binding", "pods/status", "events"}
     assert "delete" not in {right[0] for right in rights}

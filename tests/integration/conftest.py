@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from testkit.live.deployed import Deployed
+from testkit.live.deployed import PLACEHOLDERS, Deployed
 from testkit.live.pod_groups import BuiltInGroups
 from testkit.live.priorities import create_priority_classes, delete_priority_classes
 from testkit.live.scene import Scene
@@ -94,6 +94,7 @@ def real_scene(real_cluster: RealCluster, tmp_path: Path) -> Iterator[Scene]:
     yield scene
     scene.close()
     scene.api.wipe()
+    scene.api.wipe([PLACEHOLDERS])
 
 
 @pytest.fixture(scope="session")
@@ -103,7 +104,7 @@ def deployed(real_cluster: RealCluster, tmp_path_factory: pytest.TempPathFactory
     deployed.kubectl("apply")
     deployed.create_scraper()
     yield deployed
-    deployed.kubectl("delete")
+    deployed.kubectl("delete", "--wait=false")  # no controller would empty the namespace
 
 
 @pytest.fixture(scope="session")

@@ -138,7 +138,7 @@ def test_a_release_keeps_its_own_crd_and_leaves_a_foreign_one_alone(installed: R
     assert installed.api.get(CRD)["metadata"]["uid"] == before["metadata"]["uid"]
     foreign = installed.api.patch(CRD, {"metadata": {"annotations": None}})
     install(installed, "other")
-    helm(installed, "uninstall", "other", "--no-hooks")  # no kubelet would run the Job
+    helm(installed, "uninstall", "other")
     assert installed.api.get(CRD) == foreign
     installed.api.patch(CRD, {"metadata": {"annotations": before["metadata"]["annotations"]}})
 

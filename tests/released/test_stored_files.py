@@ -8,7 +8,7 @@ In each folder, `commands.txt` has the command behind each JSON file.
 `4c6d5ab` is named after its commit. It has one story of two teams twice, with ElasticQuotas and with Volcano's Queues.
 Team A borrows up to its limit, and team B reclaims. A gang of B gets room held, which keeps a small pod out and lets a
 short one in. A gang of A gets quota held. The dump and the second file of the recording begin there. Then B's gang
-starts.
+starts. `manifests` has the files of `deploy/`.
 """
 
 import json

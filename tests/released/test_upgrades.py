@@ -6,28 +6,40 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from testkit.live.manifests import a_node, a_taint
 from testkit.servers.controlplane import ControlPlane
+from testkit.servers.scheduler import COMMAND
+
+from berth.api.holds import HOLD_KEY
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[1]
 PAGE = (ROOT / "docs" / "operate" / "install.md").read_text("utf-8")
 SECTION = PAGE.split("### Upgrade without Helm")[1].split("\n#")[0]
-APPLY, REPLACE = (block.splitlines() for block in re.findall(r"```sh\n(.*?)```", SECTION, re.DOTALL))
+APPLY, END_TAINTS, REPLACE = (block.splitlines() for block in re.findall(r"```sh\n(.*?)```", SECTION, re.DOTALL))
 
 
 @pytest.fixture(scope="module")
-def run(envtest_assets, tmp_path_factory):
-    """Runs a line of kubectl on a control plane of its own, because other tests install the same objects."""
-    with ControlPlane(envtest_assets) as plane:
-        flags = f"--kubeconfig={plane.admin_kubeconfig}", f"--cache-dir={tmp_path_factory.mktemp('cache')}"
+def plane(envtest_assets):
+    """A control plane of its own, because other tests install the same objects."""
+    with ControlPlane(envtest_assets) as started:
+        started.start_controller_manager("--controllers=namespace-controller")
+        yield started
 
-        def kubectl(line, code=0):
-            command = [envtest_assets / "kubectl", *flags, *shlex.split(line)[1:]]
-            done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-            assert done.returncode == code, done.stderr
-            return done.stdout + done.stderr
 
-        yield kubectl
+@pytest.fixture
+def run(plane, tmp_path):
+    """Runs a line of kubectl or berth."""
+    flags = f"--kubeconfig={plane.admin_kubeconfig}", f"--cache-dir={tmp_path}"
+
+    def command(line, code=0):
+        program, *words = shlex.split(line)
+        path = {"kubectl": plane.assets / "kubectl", "berth": COMMAND}[program]
+        done = subprocess.run([path, *words, *flags], cwd=ROOT, capture_output=True, text=True, check=False)
+        assert done.returncode == code, done.stderr
+        return done.stdout + done.stderr
+
+    return command
 
 
 def left_after_removal(run, old, mode):
@@ -41,6 +53,18 @@ def test_the_manifests_of_a_release_need_only_apply(mode, run):
     run(f"kubectl apply --filename '{old}'")
     for line in APPLY:
         run(line.replace("second-scheduler", mode))
+    assert left_after_removal(run, old, mode) == ""
+
+
+@pytest.mark.parametrize("mode", ["second-scheduler", "replacement"])
+def test_the_manifests_that_held_nodes_leave_no_taint_and_no_right_to_set_one(mode, plane, run):
+    old = HERE / "4c6d5ab" / "manifests" / f"{mode}.yaml"
+    run(f"kubectl apply --filename '{old}'")
+    plane.client().create(a_node(mode, taints=[a_taint(HOLD_KEY, "berth")]))
+    for line in (*APPLY, *END_TAINTS):
+        run(line.replace("second-scheduler", mode))
+    assert HOLD_KEY not in run("kubectl get nodes --output yaml")
+    run("kubectl auth can-i patch nodes --as=system:serviceaccount:kube-system:berth", code=1)
     assert left_after_removal(run, old, mode) == ""
 
 

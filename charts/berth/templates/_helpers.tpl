@@ -66,12 +66,18 @@ securityContext:
 nodeSelector:
   {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- /* The holds of a killed Berth must not keep away the pods that would remove them. */}}
+{{- /* The taints that an earlier release has left must not keep away the pods of an upgrade, whatever its values. */}}
 {{- $hold := dict "key" (include "berth.holdKey" .) "operator" "Exists" "effect" "NoSchedule" }}
-{{- with concat (default list .Values.tolerations) (empty (include "berth.holds" .) | ternary list (list $hold)) }}
 tolerations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
+  {{- append (default list .Values.tolerations) $hold | toYaml | nindent 2 }}
+{{- end -}}
+
+{{/* The namespace of placeholders; empty if they are off. Values that an upgrade reuses may lack placeholders and rbac.holds. */}}
+{{- define "berth.placeholderNamespace" -}}
+{{- if and (eq .Values.mode "second") (ne (toString .Values.rbac.holds) "false") -}}
+{{- $suffix := eq .Release.Namespace "kube-system" | ternary "" (printf "-%s" .Release.Namespace) -}}
+{{- (.Values.placeholders).namespace | default (include "berth.shortened" (printf "%s-placeholders%s" (include "berth.fullname" .) $suffix)) -}}
+{{- end -}}
 {{- end -}}
 
 {{/* The flags that scheduler and moves share, so that both follow the same rules. */}}

@@ -1,11 +1,12 @@
+{{/* The key of the taint with which the scheduler of an earlier release held nodes. */}}
 {{- define "berth.holdKey" -}}status-taint.cluster-autoscaler.kubernetes.io/berth-hold{{- end -}}
 
 {{/* The keys of the taint of berth move, as a JSON list. A killed run of an earlier release may have left the second. */}}
 {{- define "berth.moveKeys" -}}["status-taint.cluster-autoscaler.kubernetes.io/berth-held-for", "berth/held-for"]{{- end -}}
 
-{{/* Not empty if Berth may hold nodes. Values that an upgrade reuses may lack rbac.holds. */}}
+{{/* Not empty if the chart makes the namespace of placeholders, and the right to create them. */}}
 {{- define "berth.holds" -}}
-{{- if and .Values.rbac.create (eq .Values.mode "second") (ne (toString .Values.rbac.holds) "false") }}true{{ end -}}
+{{- if and .Values.rbac.create (include "berth.placeholderNamespace" .) }}true{{ end -}}
 {{- end -}}
 
 {{/* The right of one account to set and remove holds. Takes root, name, account, verbs and annotations.

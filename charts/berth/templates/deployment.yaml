@@ -49,6 +49,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - --config=/etc/berth/config.yaml
+            - --placeholder-namespace={{ include "berth.placeholderNamespace" . }}
             {{- range include "berth.ruleArgs" . | fromYamlArray }}
             - {{ . }}
             {{- end }}

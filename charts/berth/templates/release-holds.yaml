@@ -1,63 +1,25 @@
-{{- if include "berth.holds" . }}
-{{- /* Helm takes away the scheduler's rights before its pods have stopped, so they cannot remove their holds. */}}
-{{- $name := include "berth.shortened" (printf "%s-release-holds" (include "berth.fullname" .)) }}
-{{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" }}
-{{ include "berth.rightToHold" (dict "root" . "name" "release-holds" "account" $name "verbs" "[get, list, patch]" "annotations" $hook) }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "berth.labels" . | nindent 4 }}
-  annotations:
-    {{- toYaml $hook | nindent 4 }}
----
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "berth.labels" . | nindent 4 }}
-  annotations:
-    {{- toYaml (merge (dict "helm.sh/hook-weight" "1") $hook) | nindent 4 }}
-spec:
-  # If the image cannot be pulled, the removal ends after this time, and not after Helm's five minutes.
-  activeDeadlineSeconds: 90
-  template:
-    metadata:
-      {{- with mustMerge (deepCopy .Values.podLabels) .Values.commonLabels }}
-      labels:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-    spec:
-      restartPolicy: OnFailure
-      serviceAccountName: {{ $name }}
-      {{- /* The quota that admits the priority class is gone by now. */}}
-      {{- $pod := include "berth.podFields" . | fromYaml }}
-      {{- if .Values.priorityQuota.create }}{{ $_ := unset $pod "priorityClassName" }}{{ end }}
-      {{- toYaml $pod | nindent 6 }}
-      containers:
-        - name: release-holds
-          image: {{ include "berth.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            - release-holds
-            {{- range (include "berth.config" . | fromYaml).profiles }}
-            - {{ .schedulerName | default "default-scheduler" | quote }}
-            {{- end }}
-          resources:
-            requests:
-              cpu: 10m
-              memory: 128Mi
-            limits:
-              memory: 1Gi
-          securityContext:
-            {{- toYaml .Values.securityContext | nindent 12 }}
+{{- /* Helm takes away an account's right to patch nodes before its pods have stopped, so they cannot remove their taints. */}}
+{{- if .Values.rbac.create }}
+{{- $roles := "rbac.authorization.k8s.io/v1" }}
+{{- $prefix := include "berth.clusterName" . }}
+{{- $nodes := lookup "v1" "Node" "" "" }}
+{{- /* Without a cluster, as with helm template and Argo CD, a lookup gives not even an empty list. */}}
+{{- $isBlind := empty $nodes }}
+{{- $kinds := list }}
+
+{{- $hasOldTaints := or $isBlind (lookup $roles "ClusterRole" "" (printf "%s:holds" $prefix)) }}
+{{- $key := include "berth.holdKey" . }}
+{{- range $nodes.items }}{{ range (.spec).taints }}{{ if eq .key $key }}{{ $hasOldTaints = true }}{{ end }}{{ end }}{{ end }}
+{{- if $hasOldTaints }}{{ $kinds = append $kinds "taints" }}{{ end }}
+
+{{- if ((.Values.packing).moves).enabled }}
+{{ include "berth.releaseJob" (dict "root" . "name" "release-holds" "hooks" "post-delete" "kinds" (list "moves")) }}
+{{- else if or $isBlind (lookup $roles "ClusterRole" "" (printf "%s:move-holds" $prefix)) }}
+{{- $kinds = append $kinds "moves" }}
+{{- end }}
+
+{{- /* A rollback runs the hooks of the revision that it returns to, so it can repeat this upgrade. */}}
+{{- with $kinds }}
+{{ include "berth.releaseJob" (dict "root" $ "name" "after-upgrade" "hooks" "post-upgrade,post-rollback" "kinds" .) }}
+{{- end }}
 {{- end }}
