@@ -5,14 +5,18 @@ from __future__ import annotations
 import abc
 import os
 
+import msgspec
 import yaml
 from deploy.render import CHART
 from e2e.scenarios import cluster
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, name_of, node_of, on_node, until
 
-from berth.api.holds import HOLD_KEY
+from berth.api.meta import ObjectMeta
+from berth.api.placeholders import placeholder_for
+from berth.api.pod import Container, Pod, PodSpec
 
 RELEASE = "berth-e2e"
+PLACEHOLDERS = f"{RELEASE}-placeholders"
 SCRAPER = "berth-e2e-prometheus"
 MANIFEST = "/etc/kubernetes/manifests/kube-scheduler.yaml"
 SAVED_MANIFEST = "/etc/kubernetes/kube-scheduler.yaml"
@@ -65,6 +69,7 @@ def control_plane_node() -> str:
 
 class Chart(Installation):
     mode: str
+    placeholder_namespace = ""
 
     def values(self) -> list[str]:
         repository, _, tag = self.image.rpartition(":")
@@ -81,6 +86,7 @@ class Chart(Installation):
     def remove(self) -> None:
         helm("uninstall", RELEASE, "--cascade=foreground", *WAIT)
         kinds = "all,configmaps,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings,pdb"
+        kinds += ",namespaces,validatingadmissionpolicies,validatingadmissionpolicybindings"
         until("no object of the chart is left", lambda: not get(kinds, self.selector))
 
 
@@ -89,13 +95,19 @@ class Second(Chart):
 
     mode = "second"
     scheduler_name = lease = RELEASE
+    placeholder_namespace = PLACEHOLDERS
 
     def remove(self) -> None:
-        """Leave a hold behind, as a killed leader would. The chart's Job must take it off."""
+        """Leave a placeholder behind, as a killed leader would. It must go with the release."""
         kubectl("scale", f"deployment/{RELEASE}", "--replicas=0")
         until("the replicas are gone", lambda: not self.pods())
-        kubectl("taint", "node", name_of(cluster.workers()[0]), f"{HOLD_KEY}={self.scheduler_name}:NoSchedule")
+        spec = PodSpec(scheduler_name=self.scheduler_name, containers=(Container(image=self.image),))
+        pod = Pod(metadata=ObjectMeta(namespace="default", name="left"), spec=spec)
+        left = placeholder_for(pod, "node", {}, [], namespace=PLACEHOLDERS, scheduler_name="default-scheduler")
+        text = msgspec.json.encode({"apiVersion": "v1", "kind": "Pod", **msgspec.to_builtins(left)}).decode()
+        kubectl("create", "--filename=-", namespace=PLACEHOLDERS, stdin=text)
         super().remove()
+        assert get("namespace", PLACEHOLDERS) == []
         assert cluster.held_nodes() == []
         kubectl("delete", "lease", self.lease)
 

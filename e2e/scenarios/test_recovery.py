@@ -12,6 +12,8 @@ from e2e.scenarios.installations import RELEASE, WAIT, Chart, Installation
 from e2e.scenarios.logs_and_events import Warnings
 from e2e.scenarios.workloads import Workloads
 
+from berth.api.holds import HOLD_KEY
+
 
 @pytest.mark.expects("these changes need a restart: enableProfiling")
 def test_the_chart_is_upgraded_and_rolled_back_under_load(chart: Chart, work: Workloads, warnings: Warnings) -> None:
@@ -20,8 +22,15 @@ def test_the_chart_is_upgraded_and_rolled_back_under_load(chart: Chart, work: Wo
     # Profiles alone would be reloaded. The second field needs a restart.
     values = (f"--set-json=config.profiles={profiles}", "--set=config.enableProfiling=false")
     old = set(map(name_of, chart.pods()))
+    # As the leader of an earlier release leaves it, for a profile that has another name by now.
+    kubectl("taint", "node", name_of(workers()[0]), f"{HOLD_KEY}=renamed:NoSchedule")
     with work.load():
-        helm("upgrade", RELEASE, str(CHART), "--reset-then-reuse-values", *values, *WAIT)
+        try:
+            helm("upgrade", RELEASE, str(CHART), "--reset-then-reuse-values", *values, *WAIT)
+            assert cluster.held_nodes() == []
+        finally:
+            for node in cluster.held_nodes():
+                kubectl("taint", "node", node, f"{HOLD_KEY}-")
         until("the old replicas are gone", lambda: old.isdisjoint(map(name_of, chart.pods())))
         work.running("early")
         warnings.follow()
@@ -31,10 +40,11 @@ def test_the_chart_is_upgraded_and_rolled_back_under_load(chart: Chart, work: Wo
     assert not node_of(work.get("pod", "late")[0])
 
 
-@pytest.mark.usefixtures("chart")
-def test_the_doctor_finds_nothing_wrong() -> None:
-    report = kubectl("exec", f"deployment/{RELEASE}", "--", "berth", "doctor", "--config=/etc/berth/config.yaml")
+def test_the_doctor_finds_nothing_wrong(chart: Chart) -> None:
+    flags = ("--config=/etc/berth/config.yaml", f"--placeholder-namespace={chart.placeholder_namespace}")
+    report = kubectl("exec", f"deployment/{RELEASE}", "--", "berth", "doctor", *flags)
     assert f"the account is system:serviceaccount:{cluster.SYSTEM}:{RELEASE}" in report
+    assert f"holds are {'on' if chart.placeholder_namespace else 'off'}" in report
 
 
 @pytest.mark.expects("pods/binding")
