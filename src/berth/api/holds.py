@@ -1,4 +1,4 @@
-"""The *hold*: a taint with which Berth keeps other schedulers off a node.
+"""The *hold*: a taint with which earlier releases kept other schedulers off a node. An upgrade may find it there.
 
 The taint's value names a scheduler. All pods of that scheduler tolerate it without saying so in their spec.
 """
@@ -6,9 +6,9 @@ The taint's value names a scheduler. All pods of that scheduler tolerate it with
 import re
 import zlib
 from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
-from berth.api.node import Node, Taint
+from berth.api.node import Taint
 from berth.api.pod import Toleration
 from berth.api.tolerations import NO_SCHEDULE
 
@@ -33,24 +33,3 @@ def hold_for(scheduler_name: str) -> Taint:
 def implied_toleration(scheduler_name: str) -> Toleration:
     """The toleration that each pod has for the holds of its own scheduler."""
     return Toleration(key=HOLD_KEY, value=hold_for(scheduler_name).value, effect=NO_SCHEDULE)
-
-
-def hold_on(node: Node) -> Taint | None:
-    return next((taint for taint in node.spec.taints if taint.key == HOLD_KEY), None)
-
-
-def hold_patch(node: Node, hold: Taint | None) -> list[dict[str, Any]]:
-    """Return a JSON patch that adds the taint *hold* to this version of a node.
-
-    If *hold* is None, the patch removes the node's hold.
-
-    A merge patch would replace all taints, and so drop the fields of them that Berth does not read.
-    """
-    same_version = {"op": "replace", "path": "/metadata/resourceVersion", "value": node.metadata.resource_version}
-    if hold is None:
-        index = [taint.key for taint in node.spec.taints].index(HOLD_KEY)
-        return [same_version, {"op": "remove", "path": f"/spec/taints/{index}"}]
-    taint = {"key": hold.key, "value": hold.value, "effect": hold.effect}
-    if node.spec.taints:
-        return [same_version, {"op": "add", "path": "/spec/taints/-", "value": taint}]
-    return [same_version, {"op": "add", "path": "/spec/taints", "value": [taint]}]
