@@ -24,12 +24,11 @@ from berth.api.selectors import LabelSelector
 from berth.core.cluster.cache import Cluster
 from berth.core.config.load import default_config
 from berth.core.framework.handle import Handle
-from berth.core.framework.subscriptions import Subscriptions
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.pod_cycle import run_cycle
-from berth.core.scheduling.profiles import build_profiles
+from berth.core.scheduling.profiles import Subscriptions, build_profiles
 from berth.testing.builders import a_node, a_pod
 
 MINOR = "1.37"

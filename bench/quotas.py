@@ -21,7 +21,7 @@ from testkit.live.quotas import GPU, a_quota, quota_profile
 
 from berth.api.pod import Pod
 from berth.core.cluster.kinds import NODE, POD
-from berth.core.cluster.quotas.elastic_quota import ELASTIC_QUOTA
+from berth.core.cluster.quotas.readers import ELASTIC_QUOTA
 from berth.core.scheduling.core_events import Answered, ObjectUpdated, ScheduleOne
 from berth.core.scheduling.instructions import BindPod, Write
 from berth.core.scheduling.scheduler import Scheduler

@@ -18,7 +18,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.objects import Kind
 from berth.core.framework.handle import ClaimWriter, Handle, ObjectWriter, PodBinder
-from berth.core.framework.subscriptions import Subscriptions
+from berth.core.scheduling.profiles import Subscriptions
 
 P = TypeVar("P")
 

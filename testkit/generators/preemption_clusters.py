@@ -24,10 +24,9 @@ from berth.api.workloads import Namespace
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import NAMESPACE, POD_DISRUPTION_BUDGET
 from berth.core.cluster.pods import PodInfo
-from berth.core.framework.subscriptions import Subscriptions
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.find_nodes import NodeFinder
-from berth.core.scheduling.profiles import build_profiles
+from berth.core.scheduling.profiles import Subscriptions, build_profiles
 from berth.testing.builders import a_container, a_node, a_port
 
 MINOR = "1.37"

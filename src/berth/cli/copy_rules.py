@@ -12,7 +12,7 @@ from berth.core.config.effective import EffectiveConfig
 from berth.core.config.load import default_config
 from berth.core.config.releases import MINORS, numbers_of
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME, KubeSchedulerProfile
-from berth.core.config.unserved import is_served, notes_on_version, unserved_version
+from berth.core.config.versions import is_served, notes_on_version, unserved_version
 from berth.simulated.worlds.loading import gates_in_use
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.last_attempt import tells_of_quotas

@@ -1,13 +1,15 @@
-"""Validation of flags."""
+"""Validation of flags, and the file of allowed metric labels."""
 
 from __future__ import annotations
+
+from pathlib import Path
 
 import pytest
 from testkit.builders.config import default_gates, forced_gates, row_of
 
 from berth.cli.flags import parse_flags
-from berth.core.config.options import validate_options
-from berth.core.config.tls_names import CIPHER_SUITES
+from berth.core.config.faults import ConfigError
+from berth.core.config.options import CIPHER_SUITES, read_metric_labels, validate_options
 from berth.core.config.versions import DEFAULT
 
 GATES = default_gates(DEFAULT)
@@ -116,3 +118,47 @@ def test_alpha_logging_is_there_with_its_gate() -> None:
 def test_hidden_metrics_follow_the_version() -> None:
     options = parse_flags(["--show-hidden-metrics-for-version=1.35"])
     assert validate_options(options, row_of("1.36"), default_gates(row_of("1.36"))) == []
+
+
+def read(folder: Path, text: str) -> dict[tuple[str, str], frozenset[str]]:
+    path = folder / "labels.yaml"
+    path.write_text(text, encoding="utf-8")
+    return read_metric_labels(str(path))
+
+
+def test_each_entry_names_a_metric_a_label_and_its_values(tmp_path: Path) -> None:
+    text = "scheduler_goroutines,operation: binding, Filter\nrest_client_requests_total,code: '200'\n"
+    assert read(tmp_path, text) == {
+        ("scheduler_goroutines", "operation"): {"binding", "Filter"},
+        ("rest_client_requests_total", "code"): {"200"},
+    }
+
+
+def test_an_empty_file_allows_everything(tmp_path: Path) -> None:
+    assert read(tmp_path, "") == {}
+
+
+REFUSALS = {
+    "no mapping": ("- a", 'Invalid value: ["a"]: '),
+    "no label": ("scheduler_goroutines: binding", "[scheduler_goroutines]: Invalid value: "),
+    "no text": (
+        "m,l: [binding]",
+        '[m,l]: Invalid value: ["binding"]: must be formatted as metric,label: value1,value2',
+    ),
+    "no YAML": ("{", "labels.yaml: yaml: "),
+    "the same twice": ("m,l: a\nm,l: b", "m,l"),
+}
+
+
+@pytest.mark.parametrize(("text", "expected"), REFUSALS.values(), ids=REFUSALS)
+def test_anything_else_is_refused_with_its_place(tmp_path: Path, text: str, expected: str) -> None:
+    with pytest.raises(ConfigError) as raised:
+        read(tmp_path, text)
+    (line,) = str(raised.value).splitlines()
+    assert line.startswith("--allow-metric-labels-manifest")
+    assert expected in line
+
+
+def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
+    with pytest.raises(ConfigError, match=r"^--allow-metric-labels-manifest: cannot read .*labels\.yaml"):
+        read_metric_labels(str(tmp_path / "labels.yaml"))

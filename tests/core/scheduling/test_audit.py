@@ -18,8 +18,7 @@ from berth.api.quotas import ElasticQuota
 from berth.api.workloads import Namespace
 from berth.core.cluster import kinds
 from berth.core.cluster.kinds import NAMESPACE
-from berth.core.cluster.quotas.elastic_quota import ELASTIC_QUOTA
-from berth.core.cluster.quotas.readers import READERS
+from berth.core.cluster.quotas.readers import ELASTIC_QUOTA, READERS
 from berth.core.scheduling.core_events import AuditEnded
 from berth.core.scheduling.observer import Observer
 from berth.testing.builders import a_node, a_pod

@@ -15,9 +15,8 @@ from testkit.fakes.plugins import Answer, Permit
 from testkit.fakes.scripted_api import ScriptedApi
 from testkit.fakes.virtual_time import in_virtual_time, run_in_virtual_time
 
-from berth.core.framework.interface import Plugin
+from berth.core.framework.interface import Plugin, WaitingPod
 from berth.core.framework.status import SKIP, SUCCESS, Code, PluginError, Status, error, unresolvable, unschedulable
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.core.scheduling.scheduler import MAX_BINDINGS
 from berth.testing.builders import a_pod
 

@@ -9,9 +9,8 @@ from testkit.builders.scheduling import with_metadata
 from testkit.drivers.scheduler_core import DrivenCluster, Report, a_world, parts_with
 from testkit.fakes.plugins import Binder, Permit, Reserve
 
-from berth.core.framework.interface import Plugin
+from berth.core.framework.interface import Plugin, WaitingPod
 from berth.core.framework.status import SUCCESS, Code, Status, error, unschedulable
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.core.scheduling.failures import Failure, handle_failure
 from berth.testing.builders import a_node, a_pod
 

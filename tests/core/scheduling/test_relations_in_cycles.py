@@ -20,11 +20,10 @@ from berth.core.cluster.cache import Cluster
 from berth.core.config.load import default_config
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.handle import Handle
-from berth.core.framework.subscriptions import Subscriptions
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.diagnosis import FitError
 from berth.core.scheduling.find_nodes import Found, NodeFinder
-from berth.core.scheduling.profiles import build_profiles
+from berth.core.scheduling.profiles import Subscriptions, build_profiles
 from berth.testing.builders import a_node, a_pod
 
 MINOR = "1.37"

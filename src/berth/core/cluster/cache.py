@@ -21,10 +21,8 @@ from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.kinds import CSI_STORAGE_CAPACITY, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, RESOURCE_SLICE
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.nominations import Nominations
-from berth.core.cluster.object_waits import ObjectWaits
-from berth.core.cluster.objects import Objects
-from berth.core.cluster.placed import PlacedPod
-from berth.core.cluster.pods import DEFAULT_RULES, PodInfo
+from berth.core.cluster.objects import Objects, ObjectWaits
+from berth.core.cluster.pods import DEFAULT_RULES, PlacedPod, PodInfo
 from berth.core.cluster.preemption_backoff import PreemptionBackoff
 from berth.core.cluster.preemptions import Preemptions
 from berth.core.cluster.quotas.policy import QuotaPolicy

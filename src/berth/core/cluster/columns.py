@@ -4,8 +4,9 @@ Thousands of nodes have only a few distinct zones and sets of taints. So a rule 
 """
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import Final, Generic, TypeVar
+from typing import Final, Generic, Self, TypeVar
 
+import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
@@ -143,3 +144,18 @@ def grown(array: NDArray[T], capacity: int) -> NDArray[T]:
     wider = np.zeros((*array.shape[:-1], capacity), dtype=array.dtype)
     wider[..., : array.shape[-1]] = array
     return wider
+
+
+class RowSet(msgspec.Struct, frozen=True):
+    """Rows as one bit each, so that each waiting pod can keep a set of thousands."""
+
+    bits: bytes
+
+    @classmethod
+    def of(cls, rows: Rows) -> Self:
+        mask = np.zeros(rows.max(initial=-1) + 1, dtype=np.bool_)
+        mask[rows] = True
+        return cls(np.packbits(mask, bitorder="little").tobytes())
+
+    def __contains__(self, row: int | None) -> bool:
+        return row is not None and row >> 3 < len(self.bits) and bool(self.bits[row >> 3] >> (row & 7) & 1)

@@ -5,6 +5,7 @@ A group is known as long as it has an object, a member or a child.
 Source: k8s pkg/scheduler/backend/cache/podgroupstate.go.
 """
 
+import enum
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import partial
@@ -30,8 +31,7 @@ from berth.core.cluster.group_specs import (
     with_priority_class,
 )
 from berth.core.cluster.objects import ApiObject, Kind, Objects
-from berth.core.cluster.placed import PlacedPod
-from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.pods import PlacedPod, PodInfo
 
 __all__ = ["Form", "Group", "GroupKey", "Groups", "group_key", "is_of_job"]
 
@@ -501,3 +501,30 @@ def _forget_earlier_runs(group: Group, num_members: int) -> None:
     group.finishing_owners = {each for each in group.finishing_owners if each in group.owners}
     for owner in [each for each in group.succeeded_by_owner if each not in group.owners]:
         group.succeeded -= group.succeeded_by_owner.pop(owner)
+
+
+class WaitReason(enum.Enum):
+    """The cause for which a group waits. The values are labels of metrics."""
+
+    NO_OBJECT = "no_object"
+    QUORUM = "quorum"
+    GATED_MEMBER = "gated_member"
+
+
+class GroupWait(msgspec.Struct, frozen=True):
+    """A group that waits for an object or for members.
+
+    Attributes:
+        root: the top of its tree.
+        group: the group in this tree that lacks something.
+        existing: its members that count towards the minimum, gated ones included; or its complete children.
+        pods: the members of the tree that wait only for this. Gated members are not among them.
+        message: the plugin's text, and one sentence with numbers.
+    """
+
+    root: Group
+    group: Group
+    reason: WaitReason
+    existing: int
+    pods: tuple[Pod, ...]
+    message: str

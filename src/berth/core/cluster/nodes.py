@@ -9,8 +9,9 @@ A row may hold pods whose Node object has not arrived yet, or was deleted. Such 
 Source: k8s pkg/scheduler/framework/types.go, ``NodeInfo``, and pkg/scheduler/backend/cache/cache.go.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
+from itertools import zip_longest
 from typing import Final
 
 import numpy as np
@@ -29,7 +30,6 @@ from berth.core.cluster.pod_counts import PodCounts, label_group_key
 from berth.core.cluster.pods import HostPort, PodInfo
 from berth.core.cluster.tallies import CountColumn
 from berth.core.cluster.volumes import VolumeUse
-from berth.core.cluster.zones import ZoneOrder
 
 CPU_INDEX: Final = 0  # thousandths of a core
 MEMORY_INDEX: Final = 1  # bytes
@@ -37,6 +37,10 @@ STORAGE_INDEX: Final = 2  # bytes
 _FIRST_ROWS: Final = 64  # small, because simulations make many tables; the arrays grow by doubling
 _FIRST_RESOURCES: Final = 4  # CPU, memory, storage, and room for one more
 _LABEL_COLUMNS: Final = 1024  # cached label columns; at 5000 nodes each takes 32 kB
+_LABELS: Final = (
+    ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
+    ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+)
 
 
 class NodeTable:
@@ -516,3 +520,51 @@ def _room_of(info: PodInfo) -> tuple[object, ...]:
 
 def _with_more_resources(amounts: Amounts) -> NDArray[np.int64]:
     return np.vstack([amounts, np.zeros_like(amounts)])
+
+
+def zone_key(labels: Mapping[str, str]) -> str:
+    """The zone of a node. Empty if it has neither a region nor a zone label.
+
+    Source:
+        k8s component-helpers/node/topology/helpers.go, ``GetZoneKey``.
+    """
+    region, zone = (labels.get(old) or labels.get(new, "") for old, new in _LABELS)
+    return f"{region}:\x00:{zone}" if region or zone else ""
+
+
+class ZoneOrder:
+    """The rows of the nodes, by zone. Zones, and the rows of a zone, keep the order of their arrival.
+
+    Source:
+        k8s pkg/scheduler/backend/cache/node_tree.go.
+    """
+
+    def __init__(self) -> None:
+        self._zones: dict[str, dict[int, None]] = {}
+        self._zone_of: dict[int, str] = {}
+        self._order: list[int] | None = []
+
+    def set(self, row: int, labels: Mapping[str, str]) -> None:
+        zone = zone_key(labels)
+        if self._zone_of.get(row) == zone:
+            return
+        self.remove(row)
+        self._zone_of[row] = zone
+        self._zones.setdefault(zone, {})[row] = None
+        self._order = None
+
+    def remove(self, row: int) -> None:
+        zone = self._zone_of.pop(row, None)
+        if zone is None:
+            return
+        del self._zones[zone][row]
+        if not self._zones[zone]:
+            del self._zones[zone]
+        self._order = None
+
+    def rows(self) -> list[int]:
+        """Return all rows, taking one from each zone in turn."""
+        if self._order is None:
+            turns = zip_longest(*self._zones.values())
+            self._order = [row for turn in turns for row in turn if row is not None]
+        return self._order

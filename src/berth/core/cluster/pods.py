@@ -35,7 +35,7 @@ from msgspec.structs import force_setattr, replace
 from berth.api import kueue, volcano
 from berth.api.holds import implied_toleration
 from berth.api.json_objects import parse_time
-from berth.api.meta import PodKey, PodUid
+from berth.api.meta import NodeName, PodKey, PodUid
 from berth.api.node_selectors import PreferredTerm, RequiredNodeAffinity, compile_preferred, required_node_affinity
 from berth.api.pod import ExtraResources, Pod, PodSpec, PodStatus, Volume
 from berth.api.pod_affinity import PodAffinityTerms, pod_affinity_terms
@@ -376,3 +376,11 @@ class PodInfo:
         granted = self.facts.granted
         resize = self.uid if granted and granted.conditions else ""  # a pending resize counts with two sizes
         return labels, terminating, taken, self.host_ports, terms, volumes, group, self.priority, resize
+
+
+class PlacedPod(msgspec.Struct, frozen=True):
+    """A bound or assumed pod."""
+
+    info: PodInfo
+    node_name: NodeName
+    assumed: bool

@@ -16,10 +16,10 @@ from msgspec.structs import fields, replace
 from berth.api.durations import Duration
 from berth.api.placeholders import DEFAULT_NAMESPACE
 from berth.api.quantity import nano_value
-from berth.core.config.faults import Fault, forbidden, invalid, not_supported, other
+from berth.core.config.document import Document, read_bytes
+from berth.core.config.faults import ConfigError, Fault, forbidden, invalid, not_supported, other, refuse
 from berth.core.config.features import FeatureGates
 from berth.core.config.releases import numbers_of
-from berth.core.config.tls_names import CIPHER_SUITES, TLS_VERSIONS
 from berth.core.config.types import ClientConnection, KubeSchedulerConfiguration, LeaderElection
 from berth.core.config.versions import VersionRow
 
@@ -30,6 +30,47 @@ _FIVE_SECONDS = Duration.of_seconds(5)
 _TEN_SECONDS = Duration.of_seconds(10)
 _ONE_MINUTE = Duration.of_seconds(60)
 _FIVE_MINUTES = Duration.of_seconds(300)
+
+# The HTTPS server builds its context from these two tables. Source: Go package crypto/tls; OpenSSL's ciphers(1).
+TLS_VERSIONS = {
+    "VersionTLS10": "TLSv1",
+    "VersionTLS11": "TLSv1_1",
+    "VersionTLS12": "TLSv1_2",
+    "VersionTLS13": "TLSv1_3",
+}
+"""Flag value -> member of `ssl.TLSVersion`."""
+
+CIPHER_SUITES = {
+    "TLS_AES_128_GCM_SHA256": "TLS_AES_128_GCM_SHA256",
+    "TLS_AES_256_GCM_SHA384": "TLS_AES_256_GCM_SHA384",
+    "TLS_CHACHA20_POLY1305_SHA256": "TLS_CHACHA20_POLY1305_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA": "ECDHE-ECDSA-AES128-SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256": "ECDHE-ECDSA-AES128-SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256": "ECDHE-ECDSA-AES128-GCM-SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA": "ECDHE-ECDSA-AES256-SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384": "ECDHE-ECDSA-AES256-GCM-SHA384",
+    "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305": "ECDHE-ECDSA-CHACHA20-POLY1305",
+    "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256": "ECDHE-ECDSA-CHACHA20-POLY1305",
+    "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA": "ECDHE-ECDSA-RC4-SHA",
+    "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA": "ECDHE-RSA-DES-CBC3-SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA": "ECDHE-RSA-AES128-SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256": "ECDHE-RSA-AES128-SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "ECDHE-RSA-AES128-GCM-SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA": "ECDHE-RSA-AES256-SHA",
+    "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384": "ECDHE-RSA-AES256-GCM-SHA384",
+    "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305": "ECDHE-RSA-CHACHA20-POLY1305",
+    "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256": "ECDHE-RSA-CHACHA20-POLY1305",
+    "TLS_ECDHE_RSA_WITH_RC4_128_SHA": "ECDHE-RSA-RC4-SHA",
+    "TLS_RSA_WITH_3DES_EDE_CBC_SHA": "DES-CBC3-SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA": "AES128-SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA256": "AES128-SHA256",
+    "TLS_RSA_WITH_AES_128_GCM_SHA256": "AES128-GCM-SHA256",
+    "TLS_RSA_WITH_AES_256_CBC_SHA": "AES256-SHA",
+    "TLS_RSA_WITH_AES_256_GCM_SHA384": "AES256-GCM-SHA384",
+    "TLS_RSA_WITH_RC4_128_SHA": "RC4-SHA",
+}
+"""IANA name, as flags and Go spell it -> OpenSSL's name, which a given build of OpenSSL may lack."""
+_LABELS_FLAG = "--allow-metric-labels-manifest"
 
 
 class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -260,3 +301,40 @@ _ALPHA_LOGGING = frozenset(
 
 def _field(flag: str) -> str:
     return flag.replace("-", "_")
+
+
+def read_metric_labels(path: str) -> dict[tuple[str, str], frozenset[str]]:
+    """Read the file of ``--allow-metric-labels-manifest``: the allowed values, by metric and label.
+
+    Raises:
+        ConfigError: the file cannot be read, or is invalid.
+
+    Source:
+        k8s component-base metrics/opts.go, ``SetLabelAllowListFromManifest``.
+    """
+    try:
+        parsed = Document(read_bytes(path))
+        refuse(parsed.faults)
+    except OSError as error:
+        raise ConfigError([other(_LABELS_FLAG, f"cannot read {path}: {error.strerror}")]) from error
+    except ConfigError as error:
+        raise ConfigError([other(_LABELS_FLAG, f"{path}: {fault}") for fault in error.faults]) from error
+    if parsed.ignored_line:
+        raise ConfigError([other(_LABELS_FLAG, f"{path}:{parsed.ignored_line}: want one document, got a second")])
+    document = parsed.value or {}
+    faults: list[Fault] = []
+    if not isinstance(document, dict):
+        raise ConfigError(
+            [invalid(_LABELS_FLAG, document, f"{path} must be a mapping of metric,label to value1,value2")]
+        )
+    allowed: dict[tuple[str, str], frozenset[str]] = {}
+    for place, values in document.items():
+        metric, comma, label = str(place).partition(",")
+        if not (metric and comma and label and isinstance(values, str)):
+            faults.append(
+                invalid(f"{_LABELS_FLAG}[{place}]", values, "must be formatted as metric,label: value1,value2")
+            )
+        else:
+            allowed[metric.strip(), label.strip()] = frozenset(part.strip() for part in values.split(","))
+    refuse(faults)
+    return allowed

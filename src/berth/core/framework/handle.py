@@ -14,10 +14,10 @@ from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
 from berth.core.cluster.cache import Cluster
 from berth.core.config.features import Behaviours, FeatureGates
+from berth.core.framework.interface import WaitingPod
 from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.framework.status import Status
 from berth.core.framework.user_calls import UserCalls
-from berth.core.framework.waiting_pods import WaitingPod
 
 
 class BindingRefusedError(Exception):

@@ -17,13 +17,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.node_view import MovablePods, NodeView
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState, StateKey
 from berth.core.framework.events import Registration
-from berth.core.framework.status import SKIP, SUCCESS, Status
+from berth.core.framework.status import SKIP, SUCCESS, Code, Status, unschedulable
 
 Rejections = NDArray[np.int16]
 """Shape (len(rows),): 0 if the pod fits on the node, else a code that `FilterPlugin.rejection` explains."""
@@ -352,3 +353,62 @@ class PostBindPlugin(Plugin, Protocol):
 
     def post_bind(self, state: CycleState, pod: PodInfo, node_name: str) -> None:
         """React to the pod's binding. An exception is only logged."""
+
+
+class WaitingPod:
+    """An assumed pod that waits in Permit. *wake* resumes its binding cycle after the current event.
+
+    Attributes:
+        pod: the pod with its node.
+        pending: the plugins that have not allowed it yet, with their timeouts in seconds.
+        outcome: None while it waits.
+
+    Source:
+        k8s pkg/scheduler/framework/runtime/waiting_pods_map.go.
+    """
+
+    def __init__(self, pod: Pod, timeouts_s: Mapping[str, float], wake: Callable[[], None]) -> None:
+        self.pod = pod
+        self.pending = dict(timeouts_s)
+        self._wake = wake
+        self.outcome: Status | None = None
+
+    def allow(self, plugin: str) -> None:
+        """Record that one plugin allows the pod. The wait ends when all pending plugins have done so."""
+        self.pending.pop(plugin, None)
+        if not self.pending:
+            self._end(SUCCESS)
+
+    def reject(self, plugin: str, message: str) -> bool:
+        """End the wait, and make the pod unschedulable. Return False if the wait had ended before."""
+        return self._end(unschedulable(message).by(plugin))
+
+    def preempt(self, plugin: str, message: str) -> bool:
+        """Like `reject`, but the pod is retried after its backoff."""
+        return self._end(Status(Code.ERROR, (message,), plugin))
+
+    def _end(self, outcome: Status) -> bool:
+        if self.outcome is not None:
+            return False
+        self.outcome = outcome
+        self.pending.clear()
+        self._wake()
+        return True
+
+
+def scale(scores: Scores, *, reverse: bool = False) -> Scores:
+    """Scale *scores*, which are not negative, in place so that the highest becomes 100.
+
+    If all are 0, they stay 0. With *reverse*, each result is then subtracted from 100.
+
+    Source:
+        k8s pkg/scheduler/framework/plugins/helper/normalize_score.go, ``DefaultNormalizeScore``.
+    """
+    highest = int(scores.max(initial=0))
+    if highest > 0:
+        scores *= MAX_NODE_SCORE
+        scores //= highest
+    if reverse:
+        scores *= -1
+        scores += MAX_NODE_SCORE
+    return scores

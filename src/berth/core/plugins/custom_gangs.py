@@ -11,8 +11,7 @@ from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import PODS, amount, quantity_text
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.group_kinds import SUCCEEDED_POD
-from berth.core.cluster.group_waits import GroupWait, WaitReason
-from berth.core.cluster.groups import Group
+from berth.core.cluster.groups import Group, GroupWait, WaitReason
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource

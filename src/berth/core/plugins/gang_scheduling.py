@@ -8,8 +8,7 @@ Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go; KE
 
 from msgspec.structs import replace
 
-from berth.core.cluster.group_waits import GroupWait, WaitReason
-from berth.core.cluster.groups import Form
+from berth.core.cluster.groups import Form, GroupWait, WaitReason
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import SUCCESS, Code, Status, unschedulable
 from berth.core.framework.traits import Traits

@@ -19,11 +19,10 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState, StateKey
 from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Resource, Topic
 from berth.core.framework.handle import Handle
-from berth.core.framework.interface import ALL_NODES, PreFilterResult, Rejections, Scope, Scores
+from berth.core.framework.interface import ALL_NODES, PreFilterResult, Rejections, Scope, Scores, scale
 from berth.core.framework.status import SUCCESS, Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
 from berth.core.plugins.helpers.event_objects import before_and_after, own_pod
-from berth.core.plugins.helpers.normalize import scale
 from berth.core.plugins.helpers.topics import OWN_CHANGES
 
 REASON: Final = "node(s) had untolerated taint(s)"

@@ -17,8 +17,8 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal
 from berth.core.cluster.quotas.ownership import is_covered
 from berth.core.cluster.quotas.quotas import Excess
+from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
 from berth.core.cluster.quotas.tree import QuotaQueue
-from berth.core.cluster.quotas.volcano import VOLCANO_QUEUE
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import SUCCESS, Status, unresolvable

@@ -16,8 +16,7 @@ from msgspec.structs import replace
 
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
-from berth.core.cluster.group_waits import GroupWait
-from berth.core.cluster.groups import Form, Group, GroupKey, Groups
+from berth.core.cluster.groups import Form, Group, GroupKey, Groups, GroupWait
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GangPlugin
 from berth.core.framework.profile import Profile

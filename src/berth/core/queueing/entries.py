@@ -19,8 +19,8 @@ import msgspec
 
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
+from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.row_set import RowSet
 from berth.core.framework.events import Registration
 from berth.core.queueing.rooms import Precedence
 

@@ -11,8 +11,7 @@ from typing import Final
 
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
-from berth.core.cluster.placed import PlacedPod
-from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.pods import PlacedPod, PodInfo
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.rooms import Precedence, Room, Rooms

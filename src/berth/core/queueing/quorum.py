@@ -12,8 +12,7 @@ import msgspec
 from berth.api.pod import Pod
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.group_tasks import absent_members
-from berth.core.cluster.group_waits import GroupWait, WaitReason
-from berth.core.cluster.groups import Form, Group, GroupKey
+from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait, WaitReason
 
 PATIENCE_S: Final = 30.0  # controllers create pods sooner, so a group that has run waits no longer for further members
 

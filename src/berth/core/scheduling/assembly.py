@@ -13,9 +13,9 @@ from berth.core.config.features import Features
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
+from berth.core.framework.interface import WaitingPod
 from berth.core.framework.profile import PluginRegistry
 from berth.core.framework.user_calls import Notice
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.core.queueing.queue import SchedulingQueue
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.scheduling.observer import Observer

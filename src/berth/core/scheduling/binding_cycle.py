@@ -21,10 +21,10 @@ from berth.core.cluster.cache import CacheError
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import ASSIGNED_POD_DELETE
+from berth.core.framework.interface import WaitingPod
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import PermitOutcome, run_bind, run_post_bind, run_pre_bind, run_pre_bind_pre_flight
 from berth.core.framework.status import SUCCESS, Status, error
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.core.log_lines import schedule_one
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.queueing.entries import QueueEntry

@@ -16,8 +16,8 @@ from berth.api.quantity import QuantityError
 from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
 from berth.core.cluster.cache import CacheError
 from berth.core.cluster.kinds import NODE, POD
+from berth.core.cluster.nodes import zone_key
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.zones import zone_key
 from berth.core.framework.events import (
     ASSIGNED_POD_ADD,
     ASSIGNED_POD_DELETE,

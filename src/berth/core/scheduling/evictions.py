@@ -26,11 +26,10 @@ from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemptions import Reclaim
 from berth.core.cluster.quotas.reclaim_texts import reclaim_of
-from berth.core.framework.interface import Eviction
+from berth.core.framework.interface import Eviction, WaitingPod
 from berth.core.framework.preemption.eligibility import DISRUPTION_TARGET, PREEMPTION_BY_SCHEDULER
 from berth.core.framework.preemption.victim_units import whole_units
 from berth.core.framework.status import unschedulable
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.core.log_lines import preemption
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts

@@ -20,10 +20,10 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.queue import QueueError
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.diagnosis import FitError, fit_error_of_one_node
-from berth.core.scheduling.full_nodes import full_nodes
 from berth.core.scheduling.instructions import PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.quotas.limits import WAITING_FOR_QUOTA
 from berth.core.scheduling.resizes import waiting_version
+from berth.core.scheduling.wakeups import full_nodes
 
 _LOG = logging.getLogger(__name__)
 

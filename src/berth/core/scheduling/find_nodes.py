@@ -52,8 +52,7 @@ from berth.core.scheduling.filters import (
 )
 from berth.core.scheduling.nominated_pods import NominatedPodsCache
 from berth.core.scheduling.observer import Observer, Steps
-from berth.core.scheduling.score_cache import Scored, WeightedPlugin, run_scores
-from berth.core.scheduling.selection import select
+from berth.core.scheduling.score_cache import Scored, WeightedPlugin, run_scores, select
 
 _MIN_NODES_TO_FIND: Final = 100  # as upstream: a sample of nodes is never smaller
 

@@ -18,8 +18,7 @@ from berth.api.log_record import muted
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.core.cluster.group_waits import GroupWait
-from berth.core.cluster.groups import Groups
+from berth.core.cluster.groups import Groups, GroupWait
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import GroupPostFilterResult
@@ -41,9 +40,8 @@ from berth.core.scheduling.groups.decision import Cause, RootDecision
 from berth.core.scheduling.groups.group_cycle import GroupCycle, leaves_of, refusal_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.pod_cycle import post_filter
-from berth.core.scheduling.question_finders import QuestionFinders
 from berth.core.scheduling.schedule_one import Attempts
-from berth.core.scheduling.verdicts import Verdicts
+from berth.core.scheduling.verdicts import QuestionFinders, Verdicts
 
 # Callers also need the types that the answers contain, and the error that a cycle raises.
 __all__ = ["Attempt", "Cause", "CycleError", "FitError", "Found", "Place", "Questions", "QueueEntry", "Turn"]

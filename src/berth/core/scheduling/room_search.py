@@ -23,7 +23,7 @@ from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.preemption.budgets import Budgets
+from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
 from berth.core.framework.preemption.pick_node import pick_candidate
 from berth.core.framework.preemption.ranking import Ranking
@@ -38,7 +38,7 @@ from berth.core.scheduling.groups.group_cycle import leaves_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import subtree_of
 from berth.core.scheduling.groups.post_filter import GroupWhatIf
-from berth.core.scheduling.question_finders import QuestionFinders
+from berth.core.scheduling.verdicts import QuestionFinders
 
 # Other pods wait, so a search has a time limit. It is this many times that of an attempt, because searches are rare,
 # and one for a gang of the cluster's size takes all pods off their nodes.

@@ -1,4 +1,6 @@
-"""Runs the Score plugins: raw scores are normalized, weighted and added up. `ScoreCache` keeps one plugin's scores.
+"""Runs the Score plugins: raw scores are normalized, weighted and added up. `select` draws one of the best nodes.
+
+`ScoreCache` keeps one plugin's scores.
 
 Example: the pods of two workloads have the same requests, but different images. They share the cached scores of
 NodeResourcesFit, and only the nodes that changed in between are scored again. For ImageLocality each has its own.
@@ -6,20 +8,24 @@ NodeResourcesFit, and only the nodes that changed in between are scored again. F
 Source: k8s pkg/scheduler/framework/runtime/framework.go, ``RunScorePlugins``.
 """
 
+import zlib
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 import msgspec
 import numpy as np
 from numpy.typing import DTypeLike
 
 from berth.core.cluster.changelog import ChangeLog, Mark
-from berth.core.cluster.columns import Mask, Rows, grown, is_prefix
+from berth.core.cluster.columns import Indices, Mask, Rows, grown, is_prefix
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import MAX_NODE_SCORE, MIN_NODE_SCORE, ScoreNormalizer, ScorePlugin, Scores, Totals
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.timing import timed
 from berth.core.scheduling.filters import CycleError
+
+_MASK: Final = (1 << 64) - 1
 
 
 class Scored(msgspec.Struct, frozen=True, eq=False):
@@ -195,3 +201,24 @@ def run_scores(
 def _of_rows(by_row: Totals, rows: Rows) -> Totals:
     """Return the scores of *rows* in a new array."""
     return by_row[: len(rows)].copy() if is_prefix(rows) else by_row.take(rows)
+
+
+def select(rows: Rows, totals: Totals, seed: int, uid: str, attempt: int) -> tuple[int, Indices]:
+    """Pick one of the *rows* with the highest total.
+
+    Upstream breaks ties at random. Here they depend only on the seed, the pod and the attempt, so that a decision can
+    be repeated.
+
+    Returns that row, and the indices of all rows that tie. *rows* must not be empty.
+    """
+    best = (totals == totals[totals.argmax()]).nonzero()[0]
+    drawn = draw(seed, uid, attempt) % len(best) if len(best) > 1 else 0
+    return rows.item(best.item(drawn)), best
+
+
+def draw(seed: int, uid: str, attempt: int) -> int:
+    """A well-mixed 64-bit number, the same for the same arguments on every machine."""
+    mixed = (seed * 0x9E3779B97F4A7C15 + zlib.crc32(uid.encode()) + (attempt << 32)) & _MASK
+    mixed = ((mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9) & _MASK
+    mixed = ((mixed ^ (mixed >> 27)) * 0x94D049BB133111EB) & _MASK
+    return mixed ^ (mixed >> 31)

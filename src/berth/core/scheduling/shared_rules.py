@@ -8,8 +8,8 @@ from berth.core.scheduling.audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.audit import OUTDATED as AUDIT_OUTDATED
 from berth.core.scheduling.diagnosis import left_out
 from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec, free_amounts, shape_of
-from berth.core.scheduling.groups.partly_bound import POLICY_ANNOTATION
-from berth.core.scheduling.selection import draw
+from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
+from berth.core.scheduling.score_cache import draw
 
 __all__ = [
     "AUDIT_LABELS",

@@ -1,4 +1,7 @@
-"""`Verdicts`: the result of every filter on every node. A scheduling cycle stops at the first rejection instead."""
+"""Evaluates all nodes for a question, without changing a later decision.
+
+`QuestionFinders` search as a cycle does, which stops at a node's first rejection. `Verdicts` has every filter's result.
+"""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -18,8 +21,10 @@ from berth.core.framework.run import run_pre_filter
 from berth.core.framework.status import Code, Status, error
 from berth.core.framework.traits import Checks
 from berth.core.framework.unfinished import Progress
+from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.diagnosis import left_out
 from berth.core.scheduling.filters import CycleError, run_filter
+from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.nominated_pods import NominatedPodsCache
 
 LEFT_OUT: Final = -1  # the plugin's PreFilter named other nodes
@@ -27,6 +32,37 @@ NOT_ASKED: Final = -2  # an earlier plugin rejects the node, and this one is too
 
 # A search for devices is slow. So among nodes that other plugins reject for the same reasons, only this many get one.
 _SEARCHES_PER_KIND: Final = 32
+
+
+class QuestionFinders:
+    """One finder for each profile, for use within `Cluster.question`.
+
+    It evaluates all nodes, and leaves out the users' plugins that may have side effects.
+    """
+
+    def __init__(self, parts: Parts) -> None:
+        self._parts = parts
+        self._finders: dict[str, tuple[Profile, NodeFinder]] = {}
+
+    def of(self, scheduler_name: str) -> NodeFinder:
+        parts = self._parts
+        profile = parts.profiles.by_name[scheduler_name]
+        known = self._finders.get(scheduler_name)
+        if known is None or known[0] is not profile:
+            known = profile, NodeFinder(_harmless(profile), parts.cluster, seed=parts.settings.seed)
+            self._finders[scheduler_name] = known
+        return known[1]
+
+
+def _harmless(profile: Profile) -> Profile:
+    users = {name for name, traits in profile.traits.items() if traits.is_users}
+    with_effects = {name for name in users if not profile.traits[name].preempts}
+    return replace(
+        profile,
+        percentage_of_nodes_to_score=0,
+        post_filter=tuple(plugin for plugin in profile.post_filter if plugin.name not in with_effects),
+        reserve=tuple(plugin for plugin in profile.reserve if plugin.name not in users),
+    )
 
 
 class Verdicts:

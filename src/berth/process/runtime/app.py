@@ -23,8 +23,7 @@ from typing import Final
 from berth.core.config.effective import ConfigLoader, EffectiveConfig
 from berth.core.config.encode import encode_config, to_yaml
 from berth.core.config.faults import ConfigError
-from berth.core.config.metric_labels import read_metric_labels
-from berth.core.config.options import RunOptions
+from berth.core.config.options import RunOptions, read_metric_labels
 from berth.core.config.redaction import redacted
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.log_lines import configfile

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.options import RunOptions
-from berth.core.config.unserved import unserved_version
+from berth.core.config.versions import unserved_version
 from berth.core.scheduling.scheduler import Scheduler, SchedulerSettings
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.dispatcher import Dispatcher

@@ -15,7 +15,7 @@ from berth.api.json_objects import JsonObject
 from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
-from berth.core.cluster.quotas.volcano import VOLCANO_QUEUE
+from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
 from berth.core.config.effective import EffectiveConfig
 from berth.tools.records.lines import Header
 from berth.tools.records.past import Past

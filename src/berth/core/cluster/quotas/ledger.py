@@ -9,8 +9,7 @@ from typing import NamedTuple, Protocol
 from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.cluster.nominations import Nominations
-from berth.core.cluster.placed import PlacedPod
-from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.pods import PlacedPod, PodInfo
 from berth.core.cluster.quotas.demand import Loads, claim_keys
 from berth.core.cluster.quotas.routes import PodIndex, Routes
 from berth.core.cluster.quotas.tally import ClaimKey, Load, Stage, Tally

@@ -32,8 +32,7 @@ from berth.core.framework.interface import (
     PostFilterResult,
     Victims,
 )
-from berth.core.framework.preemption.budgets import Budgets
-from berth.core.framework.preemption.dry_run import NO_VICTIMS, DryRun, select_victims
+from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun, select_victims
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
     NEVER,

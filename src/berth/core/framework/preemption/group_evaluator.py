@@ -13,7 +13,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, VictimRanks
 from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup
 from berth.core.framework.handle import Handle
-from berth.core.framework.preemption.budgets import Budgets
+from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
     NEVER,

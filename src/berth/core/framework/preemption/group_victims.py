@@ -29,7 +29,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Allowance
 from berth.core.framework.group_interface import GroupFit, UnfitGroup
-from berth.core.framework.preemption.budgets import Budgets
+from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.group_reprieve import Removal, Unit, reprieve
 from berth.core.framework.preemption.pick_node import RANK_OFFSET, losses_of
 from berth.core.framework.preemption.victim_units import VictimUnits, select_units

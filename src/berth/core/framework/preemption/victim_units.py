@@ -23,8 +23,7 @@ from berth.core.cluster.groups import Form, Group, Groups
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PlacedPods, Preemptor, VictimRanks
 from berth.core.framework.interface import NodeStatuses, WhatIfFilters
-from berth.core.framework.preemption.budgets import Budgets
-from berth.core.framework.preemption.dry_run import DryRun, remove_all
+from berth.core.framework.preemption.dry_run import Budgets, DryRun, remove_all
 from berth.core.framework.preemption.ranking import NOT_STARTED, RankedPods, Ranking
 
 _NONE: Final = -1

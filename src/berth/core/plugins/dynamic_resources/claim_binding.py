@@ -6,8 +6,9 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 import datetime as dt
 import math
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -18,10 +19,15 @@ from berth.api.dra import (
     ResourceClaimConsumerReference,
     ResourceClaimStatus,
 )
+from berth.api.groups import PodGroup
+from berth.api.meta import PodUid
 from berth.api.numbers import is_older
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.device_claims import DeviceClaims
+from berth.core.framework.group_interface import UnfitGroup
 from berth.core.framework.handle import ClaimWriter, Wait, WriteConflictError, WriteError
+from berth.core.framework.status import Status, unresolvable, unschedulable
 from berth.core.plugins.dynamic_resources.claims import PodClaim, PodClaims, SharedClaims, is_reserved_for, readiness
 from berth.core.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests, with_requests
 
@@ -193,3 +199,51 @@ def _prefixed(action: str) -> Iterator[None]:
         yield
     except WriteError as error:
         raise type(error)(f"{action}: {error}") from error
+
+
+def release_claims(
+    group: UnfitGroup, tried: Mapping[PodUid, PodClaims], known: DeviceClaims, writer: ClaimWriter, *, of_groups: bool
+) -> Status:
+    """Release one claim for each tried member. With *of_groups*, a claim of the PodGroup may follow.
+
+    The events of these writes wake the group.
+
+    Source:
+        k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``PodGroupPostFilter``.
+    """
+    root = group.root
+    if root.children or group.topology_key:
+        return unschedulable()
+    # by claim, because members may share one
+    writes = {}
+    is_any_left = False
+    for uid, claims in tried.items():
+        if claim := claims.in_the_way(uid):
+            writes[claim.key] = partial(deallocate_claim, writer, claim)
+        elif claim := claims.created_extended():
+            writes[claim.key] = partial(delete_claim, writer, claim)
+        else:
+            is_any_left = True
+    for write in writes.values():
+        writer.later(write)
+    status = None
+    if of_groups and is_any_left and not root.placed and isinstance(root.object, PodGroup):
+        status = _release_group_claim(root.object, tried.values(), known, writer)
+    return status or unschedulable("deallocation and deletion of ResourceClaims completed")
+
+
+def _release_group_claim(
+    group: PodGroup, members: Iterable[PodClaims], known: DeviceClaims, writer: ClaimWriter
+) -> Status | None:
+    uid = group.metadata.uid
+    for claims in members:
+        if (claim := claims.in_the_way(uid)) and is_reserved_for(claim, uid):
+            writer.later(partial(deallocate_claim, writer, claim))
+            return unschedulable("deallocation of PodGroup ResourceClaim completed")
+    generated = {each.name: each.resource_claim_name for each in group.status.resource_claim_statuses}
+    for entry in group.spec.resource_claims:
+        claim = known.get(entry.resource_claim_name or generated.get(entry.name) or "", group.metadata.namespace)
+        if claim is not None and is_reserved_for(claim, uid):
+            writer.later(partial(writer.release, claim, uid))
+            return unresolvable("ResourceClaim unreserved for PodGroup")
+    return None

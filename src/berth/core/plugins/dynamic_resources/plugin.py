@@ -40,23 +40,26 @@ from berth.core.framework.interface import (
     Rejections,
     Scope,
     Scores,
+    scale,
 )
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, error, unresolvable, unschedulable
 from berth.core.framework.traits import Checks, Traits
 from berth.core.framework.unfinished import Progress
-from berth.core.plugins.dynamic_resources import device_slots
 from berth.core.plugins.dynamic_resources.allocator import (
     INVALID_POOLS,
     NO_DEVICES,
     UNKNOWN,
     Allocator,
     TimeLimit,
+    are_equal_and_unshared,
+    count_slots,
     subrequest_score,
 )
 from berth.core.plugins.dynamic_resources.claim_binding import (
     ClaimBinder,
     deallocate_claim,
     delete_claim,
+    release_claims,
     with_finalizer,
 )
 from berth.core.plugins.dynamic_resources.claim_hints import ClaimHints
@@ -82,7 +85,6 @@ from berth.core.plugins.dynamic_resources.extended_resources import (
     new_extended_claim,
     with_requests,
 )
-from berth.core.plugins.dynamic_resources.group_claims import release_claims
 from berth.core.plugins.dynamic_resources.long_searches import CycleSearches
 from berth.core.plugins.dynamic_resources.moved_devices import MovedDevices
 from berth.core.plugins.dynamic_resources.node_room import NodeRoom
@@ -95,7 +97,6 @@ from berth.core.plugins.dynamic_resources.rejections import (
     RejectionCodes,
 )
 from berth.core.plugins.helpers.node_selection import selector_mask
-from berth.core.plugins.helpers.normalize import scale
 
 _POINTS_WITHOUT_SCORE: Final = ("preEnqueue", "preFilter", "filter", "postFilter", "reserve", "preBind")
 _NO_CLAIMS: Final = PodClaims([], None, {}, np.zeros(0, dtype=np.int16))
@@ -366,7 +367,7 @@ class DynamicResources:
         allocator = self._allocator
         limit = self._filter_limit
         claims = [self._find_claims(it.pod)[0] for it in members]
-        if not device_slots.are_equal_and_unshared(claims, self._claims):
+        if not are_equal_and_unshared(claims, self._claims):
             return None
         wanted = allocator.requests_of(claims[0])
         if progress is None or self._claims.is_hiding:
@@ -374,7 +375,7 @@ class DynamicResources:
         else:
             results = CycleSearches(allocator, limit, progress).evaluate(wanted, rows, is_what_if=False)
         may_fit = (results >= 0) | (allocator.results_of(wanted).scores[rows] == UNKNOWN)
-        return device_slots.count_slots(allocator, wanted, rows, may_fit, len(members))
+        return count_slots(allocator, wanted, rows, may_fit, len(members))
 
     def post_filter(self, state: CycleState, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult:
         """Release one claim that is in the way. The event of that write wakes the pod."""

@@ -15,8 +15,8 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Resource, Topic
 from berth.core.plugins.helpers.event_objects import before_and_after, optional
 from berth.core.plugins.helpers.topics import changed_node_labels
+from berth.core.plugins.inter_pod_affinity.affinity_hints import POD_LABELS
 from berth.core.plugins.inter_pod_affinity.term_namespaces import Namespaces
-from berth.core.plugins.inter_pod_affinity.term_topics import POD_LABELS
 
 _MANY: Final = 500  # terms; a user may write thousands, and compiling them for each waiting pod takes too long
 

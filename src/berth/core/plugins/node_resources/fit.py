@@ -30,8 +30,6 @@ from berth.core.framework.status import SUCCESS, PluginError, Status
 from berth.core.framework.traits import Checks, Traits
 from berth.core.plugins.node_resources.device_resources import device_counts, watched_kinds, with_device_class
 from berth.core.plugins.node_resources.fit_hints import FitHints
-from berth.core.plugins.node_resources.placement_scores import placement_scores
-from berth.core.plugins.node_resources.resize_room import NodesForResize
 from berth.core.plugins.node_resources.scored_resources import (
     FEW,
     ScoredRequests,
@@ -44,6 +42,7 @@ from berth.core.plugins.node_resources.scored_resources import (
 from berth.core.plugins.node_resources.shortages import (
     FirstRows,
     ManyNodes,
+    NodesForResize,
     OneNode,
     Request,
     ShortageCodes,
@@ -51,7 +50,7 @@ from berth.core.plugins.node_resources.shortages import (
     grouped,
     shortages,
 )
-from berth.core.plugins.node_resources.strategies import make_strategy
+from berth.core.plugins.node_resources.strategies import make_strategy, placement_scores
 
 _FULL: Final = 2**62  # more than any node offers, and far enough from overflow to add a pod's request
 _REQUESTS: Final = StateKey[list[Request]]("PreFilterNodeResourcesFit", missing=f"error {NOT_FOUND}")

@@ -8,19 +8,25 @@ requested_to_capacity_ratio.go.
 """
 
 from collections.abc import Sequence
+from functools import cache
 from typing import Final, Protocol
 
 import numpy as np
 
 from berth.api.quantity import wrapped
+from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.pods import PodInfo
 from berth.core.config.plugin_args import ScoringStrategy, UtilizationShapePoint
+from berth.core.framework.group_interface import Assignments
 from berth.core.framework.interface import MAX_NODE_SCORE, Scores
-from berth.core.plugins.node_resources.scored_resources import Grid
+from berth.core.plugins.node_resources.scored_resources import Grid, ScoredRequests, amounts_of_nodes
+from berth.core.plugins.node_resources.shortages import NATIVE
 
 LEAST_ALLOCATED: Final = "LeastAllocated"
 MOST_ALLOCATED: Final = "MostAllocated"
 REQUESTED_TO_CAPACITY_RATIO: Final = "RequestedToCapacityRatio"
 _SHAPE_FACTOR: Final = MAX_NODE_SCORE // 10  # shapes score 0..10
+_LARGEST: Final = 2**62 // MAX_NODE_SCORE  # its percentage does not overflow
 
 
 class ResourceStrategy(Protocol):
@@ -186,3 +192,29 @@ def _all_allocatable(allocatable: Grid) -> bool:
 
 def _column(weights: Sequence[int]) -> Grid:
     return np.array(weights, dtype=np.int64)[:, np.newaxis]
+
+
+def placement_scores(table: NodeTable, scored: Sequence[tuple[str, int]], candidates: Sequence[Assignments]) -> Scores:
+    """Score each candidate placement of a group by how full its nodes would be in total.
+
+    *scored* has the names and weights of the resources.
+
+    Source:
+        k8s pkg/scheduler/framework/plugins/noderesources/resource_allocation.go, ``scorePlacement``.
+    """
+
+    @cache
+    def requests_of(pods: tuple[PodInfo, ...]) -> list[int]:
+        return [min(_LARGEST, sum(pod.asked_for_score.get(name, 0) for pod in pods)) for name in names]
+
+    names, weights = zip(*scored, strict=True)
+    rows = [each.placement.rows for each in candidates]
+    starts = np.cumsum([0, *map(len, rows[:-1])])
+    allocatable, requested = (
+        # Without a sign, a node's total that has overflowed counts as huge. Sums of floats do not overflow again.
+        np.add.reduceat(amounts.view(np.uint64), starts, axis=1, dtype=np.float64).clip(max=_LARGEST).astype(np.int64)
+        for amounts in amounts_of_nodes(table, ScoredRequests(names, (), weights), np.concatenate(rows), non_zero=True)
+    )
+    added = np.array([requests_of(each.pods) for each in candidates], dtype=np.int64).T
+    allocatable[(added == 0) & [[name not in NATIVE] for name in names]] = 0
+    return MostAllocated().of_nodes(allocatable, requested + added, weights)

@@ -18,10 +18,9 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
-from berth.core.cluster.columns import Rows
+from berth.core.cluster.columns import Rows, RowSet
 from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.row_set import RowSet
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Code
 from berth.core.framework.unfinished import MustWait, Progress
@@ -32,7 +31,7 @@ from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, la
 from berth.core.scheduling.diagnosis import FitError
 from berth.core.scheduling.filters import CycleError
 from berth.core.scheduling.find_nodes import Found, Outcome
-from berth.core.scheduling.question_finders import QuestionFinders
+from berth.core.scheduling.verdicts import QuestionFinders
 
 _MOST_PODS: Final = 128  # with a placeholder, of single pods and of held room each; so many are refreshed in 13 s
 _MOST_OF_NAMESPACE: Final = 32  # of the single pods, so that one tenant cannot take all

@@ -20,11 +20,12 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import POD_IS_GONE, AssumedPod, Bindings, node_is_gone, unexpected
+from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.failures import Failure, failure_of_one_node
 from berth.core.scheduling.groups.bounds import counted_requests, overcommitted_resource
 from berth.core.scheduling.groups.decision import Assignment, Cause, RootDecision
-from berth.core.scheduling.groups.group_reports import GroupReports
-from berth.core.scheduling.groups.partly_bound import evict_if_asked, patience_s
+from berth.core.scheduling.groups.group_reports import GroupReports, record_event
+from berth.core.scheduling.instructions import DeletePod
 from berth.core.scheduling.tasks import Future
 
 # A group binds this many members at a time. Only its first so many count towards the loop's limit of parallel
@@ -33,6 +34,10 @@ BINDINGS_AT_ONCE: Final = 16
 _FIRST_BACKOFF_S: Final = 0.25  # it doubles, which makes four requests in three seconds; a bound member resets it
 _LONGEST_BACKOFF_S: Final = 3.0  # short, because the bound members are idle meanwhile
 _REPORT_AFTER_S: Final = 5.0  # most volumes are provisioned by then
+POLICY_ANNOTATION: Final = "berth.dev/partly-bound"
+_PATIENCE_S: Final = 30  # a refusal by admission may pass, but the nodes are blocked meanwhile
+_LONGEST_PATIENCE_S: Final = 900  # as the longest wait in Permit
+_EVICTION_RETRY_S: Final = 30.0  # a disruption budget may allow it later
 
 
 class _Stage(enum.IntEnum):
@@ -378,3 +383,48 @@ class GroupBinding:
 
     def _count(self, group: Group, *stages: _Stage) -> int:
         return sum(len(self._at[stage].get(group.key, ())) for stage in stages)
+
+
+def patience_s(parts: Parts, group: Group, profile: str) -> float:
+    """Return the time for which the members of a group keep their nodes after their bindings were refused."""
+    found = parts.profiles.by_name.get(profile)
+    plugin = found.gang_plugins.get(group.form) if found else None
+    default_s = (plugin.traits.patience_s if plugin else 0) or _PATIENCE_S
+    return min(max(0, group.spec.timeout_s or 0) or default_s, _LONGEST_PATIENCE_S)
+
+
+async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float) -> None:
+    """From *due_s* on, evict the members that are placed now, as long as the group has not reached its minimum.
+
+    Only the process that bound them evicts them. After a restart, a job whose finished pods were deleted may look the
+    same.
+    """
+    tasks = parts.tasks
+    policy = _policy(group)
+    wanted = group.spec.min_count
+    if policy not in ("Keep", "Evict"):
+        note = f'metadata.annotations[{POLICY_ANNOTATION}]: must be "Keep" or "Evict", got "{policy:.64}"'
+        record_event(tasks, group, profile, "Warning", "InvalidAnnotation", note)
+    uids = list(group.placed)
+    said = ""
+    while uids and policy == "Evict":
+        await tasks.sleep_until(due_s)
+        note = f"only {group.bound} of {wanted} members were bound, so they are evicted"
+        refused = []
+        for uid in uids:
+            if group.runs or _policy(group) != policy:
+                return
+            if (placed := group.placed.get(uid)) and not placed.assumed:
+                answer = await tasks.write(DeletePod(placed.info.pod, by_eviction=True))
+                if answer.result in (WriteResult.REFUSED, WriteResult.FAILED):
+                    refused.append(uid)
+                    note = f"{len(refused)} of {len(uids)} bound members were not evicted: {answer.message}"
+        if note != said:
+            record_event(tasks, group, profile, "Warning", "PartlyBound", note)
+        uids = refused
+        said = note
+        due_s = tasks.now_s + _EVICTION_RETRY_S
+
+
+def _policy(group: Group) -> str:
+    return group.object.metadata.annotations.get(POLICY_ANNOTATION, "Keep") if group.object else "Keep"

@@ -16,8 +16,7 @@ from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, GroupKey
-from berth.core.cluster.preemption_rounds import PreemptionRound
-from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Code, Status, error, unresolvable, unschedulable
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin

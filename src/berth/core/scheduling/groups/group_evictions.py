@@ -13,8 +13,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Preemptor
-from berth.core.cluster.preemption_rounds import PreemptionRound
-from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.interface import Eviction
 from berth.core.log_lines import preemption
 from berth.core.queueing.group_entries import GroupEntry

@@ -22,8 +22,7 @@ from berth.api.groups import PodGroup
 from berth.api.json_objects import rfc3339
 from berth.api.meta import Condition, ObjectMeta, PodUid
 from berth.api.pod import Pod
-from berth.core.cluster.group_waits import GroupWait
-from berth.core.cluster.groups import Form, Group, GroupKey, Groups
+from berth.core.cluster.groups import Form, Group, GroupKey, Groups, GroupWait
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines

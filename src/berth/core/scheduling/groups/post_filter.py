@@ -16,9 +16,14 @@ from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.node_view import MovablePods, WhatIf
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor
-from berth.core.cluster.preemption_rounds import PreemptionRound
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.group_interface import GroupFit, GroupPostFilterResult, MemberShape, PodGroupPostFilterPlugin
+from berth.core.framework.group_interface import (
+    GroupFit,
+    GroupPostFilterResult,
+    MemberShape,
+    PodGroupPostFilterPlugin,
+    PreemptionRound,
+)
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import FAULTS, fault_text

@@ -5,13 +5,12 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from berth.api.meta import PodKey
+from berth.api.meta import PodKey, PodUid
 from berth.core.cluster.groups import Group
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_rounds import PreemptionRound
-from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Status
 from berth.core.framework.unfinished import CUT_SHORT, Progress
 from berth.core.plugins.dynamic_resources.allocator import REASON_TIMED_OUT
@@ -23,9 +22,9 @@ from berth.core.scheduling.find_nodes import Found, NodeFinder
 from berth.core.scheduling.groups.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.history.assumptions import Assumptions
-from berth.core.scheduling.history.extender_answers import answers_of
-from berth.core.scheduling.history.lines import KINDS, DecisionLine, GroupInputs, ObjectLine
+from berth.core.scheduling.history.lines import KINDS, DecisionLine, ExtenderAnswers, GroupInputs, ObjectLine
 from berth.core.scheduling.journal import Journal
 from berth.core.scheduling.pod_cycle import CycleOutcome
 
@@ -163,7 +162,7 @@ class Recorder:
             cut_short=progress is not None and CUT_SHORT in progress.kept,
             refused=tuple(each.key for each in pods if backoff.must_wait(each.pod, now_s)) if backoff else (),
             futile=tuple(each.key for each in pods if backoff.is_futile(each.pod, now_s)) if backoff else (),
-            extenders=None if extenders is None else answers_of(extenders),
+            extenders=None if extenders is None else _answers_of(extenders),
         )
 
     def _known_version(self, kind: Kind[Any], obj: Any) -> str:
@@ -199,3 +198,18 @@ def _group_inputs(
         return inputs
     planned = {uid: "" if last.has_changed(cluster, uid) else node.metadata.name for uid, node in last.nodes.items()}
     return replace(inputs, awaited=tuple(each.uid for each in last.victims_left(cluster)), planned=planned)
+
+
+def _answers_of(consultation: Consultation) -> ExtenderAnswers:
+    if isinstance(consultation, GroupConsultation):
+        shared: dict[int, tuple[list[PodUid], Any]] = {}
+        for uid, replies in consultation.replies.items():
+            shared.setdefault(id(replies), ([], replies))[0].append(uid)
+        return ExtenderAnswers(replies=list(shared.values()))
+    candidates = consultation.candidates.items()
+    return ExtenderAnswers(
+        answers=list(consultation.answers.items()),
+        offered={key: list(nodes) for key, nodes in consultation.offered.items()},
+        candidates={name: ([pod.uid for pod in each.pods], each.violations) for name, each in candidates},
+        restarts=consultation.restarts,
+    )

@@ -4,31 +4,39 @@ Each repeated cycle is undone. So the state stays the recorded one, and one diff
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from copy import copy
-from typing import NoReturn, TypeVar
+from typing import Any, Final, NoReturn, TypeVar
 
+import msgspec
 import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
-from berth.api.meta import PodKey
+from berth.api.meta import ObjectMeta, PodKey, PodUid
 from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS
-from berth.core.cluster.preemption_rounds import PreemptionRound
+from berth.core.framework.group_interface import PreemptionRound
+from berth.core.framework.interface import Victims
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.extenders.consultation import Consultation, Unanswered, interested
+from berth.core.scheduling.extenders.extender_calls import FilterReply, PreemptReply, PrioritizeReply
 from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.groups.decision import Leaf
 from berth.core.scheduling.groups.group_cycle import GroupCycle
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
-from berth.core.scheduling.history.extender_answers import restore_answers
-from berth.core.scheduling.history.lines import DecisionLine, GroupInputs, HistoryLine
+from berth.core.scheduling.history.lines import (
+    DecisionLine,
+    ExtenderAnswers,
+    GroupInputs,
+    HistoryLine,
+)
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.journal import Journal
 from berth.core.scheduling.pod_cycle import run_cycle
@@ -36,6 +44,7 @@ from berth.core.scheduling.trial import unreserve
 
 C = TypeVar("C", bound=Consultation)
 
+_REPLIES: Final[Mapping[str, Any]] = {"filter": FilterReply, "prioritize": PrioritizeReply, "preempt": PreemptReply}
 _TIME_LIMIT = "a search ended at its time limit"
 _NO_ANSWER = "the recording lacks the answer of an extender"
 _NO_RESIZES = "this configuration does not preempt for resizes"
@@ -179,9 +188,30 @@ class Repeater:
             return None
         consultation = kind(extenders, pods[0].pod, self._cluster.table, self._finder(pods[0]).steps, _no_call)
         if line.extenders:
-            restore_answers(consultation, line.extenders, self._cluster)
+            _restore_answers(consultation, line.extenders, self._cluster)
         return consultation
 
 
 def _no_call(_call: object) -> NoReturn:
     raise NotRepeatableError(_NO_ANSWER)
+
+
+def _restore_answers(consultation: Consultation, recorded: ExtenderAnswers, cluster: Cluster) -> None:
+    """Give a consultation the recorded answers, because a replay calls no extender."""
+    if isinstance(consultation, GroupConsultation):
+        consultation.replies = {uid: replies for uids, replies in recorded.replies for uid in uids}
+    for question, answer in recorded.answers:
+        reply = msgspec.convert(answer.object, _REPLIES[question[0]] | None)
+        consultation.answers[question] = replace(answer, object=reply)
+    consultation.offered = {key: dict.fromkeys(names, Node()) for key, names in recorded.offered.items()}
+    consultation.candidates = {
+        name: Victims(tuple(_victim(cluster, uid) for uid in uids), violations)
+        for name, (uids, violations) in recorded.candidates.items()
+    }
+    consultation.restarts = recorded.restarts
+
+
+def _victim(cluster: Cluster, uid: PodUid) -> PodInfo:
+    """Return the placed pod with this uid, or a stand-in if the pod went away while the extender was asked."""
+    placed = cluster.placed(uid)
+    return placed.info if placed else cluster.info(Pod(metadata=ObjectMeta(uid=uid)))

@@ -15,7 +15,7 @@ import msgspec
 
 from berth.api.pod import Pod
 from berth.core.cluster.kinds import NODE, POD
-from berth.core.config.unserved import notes_on_version
+from berth.core.config.versions import notes_on_version
 from berth.core.framework.unfinished import CUT_SHORT, Progress, Unfinished
 from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.process import Process

@@ -20,8 +20,7 @@ from typing import Final, Self
 
 import msgspec
 
-from berth.core.config.options import RunOptions
-from berth.core.config.tls_names import CIPHER_SUITES, TLS_VERSIONS
+from berth.core.config.options import CIPHER_SUITES, TLS_VERSIONS, RunOptions
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.file_stamps import FILE_CHECK_INTERVAL_S, stamp
 from berth.kube.key_pairs import load_pair

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from berth.core.framework.interface import WaitingPod
 from berth.core.framework.status import SUCCESS, Code, Status, unschedulable
-from berth.core.framework.waiting_pods import WaitingPod
 from berth.testing.builders import a_pod
 
 PREEMPTED = Status(Code.ERROR, ("preempted",), "Preempter")

@@ -4,7 +4,7 @@ import pytest
 from testkit.builders.objects import a_cluster, rows_of
 
 from berth.core.framework.group_interface import Assignments, Placement
-from berth.core.plugins.node_resources.placement_scores import placement_scores
+from berth.core.plugins.node_resources.strategies import placement_scores
 from berth.testing import a_node, a_pod
 
 GPU = "example.com/gpu"
