@@ -30,6 +30,8 @@ THRESHOLD = "scheduling policy's minimum threshold"
 def test_the_answer_with_one_member_left(minor: str, scheduled: int, code: Code, message: str) -> None:
     status = GangScheduling(a_handle(minor=minor)).placement_feasible(3, scheduled, 1, 4)
     assert (status.code, status.message) == (code, message)
+    counted = [(each.without_counts, each.scheduled) for each in status.reasons]
+    assert counted == ([(message.partition(":")[0], scheduled)] if message else [])
 
 
 def test_a_configuration_may_name_it_at_the_points_of_upstream() -> None:

@@ -98,6 +98,15 @@ def test_other_pods_go_on_during_a_search(nodes: int, devices: int, requests: An
     assert message in world.message()
 
 
+def test_a_recording_marks_only_the_cycle_whose_search_timed_out() -> None:
+    world = NodesWithDevices(1, 30)
+    tape = Tape(world.scheduler)
+    world.pause("p", *HOPELESS)
+    world.run()
+    world.add(a_pod("huge", cpu="1000")).run()
+    assert {each.pod: each.cut_short for each in tape.decisions()} == {"default/p": True, "default/huge": False}
+
+
 @pytest.mark.parametrize("change", ["new nodes", "one pool", "shared pool", "other claims"])
 def test_steady_changes_do_not_starve_a_search(change: str) -> None:
     world = NodesWithDevices(60, 2)

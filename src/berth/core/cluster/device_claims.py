@@ -36,6 +36,7 @@ class DeviceClaims:
         hidden: reports a claim as deleted while all its consumers are hidden, and then as added again.
         is_hiding: True during a search that hides consumers. Results of that time are of no use to a later cycle.
         is_freeing: True within `freeing`.
+        num_timeouts: how often a search for devices was reported as timed out. A replay cannot repeat such a cycle.
     """
 
     def __init__(self, objects: Objects) -> None:
@@ -46,6 +47,7 @@ class DeviceClaims:
         self.hidden = Feed(tuple)
         self.is_hiding = False
         self.is_freeing = False
+        self.num_timeouts = 0
         self._hidden_consumers: set[str] = set()
         self._by_consumer: dict[str, dict[str, ResourceClaim]] = {}  # allocated claims; both keys are uids
         self._released = objects.released

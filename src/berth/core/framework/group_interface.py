@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.meta import PodUid
 from berth.api.node import Node
@@ -247,3 +248,38 @@ class PodGroupPostFilterPlugin(Plugin, Protocol):
 
     def pod_group_post_filter(self, group: UnfitGroup) -> GroupPostFilterResult:
         """Try to make room for *group*. The next plugin runs only if the status is unschedulable."""
+
+
+class CountedReason(str):
+    """A reason of PlacementFeasible that quotes counts of members. The core may show a better cause in their place.
+
+    It is a `str`, so that it keeps its data while statuses pass their reasons on.
+    """
+
+    __slots__ = ("scheduled", "without_counts")
+    scheduled: int
+    without_counts: str
+
+    @classmethod
+    def of(cls, text: str, without_counts: str, scheduled: int) -> "CountedReason":
+        reason = cls(text)
+        reason.without_counts = without_counts
+        reason.scheduled = scheduled
+        return reason
+
+
+def scheduled_in(status: Status) -> int | None:
+    """Return the number of scheduled members that a group's status quotes, if any."""
+    return next((each.scheduled for each in status.reasons if isinstance(each, CountedReason)), None)
+
+
+def without_counts(status: Status) -> Status:
+    reasons = (each.without_counts if isinstance(each, CountedReason) else each for each in status.reasons)
+    return replace(status, reasons=tuple(reasons))
+
+
+def as_one_reason(status: Status, start: str = "") -> str:
+    """Return *start* and the message of a group's status as one reason, which keeps the data of its counts."""
+    text = start + status.message
+    scheduled = scheduled_in(status)
+    return text if scheduled is None else CountedReason.of(text, start + without_counts(status).message, scheduled)

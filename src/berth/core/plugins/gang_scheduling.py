@@ -9,8 +9,9 @@ Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go; KE
 from msgspec.structs import replace
 
 from berth.core.cluster.groups import Form, GroupWait, WaitReason
+from berth.core.framework.group_interface import CountedReason
 from berth.core.framework.handle import Handle
-from berth.core.framework.status import SUCCESS, Code, Status, unschedulable
+from berth.core.framework.status import SUCCESS, Code, Status
 from berth.core.framework.traits import Traits
 
 
@@ -48,9 +49,10 @@ class GangScheduling:
         else:
             minimum = f"minCount ({min_count})"
             counts = f"{scheduled} scheduled, {remaining} remaining"
-        if scheduled + remaining < min_count:
-            return unschedulable(f"{minimum} cannot be satisfied: {counts}")
-        return Status(Code.WAIT, (f"{minimum} is not yet satisfied: {counts}",))
+        is_lost = scheduled + remaining < min_count
+        verdict = f"{minimum} cannot be satisfied" if is_lost else f"{minimum} is not yet satisfied"
+        reason = CountedReason.of(f"{verdict}: {counts}", verdict, scheduled)
+        return Status(Code.UNSCHEDULABLE if is_lost else Code.WAIT, (reason,))
 
 
 def _named_waiting_text(wait: GroupWait) -> str:

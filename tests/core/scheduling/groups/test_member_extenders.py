@@ -153,6 +153,16 @@ def test_no_pod_is_evicted_from_a_node_that_an_extender_rules_out(
     assert nominated(world) == expected
 
 
+def test_the_cause_replaces_all_counts_also_those_of_a_failed_preemption() -> None:
+    world = on_full_nodes()
+    while world.asked():
+        offered = {node.metadata.name for node in world.calls[min(world.calls)].nodes}
+        world.reply(FilterReply(list(offered & {"n3"})))
+    messages = "\n".join(each.condition.message for each in world.patches_sent if each.condition)
+    assert "pod group preemption: minCount (3) cannot be satisfied;" in messages
+    assert "scheduled," not in messages
+
+
 def test_a_full_node_that_can_never_suit_is_not_offered() -> None:
     world = on_full_nodes()
     world.set_node(a_node("n1", cpu="1", unschedulable=True))

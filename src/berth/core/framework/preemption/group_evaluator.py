@@ -11,7 +11,7 @@ from typing import Final
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, VictimRanks
-from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup
+from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup, as_one_reason
 from berth.core.framework.handle import Handle
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
@@ -55,7 +55,7 @@ class GroupEvaluator:
             result = self._plan(group, awaited)
         status = result.status
         if self._handle.behaviours.preemption_success_message:
-            return result._replace(status=Status(status.code, (f"pod group preemption: {status.message}",)))
+            return result._replace(status=Status(status.code, (as_one_reason(status, "pod group preemption: "),)))
         return result._replace(status=Status(status.code, () if status.ok else status.reasons))
 
     def _why_not_eligible(self, group: UnfitGroup) -> str:

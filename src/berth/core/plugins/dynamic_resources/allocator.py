@@ -63,7 +63,6 @@ NO_DEVICES: Final = -1
 INVALID_POOLS: Final = -2
 UNKNOWN: Final = -3
 _TIMED_OUT: Final = -4  # only in the results of pools; a row has `INVALID_POOLS` for it
-REASON_TIMED_OUT: Final = "timed out trying to allocate devices"
 REASON_INVALID_POOLS: Final = "invalid resource pools were encountered"
 
 # Different claims, at each level; few templates are pending at once, and each costs an array by row.
@@ -225,7 +224,12 @@ class Allocator:
         reason = _pool_fault(wanted, pools)
         cached = self._cached(pools, wanted)
         has_timed_out = cached[1] == _TIMED_OUT if cached else reason == REASON_INVALID_POOLS and not pools.has_invalid
-        return REASON_TIMED_OUT if has_timed_out else reason
+        return self._report_timeout() if has_timed_out else reason
+
+    def _report_timeout(self) -> str:
+        """Count a search that took too long, and return its reason."""
+        self._cluster.device_claims.num_timeouts += 1
+        return "timed out trying to allocate devices"
 
     def allocate(self, node: Node, wanted: ClaimRequests) -> tuple[AllocationResult, ...]:
         """Return an allocation for each claim, or nothing if the claims do not fit on *node* together."""
@@ -310,7 +314,7 @@ class Allocator:
             spent_s += step_s
             if spent_s > limit.seconds and steps >= _FREE_STEPS:
                 if not self.features.behaviours.dra_timeout_rejects_one_node:
-                    raise AllocationError(f"node {node.metadata.name}: {REASON_TIMED_OUT}")
+                    raise AllocationError(f"node {node.metadata.name}: {self._report_timeout()}")
                 pools.searches[wanted.key] = versions, _TIMED_OUT, []
                 return spent_s
             yield

@@ -4,13 +4,13 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``submitPodGroupAlgorithmRes
 """
 
 import math
-import re
 from typing import Final
 
 from msgspec.structs import replace
 
 from berth.core.cluster.groups import Form, Group, GroupKey
 from berth.core.cluster.pods import PodInfo
+from berth.core.framework.group_interface import as_one_reason, scheduled_in, without_counts
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.status import Code, Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
@@ -30,7 +30,6 @@ from berth.core.scheduling.groups.group_binding import GroupBinding
 from berth.core.scheduling.groups.group_reports import GroupReports, name_of
 
 _INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of the group removes
-_COUNTS: Final = re.compile(r": (\d+) scheduled, \d+ (remaining|unschedulable, \d+ not-evaluated)")  # of GangScheduling
 
 
 class GroupCommits:
@@ -113,7 +112,7 @@ class GroupCommits:
         else:
             log_lines.attempt_failed(name_of(group), len(members), status.message)
         cause = decision.cause if status.ok else decision.cause or root.cause
-        shown = _without_counts(status) if _better_cause(decision) else status
+        shown = without_counts(status) if _better_cause(decision) else status
         self._report(group, members[0].pod.spec.scheduler_name, shown, cause)
         failures = failed_members(root, decision)
         is_named = self._parts.features.behaviours.group_messages_name_objects and not group.form.is_custom
@@ -152,7 +151,7 @@ def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, 
         elif status.ok:  # it is being bound, or is left for the next attempt
             continue
         elif member.uid in fitting and status.rejected and nominations is None:
-            told = _with_cause(unschedulable(*root.preface, status.message), cause)
+            told = _with_cause(unschedulable(*root.preface, as_one_reason(status)), cause)
         elif member.uid in fitting or not status.rejected or not (before and before.rejected):
             told = _with_cause(status, cause)
         else:
@@ -172,9 +171,9 @@ def _better_cause(decision: Decision) -> Cause | None:
     members = decision.leaf.members
     if cause is None or not decision.status.rejected:
         return None
-    counts = _COUNTS.search(decision.status.message)
+    scheduled = scheduled_in(decision.status)
     is_mixed = any(each.asked != members[0].asked for each in members)
-    differs = counts is not None and (int(counts[1]) != cause.placed or is_mixed)
+    differs = scheduled is not None and (scheduled != cause.placed or is_mixed)
     return cause if differs or EXTENDER in decision.rejecting_plugins else None
 
 
@@ -188,11 +187,7 @@ def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:
 
 
 def _with_cause(status: Status, cause: Cause | None) -> Status:
-    return Status(status.code, (f"{_without_counts(status).message}; {cause.sentence}",)) if cause else status
-
-
-def _without_counts(status: Status) -> Status:
-    return replace(status, reasons=tuple(_COUNTS.sub("", reason) for reason in status.reasons))
+    return Status(status.code, (f"{without_counts(status).message}; {cause.sentence}",)) if cause else status
 
 
 def _lowest_priority(group: Group) -> float:

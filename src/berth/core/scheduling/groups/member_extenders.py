@@ -35,7 +35,6 @@ _NOT_OFFERED: Final = unschedulable("node(s) had no room when the extenders were
 _VICTIMS_REFUSED: Final = unschedulable("node(s) had victims that an extender did not accept").by(EXTENDER)
 _ONLY_FREE_ROOM: Final = unschedulable("node(s) had too little room beside pods that an extender keeps").by(EXTENDER)
 _ANSWERED_ANEW: Final = unschedulable("node(s) were replaced by a later answer of the extenders").by(EXTENDER)
-_LEFT_OUT: Final = "node(s) were not chosen by the extender"
 _MOST_PLANS: Final = 8  # per attempt; each costs a search for victims
 _MOST_ASKED_AGAIN: Final = 3  # times the number of members, per attempt; a gang may have to try several racks
 _MOST_IN_VAIN: Final = 8  # of these questions; each costs a search
@@ -177,7 +176,7 @@ class GroupConsultation(Consultation):
         return {self._table.name(row): reply for row, reply in by_row}
 
     def _dropped_by(self, extender: Extender) -> Status:
-        return unresolvable(f"{_LEFT_OUT} {redacted(extender.url_prefix)}").by(EXTENDER)
+        return unresolvable(f"node(s) were not chosen by the extender {redacted(extender.url_prefix)}").by(EXTENDER)
 
     def _ask_again(self, member: PodInfo, names: frozenset[str]) -> None:
         """Offer only the nodes *names* for *member*.
@@ -203,7 +202,8 @@ class GroupConsultation(Consultation):
         lasting = tuple(each for each in profile.filter if each.name not in lifted)
         rows = self._suitable_rows(replace(profile, filter=lasting), member).tolist()
         passed, rejected = self.filter(np.array([row for row in rows if name_of(row) not in known], dtype=np.intp))
-        left_out = [row for row, status in rejected.items() if status.message.startswith(_LEFT_OUT)]
+        dropped = {self._dropped_by(each) for each in self._extenders}
+        left_out = [row for row, status in rejected.items() if status in dropped]
         if len(passed) == 1 and len(self.filter(np.array(left_out, dtype=np.intp), "without its choice")[0]):
             for row in left_out:  # the extender only chooses, so its silence says nothing against a node
                 del rejected[row]

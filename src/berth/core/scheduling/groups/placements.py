@@ -19,7 +19,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.core.cluster.columns import Mask, Rows
-from berth.core.framework.group_interface import Assignments, Placement, PlacementScorePlugin
+from berth.core.framework.group_interface import Assignments, Placement, PlacementScorePlugin, as_one_reason
 from berth.core.framework.interface import Scores
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.status import Code, PluginError, error, unschedulable
@@ -251,8 +251,8 @@ class PlacementSearch:
         name = best.placement.name
         key = self._tree.group.spec.topology_key
         if self._tree.missing and (name or not self._tree.group.form.is_custom):
-            first = GROUP_UNSCHEDULABLE if GROUP_UNSCHEDULABLE in status.reasons else status.message
-            text = f"0/{count} placements are available, first placement status: {first}"
+            first = unschedulable(GROUP_UNSCHEDULABLE) if GROUP_UNSCHEDULABLE in status.reasons else status
+            text = as_one_reason(first, f"0/{count} placements are available, first placement status: ")
             status = self._search.greedy.unfit(text)
         if cause and (name or key or count > 1):
             start = f'the best of {count} {f"domains of {key}" if key else "placements"} is "{name}"'

@@ -13,7 +13,6 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Status
 from berth.core.framework.unfinished import CUT_SHORT, Progress
-from berth.core.plugins.dynamic_resources.allocator import REASON_TIMED_OUT
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod, FittingResize
 from berth.core.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
@@ -45,6 +44,7 @@ class Recorder:
         self._assumptions = Assumptions(parts.cluster)
         # The state of the cycle under way:
         self._sample_start = 0
+        self._num_timeouts = 0
         self._found: Found | None = None
         self._group_inputs: GroupInputs | None = None
         self._group_name = ""
@@ -80,6 +80,7 @@ class Recorder:
         """Note the state from which the cycle of a pod or a group starts."""
         self.catch_up()
         self._sample_start = finder.sampler.start
+        self._num_timeouts = self._cluster.device_claims.num_timeouts
         self._found = None
 
     def nodes_found(self, found: Found) -> None:
@@ -112,7 +113,7 @@ class Recorder:
             line.best = 1
         else:
             line.node = outcome.eviction.node_name if outcome.eviction else outcome.nominated_node_name or ""
-            _add_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
+            self._add_failure(line, outcome.status, outcome.eviction.victims if outcome.eviction else ())
         self._write(line)
         if found is not None and found.scored is not None:
             self._journal.nodes_scored(pod.key, found.node_name, found.scored.rows, found.scored.totals)
@@ -140,7 +141,7 @@ class Recorder:
         if not decision.status.ok:
             nominations = decision.nominations or {}
             line.nodes = {each.key: nominations[each.uid] for each in members if each.uid in nominations}
-            _add_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
+            self._add_failure(line, decision.status, result.victims if result and not result.is_ongoing else ())
         self._write(line)
 
     def _line(
@@ -165,6 +166,12 @@ class Recorder:
             extenders=None if extenders is None else _answers_of(extenders),
         )
 
+    def _add_failure(self, line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> None:
+        line.victims = tuple(sorted(each.key for each in victims))
+        line.message = status.message
+        line.out = "preempt" if line.victims else "wait" if status.rejected else "error"
+        line.cut_short |= self._cluster.device_claims.num_timeouts != self._num_timeouts
+
     def _known_version(self, kind: Kind[Any], obj: Any) -> str:
         cluster = self._cluster
         meta = obj.metadata
@@ -174,13 +181,6 @@ class Recorder:
         else:
             known = cluster.node(meta.name) if kind is NODE else cluster.objects.get(kind, meta.name, meta.namespace)
         return known.metadata.resource_version if known else ""
-
-
-def _add_failure(line: DecisionLine, status: Status, victims: Iterable[PodInfo]) -> None:
-    line.victims = tuple(sorted(each.key for each in victims))
-    line.message = status.message
-    line.out = "preempt" if line.victims else "wait" if status.rejected else "error"
-    line.cut_short |= REASON_TIMED_OUT in line.message
 
 
 def _group_inputs(
