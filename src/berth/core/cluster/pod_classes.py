@@ -94,9 +94,9 @@ class PodClassesInFamilies(PodClasses):
         self._family_of = array("q")
 
     def families(self, numbers: Indices) -> tuple[Indices, Sequence[PodInfo]] | None:
-        """Number the families of the classes in *numbers* without gaps, and return one pod of each too.
+        """Return the family of each class in *numbers*, and one pod of each family.
 
-        None if each class is a family of its own.
+        A family is given as an index into these pods. Returns None if no two classes share a family.
         """
         if len(self._families) == len(self):
             return None

@@ -161,7 +161,7 @@ class PreemptionPolicy(Protocol):
         """Return for how many of a group's first *members* victims are sought. At least *needed* must fit."""
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
-        """Say what kept *preemptor* from victims, as far as priorities do not tell it."""
+        """Say why the policy offered *preemptor* too few victims. There is no text if priorities are the cause."""
 
     def nomination_holds(self, nominated: Pod, against: Pod) -> bool:
         """Say whether the pod *against* must leave free the room that is promised to the pod *nominated*."""

@@ -131,7 +131,11 @@ class Ownership:
         return True
 
     def _remove(self, charge: Charge) -> None:
-        """Take out a pod. Where it borrowed and no other pod depends on it, all others stay what they are."""
+        """Remove a pod from the divisions of its queue and of the queues above it.
+
+        A division is dropped, and made again later, if the pod was owned there or belongs to a gang's minimum, because
+        another unit may then become owned. Any other pod has used no guarantee, so the division stays valid without it.
+        """
         uid = charge.info.uid
         unit = self._unit_of(charge)
         for queue in charge.queue.line:

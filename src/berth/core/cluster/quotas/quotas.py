@@ -240,7 +240,11 @@ class Quotas(Accounts):
         return [each for each in charges if each is not None and each.stage is not Stage.PROMISED]
 
     def _booked_with(self, unit: Unit, queue: QuotaQueue, gone: list[Charge]) -> tuple[Demand, Demand]:
-        """Return the use of a queue that counts for its limit, and the amounts that a unit adds to it."""
+        """Return two amounts for the check of a limit: what *queue* uses without *unit*, and what *unit* would add.
+
+        The pods *gone* count as evicted. If all pods of the unit are nominated or placed already, the nominations of
+        other pods do not count.
+        """
         uncounted = self._uncounted(unit)
         if not gone and len(uncounted) == len(unit.loads):
             return queue.booked.amounts, queue.booked.growth(uncounted)

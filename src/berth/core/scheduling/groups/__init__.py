@@ -1,1 +1,1 @@
-"""The scheduling cycle of pod groups. Imported only when the first group leaves the queue."""
+"""The attempts of pod groups: the search for nodes, preemption, bindings and reports."""
