@@ -27,8 +27,8 @@ from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Explanation, MissingPods, Overview, SharedCause
 from berth.tools.explain.explanation import explain, explain_by_status, explain_placeholder, last_message, with_repairs
 from berth.tools.explain.kept_room import KEPT_ROOM
-from berth.tools.explain.kueue_holds import has_kueue_gate
-from berth.tools.explain.missing_pods import WORKLOADS, held_pods, held_workload, no_pods
+from berth.tools.explain.kueue_refusals import has_kueue_gate
+from berth.tools.explain.missing_pods import WORKLOADS, blocked_pods, no_pods, refused_workload
 from berth.tools.explain.overview import MAX_EXPLAINED, overview
 from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.taints import HELD_BY_BERTH
@@ -118,9 +118,9 @@ class CopyAnswers:
         keys = pod_keys_of(self.world, names)
         missing = list[MissingPods]()
         for workload in filter(None, (self.world.get(*each) for each in names if each.kind in WORKLOADS)):
-            missing += filter(None, [self._held_pods(workload) or (None if keys else no_pods(workload))])
+            missing += filter(None, [self._blocked_pods(workload) or (None if keys else no_pods(workload))])
         for named in (each for each in names if each.kind == "Workload"):
-            missing += filter(None, [held_workload(self._kueue_workload(named), self._quotes.kueue)])
+            missing += filter(None, [refused_workload(self._kueue_workload(named), self._quotes.kueue)])
         if not keys and (refusals_of(self.world, names) or not missing):
             raise no_pods_error(self.world, names[0])
         pods = self._pending(lambda pod: pod.key in keys and is_selected(pod.metadata.labels))
@@ -133,15 +133,15 @@ class CopyAnswers:
             labels = section(section(section(section(workload, "spec"), "template"), "metadata"), "labels")
             is_part = (controller_of(workload) or {}).get("kind") == "Deployment"
             if namespace in ("", workload["metadata"]["namespace"]) and is_selected(labels) and not is_part:
-                missing += filter(None, [self._held_pods(workload)])
+                missing += filter(None, [self._blocked_pods(workload)])
         for each in self._quotes.kueue.objects.of_custom_jobs():
             if namespace in ("", each.metadata.namespace) and is_selected(each.metadata.labels):
-                missing += filter(None, [held_workload(each, self._quotes.kueue)])
+                missing += filter(None, [refused_workload(each, self._quotes.kueue)])
         pods = self._pending(lambda pod: namespace in ("", pod.metadata.namespace) and is_selected(pod.metadata.labels))
         return self.about_many(pods, missing)
 
-    def _held_pods(self, workload: JsonObject) -> MissingPods | None:
-        return held_pods(workload, self._quotes.events, self._quotes.kueue)
+    def _blocked_pods(self, workload: JsonObject) -> MissingPods | None:
+        return blocked_pods(workload, self._quotes.events, self._quotes.kueue)
 
     def _kueue_workload(self, named: Named) -> Workload:
         objects = self._quotes.kueue.objects

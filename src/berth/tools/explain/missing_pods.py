@@ -10,7 +10,7 @@ from berth.api.meta import ObjectMeta
 from berth.simulated.worlds.snapshot import title_of
 from berth.tools.explain.document import Because, MissingPods
 from berth.tools.explain.events import Events
-from berth.tools.explain.kueue_holds import Hold, KueueHolds
+from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import listed, quoted, sentence
 
@@ -28,17 +28,17 @@ _ADVICE: Final = {  # by a part of the API server's refusal
 }
 
 
-def held_pods(workload: JsonObject, events: Events, kueue: KueueHolds) -> MissingPods | None:
+def blocked_pods(workload: JsonObject, events: Events, kueue: KueueRefusals) -> MissingPods | None:
     """Explain the workload's missing pods if it is suspended, or if the API server refuses to create them."""
     return _document(title_of(workload), _suspension(workload, kueue) or refusal_of(workload, events))
 
 
 def no_pods(workload: JsonObject) -> MissingPods | None:
-    """Explain why a workload has no pods at all, for the cases that `held_pods` does not cover."""
+    """Explain why a workload has no pods at all, for the cases that `blocked_pods` does not cover."""
     return _document(title_of(workload), _reason_for_none(workload))
 
 
-def held_workload(workload: Workload, kueue: KueueHolds) -> MissingPods | None:
+def refused_workload(workload: Workload, kueue: KueueRefusals) -> MissingPods | None:
     """Explain a Workload of Kueue, under the name of the job that controls it. None while it is admitted."""
     meta = workload.metadata
     kind, name = next(((it.kind, it.name) for it in meta.owner_references if it.controller), ("Workload", meta.name))
@@ -47,7 +47,7 @@ def held_workload(workload: Workload, kueue: KueueHolds) -> MissingPods | None:
         return _document(title, Obstacle(Because("ended"), f"has ended: {quoted(end.message)}", ""))
     if workload.status.condition("Admitted") and not workload.status.condition("Evicted"):
         return None
-    return _document(title, _held_by_kueue("waits", workload.spec.queue_name, kueue.of_workload(workload)))
+    return _document(title, _refused_by_kueue("waits", workload.spec.queue_name, kueue.of_workload(workload)))
 
 
 def _document(title: str, obstacle: Obstacle | None) -> MissingPods | None:
@@ -63,21 +63,21 @@ def true_condition(workload: JsonObject, *types: str) -> JsonObject | None:
     return next((it for it in conditions if it.get("type") in types and it.get("status") == "True"), None)
 
 
-def _suspension(workload: JsonObject, kueue: KueueHolds) -> Obstacle | None:
+def _suspension(workload: JsonObject, kueue: KueueRefusals) -> Obstacle | None:
     if not section(workload, "spec").get("suspend") or true_condition(workload, "Complete", "Failed"):
         return None
     meta = msgspec.convert(without_nulls(workload["metadata"]), ObjectMeta)
     known = kueue.objects.workload_of(meta)
     if known or meta.labels.get(QUEUE_LABEL):
-        return _held_by_kueue(
+        return _refused_by_kueue(
             "is suspended", known.spec.queue_name if known else meta.labels[QUEUE_LABEL], kueue.of(meta)
         )
     return Obstacle(Because("suspended"), "is suspended, so it creates no pods", "set spec.suspend to false")
 
 
-def _held_by_kueue(verb: str, queue: str, hold: Hold) -> Obstacle:
+def _refused_by_kueue(verb: str, queue: str, refusal: Refusal) -> Obstacle:
     clause = f"{verb} until Kueue admits it" + (f' from the queue "{queue}"' if queue else "")
-    return Obstacle(Because("suspended", subject=queue), clause, hold.advice, more=(hold.clause, *hold.more))
+    return Obstacle(Because("suspended", subject=queue), clause, refusal.advice, more=(refusal.clause, *refusal.more))
 
 
 def refusal_of(workload: JsonObject, events: Events) -> Obstacle | None:

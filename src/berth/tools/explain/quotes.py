@@ -14,8 +14,8 @@ from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.document import Because, Explanation
 from berth.tools.explain.events import Event, Events
 from berth.tools.explain.explanation import with_remedy
-from berth.tools.explain.kueue_holds import Hold, KueueHolds, has_kueue_gate
 from berth.tools.explain.kueue_objects import AllOf
+from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal, has_kueue_gate
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.taints import condition_text
 from berth.tools.explain.words import listed, quoted, sentence
@@ -39,14 +39,14 @@ class Quotes:
 
     def __init__(self, source: Snapshot, get: Callable[[str, str, str], JsonObject | None], all_of: AllOf) -> None:
         self.events = Events(source.events)
-        self.kueue = KueueHolds(source, all_of)
+        self.kueue = KueueRefusals(source, all_of)
         self._get = get
         self._has_all_nodes = source.version is not None and "nodes" not in source.refused
 
     def added_to(self, found: Explanation, pod: Pod) -> Explanation:
-        """Add quotes to an explanation. For a pod that Kueue holds or that has not started, also replace the cause."""
+        """Add quotes to an explanation. For a pod that Kueue gates or that has not started, also replace the cause."""
         if found.state == "waiting" and has_kueue_gate(pod):
-            return _held_by_kueue(found, pod, self.kueue.of(pod.metadata))
+            return _refused_by_kueue(found, pod, self.kueue.of(pod.metadata))
         if obstacle := self.start_obstacle(pod):
             found = _not_started(found, pod, obstacle)
         answer = self.events.autoscaler(pod) if found.state == "waiting" else None
@@ -137,18 +137,18 @@ def _not_started(found: Explanation, pod: Pod, obstacle: Obstacle) -> Explanatio
     )
 
 
-def _held_by_kueue(found: Explanation, pod: Pod, hold: Hold) -> Explanation:
+def _refused_by_kueue(found: Explanation, pod: Pod, refusal: Refusal) -> Explanation:
     """Reword the explanation of a gated pod. To remove Kueue's gate is no repair, since it would evade the quota."""
-    remedy = f"next step: {hold.advice}"
+    remedy = f"next step: {refusal.advice}"
     return replace(
         found,
-        summary=f"{pod.metadata.name} waits for Kueue: {hold.clause}; {remedy}.",
-        cause=f"Kueue holds it back: {hold.clause}.",
+        summary=f"{pod.metadata.name} waits for Kueue: {refusal.clause}; {remedy}.",
+        cause=f"Kueue holds it back: {refusal.clause}.",
         because=Because("gate", subject=listed(gate.name for gate in pod.spec.scheduling_gates)),
         remedy=sentence(remedy),
         repairs=(),
         searched="",
-        quotes=tuple(map(sentence, hold.more)),
+        quotes=tuple(map(sentence, refusal.more)),
     )
 
 

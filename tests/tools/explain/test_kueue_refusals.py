@@ -1,4 +1,4 @@
-"""The answers about jobs and pods that Kueue holds back. `suites.kueue` asks the same of Kueue's real manager."""
+"""The answers about jobs and pods that Kueue does not admit. `suites.kueue` asks the same of Kueue's real manager."""
 
 import json
 from contextlib import nullcontext
@@ -117,7 +117,7 @@ LATER = {"requeueAt": "2999-01-01T00:00:00Z"}
         ([with_spec(refused(JOB), priority="high")], "cannot be read: Expected `int`", "read the conditions"),
     ],
 )
-def test_each_hold_has_its_cause_and_next_step(why, objects, cause, advice):
+def test_each_refusal_has_its_cause_and_next_step(why, objects, cause, advice):
     (missing,) = json.loads(why("job/train -o json", JOB, *objects))["missing"]
     assert cause in missing["cause"]
     assert advice in missing["remedy"]

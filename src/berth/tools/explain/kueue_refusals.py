@@ -1,4 +1,4 @@
-"""`KueueHolds`: the reasons why Kueue holds a job or a pod back, from its Workload and its queues.
+"""`KueueRefusals`: the reasons why Kueue does not admit a job or a pod, from its Workload and its queues.
 
 Kueue has decided already, so its own words are quoted. Nothing here repeats its arithmetic.
 """
@@ -31,8 +31,8 @@ _ADVICE: Final = {  # by a part of Kueue's message; the first that matches
 }
 
 
-class Hold(NamedTuple):
-    """The reason why Kueue holds something back. *clause* does not name the Workload, so equal pods share it."""
+class Refusal(NamedTuple):
+    """The reason why Kueue does not admit something. *clause* does not name the Workload, so equal pods share it."""
 
     clause: str
     advice: str
@@ -43,23 +43,23 @@ def has_kueue_gate(pod: Pod) -> bool:
     return any(gate.name.startswith(f"{GROUP}/") for gate in pod.spec.scheduling_gates)
 
 
-class KueueHolds:
-    """Explains the holds in one source."""
+class KueueRefusals:
+    """Explains Kueue's refusals in one source."""
 
     def __init__(self, source: Snapshot, all_of: AllOf) -> None:
         self.objects = KueueObjects(source.kueue, all_of)
         self._now = rfc3339(datetime.fromtimestamp(source.now_s, UTC))
 
-    def of(self, meta: ObjectMeta) -> Hold:
+    def of(self, meta: ObjectMeta) -> Refusal:
         """Explain a suspended job or a gated pod."""
         if workload := self.objects.workload_of(meta):
-            hold = self.of_workload(workload)
-            return hold._replace(more=(*hold.more, f"its Workload is {workload.metadata.name}"))
+            refusal = self.of_workload(workload)
+            return refusal._replace(more=(*refusal.more, f"its Workload is {workload.metadata.name}"))
         if self.objects.is_absent:
             clause = f"this cluster does not serve {GROUP}, so nobody will admit it"
-            return Hold(clause, "install Kueue, or create it anew without Kueue's label, gate or suspension")
+            return Refusal(clause, "install Kueue, or create it anew without Kueue's label, gate or suspension")
         if gap := self.objects.gap(Workload, meta.namespace):
-            return Hold(f"the reason is not known, since {gap}", "read the conditions of its Workload")
+            return Refusal(f"the reason is not known, since {gap}", "read the conditions of its Workload")
         group = (meta.labels | meta.annotations).get(POD_GROUP_KEY)
         wanted = meta.annotations.get(POD_GROUP_SIZE_ANNOTATION, "")
         if (
@@ -67,11 +67,11 @@ class KueueHolds:
             and wanted.isdecimal()
             and (count := self.objects.pods_by_group[meta.namespace, group]) < float(wanted)
         ):
-            return Hold(f'its pod group "{group}" has {count} of {wanted} pods', "create the missing pods")
-        no_workload = Hold("Kueue has made no Workload for it", _CHECK_MANAGER)
+            return Refusal(f'its pod group "{group}" has {count} of {wanted} pods', "create the missing pods")
+        no_workload = Refusal("Kueue has made no Workload for it", _CHECK_MANAGER)
         return self._of_queues(meta.namespace, meta.labels.get(QUEUE_LABEL, "")) or no_workload
 
-    def of_workload(self, workload: Workload) -> Hold:
+    def of_workload(self, workload: Workload) -> Refusal:
         """Explain a Workload that has not finished."""
         status = workload.status
         evicted = status.condition("Evicted")
@@ -79,46 +79,48 @@ class KueueHolds:
             reasons = [each.message for each in status.admission_checks if each.state == "Rejected"]
             reasons += [evicted.message] if evicted else []
             clause = f"it is deactivated{': ' * bool(reasons)}{listed(map(quoted, reasons))}"
-            return Hold(clause, "set spec.active to true in the Workload")
+            return Refusal(clause, "set spec.active to true in the Workload")
         if evicted and status.admission:
-            return Hold(f"it is being evicted: {quoted(evicted.message)}", "wait until it is back in its queue")
-        hold = _with_quota(workload) if status.admission else self._without_quota(workload)
-        return hold._replace(more=(*hold.more, f"it was evicted: {quoted(evicted.message)}")) if evicted else hold
+            return Refusal(f"it is being evicted: {quoted(evicted.message)}", "wait until it is back in its queue")
+        refusal = _with_quota(workload) if status.admission else self._without_quota(workload)
+        return (
+            refusal._replace(more=(*refusal.more, f"it was evicted: {quoted(evicted.message)}")) if evicted else refusal
+        )
 
-    def _without_quota(self, workload: Workload) -> Hold:
+    def _without_quota(self, workload: Workload) -> Refusal:
         namespace = workload.metadata.namespace
-        if hold := self._of_queues(namespace, workload.spec.queue_name):
-            return hold
+        if refusal := self._of_queues(namespace, workload.spec.queue_name):
+            return refusal
         if (until := workload.status.requeue_state.requeue_at or "") > self._now:
-            return Hold(f"it backs off until {until}", "wait, and remove the cause of its eviction")
+            return Refusal(f"it backs off until {until}", "wait, and remove the cause of its eviction")
         local = self.objects.get(LocalQueue, namespace, workload.spec.queue_name)
         queue = local and self.objects.get(ClusterQueue, "", local.spec.cluster_queue)
         line = self.objects.line(queue) if queue else []
-        refusal = workload.status.condition("QuotaReserved", "False")
-        message = refusal.message if refusal else ""
+        unreserved = workload.status.condition("QuotaReserved", "False")
+        message = unreserved.message if unreserved else ""
         more = (*_reserved(queue, message), *_place(queue, line, workload)) if queue else self._unseen_queue(workload)
         if message:
             advice = next((text for part, text in _ADVICE.items() if part in message), "correct what the message names")
-            return Hold(f"it gets no quota: {quoted(message)}", advice, more)
+            return Refusal(f"it gets no quota: {quoted(message)}", advice, more)
         if queue and queue.spec.queueing_strategy == "StrictFIFO" and queue.status.pending_workloads > 1:
             clause = f'the ClusterQueue "{queue.metadata.name}" tries only its first Workload (StrictFIFO)'
-            return Hold(clause, "wait for those before it, or give it a higher priority", more)
-        return Hold("Kueue has not tried it yet", _CHECK_MANAGER, more)
+            return Refusal(clause, "wait for those before it, or give it a higher priority", more)
+        return Refusal("Kueue has not tried it yet", _CHECK_MANAGER, more)
 
-    def _of_queues(self, namespace: str, name: str) -> Hold | None:
-        """Return the hold by a missing or stopped queue, if the source shows one."""
+    def _of_queues(self, namespace: str, name: str) -> Refusal | None:
+        """Return the refusal by a missing or stopped queue, if the source shows one."""
         if not name:
-            return Hold("it names no queue", f"give it the label {QUEUE_LABEL}")
+            return Refusal("it names no queue", f"give it the label {QUEUE_LABEL}")
         local = self.objects.get(LocalQueue, namespace, name)
         if local is None:
             clause = f'the namespace "{namespace}" has no LocalQueue "{name}"'
             advice = f"create it, or correct the label {QUEUE_LABEL}"
-            return None if self.objects.gap(LocalQueue, namespace) else Hold(clause, advice)
+            return None if self.objects.gap(LocalQueue, namespace) else Refusal(clause, advice)
         cluster_name = local.spec.cluster_queue
         queue = self.objects.get(ClusterQueue, "", cluster_name)
         if queue is None and not self.objects.gap(ClusterQueue):
             clause = f'its LocalQueue leads to the ClusterQueue "{cluster_name}", which does not exist'
-            return Hold(clause, "have that ClusterQueue created, or choose another queue")
+            return Refusal(clause, "have that ClusterQueue created, or choose another queue")
         return (queue and _of_inactive(queue)) or _of_inactive(local)
 
     def _unseen_queue(self, workload: Workload) -> tuple[str, ...]:
@@ -128,24 +130,24 @@ class KueueHolds:
         return (f"its place in line is not known, since {gap}",)
 
 
-def _of_inactive(queue: LocalQueue | ClusterQueue) -> Hold | None:
+def _of_inactive(queue: LocalQueue | ClusterQueue) -> Refusal | None:
     title = f'the {type(queue).__name__} "{queue.metadata.name}"'
     if queue.spec.stop_policy != "None":
-        return Hold(f"{title} is stopped ({queue.spec.stop_policy})", "have its spec.stopPolicy set to None")
+        return Refusal(f"{title} is stopped ({queue.spec.stop_policy})", "have its spec.stopPolicy set to None")
     if inactive := queue.status.condition("Active", "False"):
-        return Hold(f"{title} is inactive: {quoted(inactive.message)}", "have that corrected")
+        return Refusal(f"{title} is inactive: {quoted(inactive.message)}", "have that corrected")
     return None
 
 
-def _with_quota(workload: Workload) -> Hold:
+def _with_quota(workload: Workload) -> Refusal:
     status = workload.status
     if checks := [each for each in status.admission_checks if each.state != "Ready"]:
         states = (f'"{it.name}" is {it.state}' + (f" ({quoted(it.message)})" if it.message else "") for it in checks)
         clause = f"it has its quota, but the admission check {listed(states)}"
-        return Hold(clause, "wait, or look at the controller of that check")
+        return Refusal(clause, "wait, or look at the controller of that check")
     if status.cluster_name:
-        return Hold(f'it was sent to the cluster "{status.cluster_name}"', "ask in that cluster")
-    return Hold("it has its quota, but Kueue has not let it go yet", _CHECK_MANAGER)
+        return Refusal(f'it was sent to the cluster "{status.cluster_name}"', "ask in that cluster")
+    return Refusal("it has its quota, but Kueue has not let it go yet", _CHECK_MANAGER)
 
 
 def _reserved(queue: ClusterQueue, message: str) -> Iterator[str]:
