@@ -15,12 +15,13 @@ from kubernetes import watch as kubernetes_watch
 from testkit.sandbox.async_client import NODES, PODS, Client, pod
 from testkit.sandbox.components import component, kubelet_on
 from testkit.servers.client import ApiClient
+from testkit.servers.http_access import HttpAccess
 
 from berth.api.json_objects import JsonObject
 from berth.kube.sockets import Sockets
 from berth.simulated.sandbox.api_server import EmbeddedApiServer
 from berth.simulated.sandbox.kubeconfig import write_kubeconfig
-from berth.simulated.sandbox.nodes.access import DirectAccess, HttpAccess
+from berth.simulated.sandbox.nodes.access import DirectAccess
 
 START_TIMEOUT_S = 90.0
 CLASSES = "/apis/scheduling.k8s.io/v1/priorityclasses"

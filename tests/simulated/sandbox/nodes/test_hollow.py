@@ -10,9 +10,10 @@ import aiohttp
 import pytest
 from testkit.sandbox.async_client import NODES, PODS, Client, Refused, pod
 from testkit.sandbox.components import in_background
+from testkit.servers.http_access import HttpAccess
 
 from berth.simulated.sandbox.api_server import EmbeddedApiServer
-from berth.simulated.sandbox.nodes.access import DirectAccess, HttpAccess
+from berth.simulated.sandbox.nodes.access import DirectAccess
 from berth.simulated.sandbox.nodes.hollow import (
     HollowKubelet,
     HollowNode,
