@@ -1,4 +1,4 @@
-"""CPU time of the longest event for pods with costly claims, at 5000 nodes."""
+"""CPU time of the longest event for pods with costly claims, and for a pod that gets room held, at 5000 nodes."""
 
 import gc
 import logging
@@ -16,9 +16,11 @@ from berth.api.pod import Pod, Volume
 from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.core.scheduling.core_events import ScheduleOne
 from berth.core.scheduling.observer import Observer
+from berth.testing.builders import a_pod
 
 NODES = 5000
 VOLUMES_PER_NODE = 10
+PODS_PER_NODE = 20
 CLAIMS = {
     "first selector": [an_exact(cel=[f'device.attributes["{DRIVER}"].a1 == 1'])],
     "new selector": [an_exact(cel=[f'device.attributes["{DRIVER}"].serial == "n77-7"'])],
@@ -52,6 +54,26 @@ def main() -> None:
         world.put(RESOURCE_CLAIM, a_device_claim(f"c{number}", *requests))
         measure(world, case, a_pod_with(f"c{number}", name=f"c{number}"))
     measure_volumes(world)
+    measure_held_room(observer)
+
+
+def measure_held_room(observer: Observer) -> None:
+    """All nodes are full of the pods of 500 Jobs, and a pod of the size of a node has waited long enough."""
+    world = ClusterWithExtenders(decoded(a_document(heldRoom={"forPodsAfter": "5s"})), NODES, observer=observer)
+    for number, node in enumerate(list(world.nodes) * PODS_PER_NODE):
+        world.add(a_pod(f"p{number}", cpu=f"{1000 // PODS_PER_NODE}m", on=node, labels={"job": f"j{number % 500}"}))
+    world.add(a_pod("large", cpu="1")).settle(4)
+    times_ms = []
+    end_s = time.process_time()
+
+    def after_event() -> None:
+        nonlocal end_s
+        times_ms.append((time.process_time() - end_s) * 1000)
+        end_s = time.process_time()
+
+    world.after_event = after_event
+    assert world.settle(5).queue.held_room
+    print(f"{'held room':26} longest {max(times_ms):6.1f} ms, {sum(times_ms):6.0f} ms in {len(times_ms)} events")
 
 
 def add_claim(world: ClusterWithExtenders, name: str, mode: str = "ReadWriteOnce") -> Volume:

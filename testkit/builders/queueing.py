@@ -21,6 +21,7 @@ from berth.core.config.features import Behaviours
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintFn, Registration, Resource
 from berth.core.framework.interface import PreEnqueuePlugin
 from berth.core.framework.profile import Profile
+from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.framework.status import SUCCESS, Code, Status, unresolvable
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.in_flight import InFlight, RecordedEvent
@@ -316,10 +317,8 @@ def make_world(
         profiles or {"default-scheduler": profile},
         clock=clock,
         behaviours=behaviours,
-        nominations=cluster.nominations,
-        groups=cluster.groups,
-        quotas=cluster.quotas,
-        preemptions=cluster.preemptions,
+        cluster=cluster,
+        quota_checks=QuotaChecks(),
         settings=settings or QueueSettings(),
         observer=ledger,
     )

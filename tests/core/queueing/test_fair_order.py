@@ -7,7 +7,7 @@ from testkit.generators.team_clusters import CPU, NO_QUEUE, End, Job, Queue, Res
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod
 
 from berth.api.pod import Pod
-from berth.core.queueing.fair_order import Turn
+from berth.core.queueing.fair_order import Place, Turn
 
 ONE = {GPU: 1}
 FITS_NOWHERE = {GPU: 1, CPU: 1000}
@@ -140,7 +140,6 @@ def test_turns_show_the_queues_and_the_place_of_each_waiting_unit():
     first, second = world.queue.turns()
     assert first == Turn("b", True, 0.0, (first.units[0], "b/b-0"))
     assert second == Turn("a", False, 0.25, ("a/a00-0", "a/a01-0"))
-    assert world.queue.place_in_line(pod_named(world, "gang-1")) == (first, 1, ())
-    assert world.queue.place_in_line(pod_named(world, "a01-0")) == (second, 2, (first,))
-    assert world.queue.place_in_line(pod_named(world, "gated-0")) is None
+    assert Place.among([first, second], "a/a01-0") == (second, 2, (first,))
+    assert Place.among([first, second], "a/gated-0") is None
     assert teams().take(Job("huge", "a", FITS_NOWHERE), Wait(0)).queue.turns() == []

@@ -22,8 +22,8 @@ STARTED = {
 
 def sentences(world: QueuedGroups) -> list[str]:
     world.tick(0.5)
-    found = [wait.message.partition("; ")[2] for wait in world.groups.reports.values()]
-    world.groups.reports.clear()
+    found = [wait.message.partition("; ")[2] for wait in world.queue.reports.unsent.values()]
+    world.queue.reports.unsent.clear()
     return found
 
 

@@ -143,7 +143,7 @@ def test_a_victim_that_does_not_terminate_in_time_is_no_longer_waited_for() -> N
     assert given_up(world) == "Nomination for node n1 given up: pod default/a does not go"
     assert world.reported().nominated_node_name == "n2"
     world.tick(1e6)
-    assert not world.scheduler._evictions.given_up
+    assert not world.queue.reports.unsent
 
 
 def preempted(pod: Pod) -> Pod:
@@ -191,7 +191,7 @@ def test_no_nomination_expires_if(event: Callable[[DrivenCluster, Pod], object])
     world.tick(0.0)
     event(world, victim)
     world.tick(1e6)
-    assert not world.scheduler._evictions.given_up
+    assert not world.queue.reports.unsent
 
 
 def test_deleting_a_pod_with_an_unpublished_nomination_requeues_the_pods_that_it_blocked() -> None:

@@ -3,6 +3,7 @@
 from itertools import count
 
 import pytest
+from testkit.drivers.core_driver import name_in
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.recordings import Tape
 from testkit.live.manifests import a_node, a_pod
@@ -76,7 +77,9 @@ def condition(cluster, pod):
 
 
 def notes(cluster, reason):
-    return [each.note for each in cluster.recorded if each.reason == reason]
+    """Return the notes of all events with a reason. Of the events about holds, only those of the group count."""
+    is_for_group = reason.startswith("Room")
+    return [it.note for it in cluster.recorded if it.reason == reason and (not is_for_group or name_in(it) == "large")]
 
 
 @pytest.mark.parametrize("namespaces", [("default",), ("default", "other")], ids=["own team", "both teams"])
@@ -123,6 +126,17 @@ def test_pods_are_told_for_whom_they_wait_and_start_when_it_is_deleted():
 )
 def test_more_important_pods_and_those_that_end_in_time_pass(spec, may_start):
     assert starts(gathering(running("job", activeDeadlineSeconds=600)), **spec) == may_start
+
+
+def test_a_pod_that_ends_in_time_does_not_wait_behind_an_equal_one_that_does_not():
+    cluster = team(4, 8)
+    cluster.put(*(running(f"job-{i}", activeDeadlineSeconds=600) for i in range(4)), *gang("large", 4))
+    cluster.run(7)
+    assert not starts(cluster, "long", activeDeadlineSeconds=5000)
+    assert not starts(cluster, "short", activeDeadlineSeconds=60)
+    cluster.delete(running("job-0"))
+    cluster.run(1)
+    assert (bool(cluster.bound("short")), bool(cluster.bound("long"))) == (True, False)
 
 
 def test_a_gang_whose_group_is_deleted_loses_its_hold():

@@ -1,6 +1,6 @@
 """Room is held for a gang or a pod that smaller ones keep waiting."""
 
-from itertools import count
+from itertools import count, pairwise
 
 import pytest
 from testkit.builders.config import a_document, decoded
@@ -15,6 +15,8 @@ from testkit.live.quotas import a_quota, in_namespace, quota_profile
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.faults import ConfigError
+from berth.core.framework.preemption.ranking import Ranking
+from berth.core.scheduling.observer import Observer
 
 BUILT_IN = BuiltInGroups()
 START = "1970-01-01T00:16:40Z"  # of the simulation
@@ -472,3 +474,20 @@ def test_the_gang_and_the_pods_that_it_keeps_out_are_told():
     assert "of another namespace" in message(cluster, "stranger")
     assert "default/large" not in message(cluster, "stranger") + events(cluster, "RoomKept")["stranger"]
     assert "held" not in message(cluster, "huge")
+
+
+@pytest.mark.parametrize("limit", [None, 2000], ids=["room", "quota"])
+def test_the_first_search_in_a_large_cluster_sorts_its_pods_in_short_steps(limit, monkeypatch):
+    """Each sorted node costs a millisecond on this stopwatch."""
+    sorted_rows = []
+    sort = Ranking._sort
+    monkeypatch.setattr(Ranking, "_sort", lambda ranking, row: (sorted_rows.append(row), sort(ranking, row)))
+    monkeypatch.setattr(Observer, "stopwatch", staticmethod(lambda: len(sorted_rows) / 1000))
+    cluster = simulation(nodes=100, cpu="20", profile=quota_profile() if limit else None, forPodsAfter="5s")
+    cluster.put(*([a_quota("default", None, {"cpu": limit})] if limit else ()))
+    cluster.put(*(running(f"job-{i}", f"n{i % 100}") for i in range(2000)), a_pod("large", cpu="20"))
+    so_far = []
+    cluster.after_event = lambda: so_far.append(len(sorted_rows))
+    cluster.run(10)
+    assert events(cluster, "RoomHeld").keys() == {"large"}
+    assert max(after - before for before, after in pairwise(so_far)) <= 20

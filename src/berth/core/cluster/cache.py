@@ -25,6 +25,7 @@ from berth.core.cluster.objects import Objects, ObjectWaits
 from berth.core.cluster.pods import DEFAULT_RULES, PlacedPod, PodInfo
 from berth.core.cluster.preemption_backoff import PreemptionBackoff
 from berth.core.cluster.preemptions import Preemptions
+from berth.core.cluster.quotas.held_quota import HeldQuotas
 from berth.core.cluster.quotas.policy import QuotaPolicy
 from berth.core.cluster.quotas.quotas import Quotas
 
@@ -55,6 +56,7 @@ class Cluster:
         preemption_backoff: pods that must not preempt for a while.
         groups: the pod groups.
         quotas: the queues in which teams share the cluster.
+        held_quota: the parts of their limits that are held for waiting pods.
         rules: how the requests of placed pods are added up.
         in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
         unrecorded: during a recording, the pods that were just assumed or forgotten, each as it was before.
@@ -86,6 +88,7 @@ class Cluster:
         self.groups = Groups(self)
         self.quotas = Quotas(self)
         self.nominations = Nominations(self.quotas.pod_changed)
+        self.held_quota = HeldQuotas(self)
         self.preemptions = Preemptions(QuotaPolicy(self))
 
     def info(self, pod: Pod) -> PodInfo:

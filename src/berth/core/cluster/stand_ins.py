@@ -1,6 +1,4 @@
-"""Stand-ins: copies of pods whose nominations keep room free. No scheduler places them, as they have no scheduler name.
-
-A stand-in may *lend* its room to pods that end in time. Its ``activeDeadlineSeconds`` says for how long.
+"""Stand-ins: copies of pods whose nominations keep room free. No scheduler places them.
 
 All that a cycle needs to know of such room is in its stand-ins. So a recording, which has the nominations, replays it.
 """
@@ -15,28 +13,36 @@ from berth.core.cluster.pods import PodInfo
 
 
 class Purpose(enum.Enum):
-    """The reason for a stand-in. It is the start of its uid."""
+    """The reason for a stand-in. The value begins its uid, which must differ from that of the pod."""
 
     KEPT = "kept-"  # for the replacement of a lost member
     HELD = "held-"  # for a gang or a pod that has waited long
     OWED = "owed-"  # the same, and the guarantee of its queue covers all of it
 
 
+class StandIn(Pod, frozen=True):
+    """A stand-in. If it has a time *lent_s*, it lends its room to pods that end within so many seconds."""
+
+    purpose: Purpose = Purpose.KEPT
+    lent_s: int | None = None
+
+
 def stand_in_for(info: PodInfo, node_name: str, purpose: Purpose, lent_s: int | None = None) -> PodInfo:
     """Return a stand-in that is nominated to a node."""
     pod = info.pod
-    copy = Pod(
+    copy = StandIn(
         metadata=replace(pod.metadata, uid=purpose.value + pod.uid, deletion_timestamp=None),
-        spec=replace(pod.spec, node_name="", scheduler_name="", scheduling_group=None, active_deadline_seconds=lent_s),
+        spec=replace(pod.spec, node_name="", scheduler_name="", scheduling_group=None, active_deadline_seconds=None),
         status=PodStatus(nominated_node_name=node_name, resource_claim_statuses=pod.status.resource_claim_statuses),
+        purpose=purpose,
+        lent_s=lent_s,
     )
     return PodInfo(copy, info.rules)
 
 
 def lends_to(nominated: Pod, pod: Pod) -> bool:
     """Return True if *nominated* is a stand-in, and *pod* would be gone before its room is needed."""
-    lent_s = nominated.spec.active_deadline_seconds
-    return lent_s is not None and not nominated.spec.scheduler_name and longest_run_s(pod) <= lent_s
+    return isinstance(nominated, StandIn) and nominated.lent_s is not None and longest_run_s(pod) <= nominated.lent_s
 
 
 def gives_way(nominated: Pod, pod: Pod, *, is_due: bool) -> bool:
@@ -44,6 +50,27 @@ def gives_way(nominated: Pod, pod: Pod, *, is_due: bool) -> bool:
 
     A hold is no promise. It yields to a higher priority, and to a pod that *is_due*, unless it is due itself.
     """
-    if nominated.spec.scheduler_name or nominated.uid.startswith(Purpose.KEPT.value):
+    if not isinstance(nominated, StandIn) or nominated.purpose is Purpose.KEPT:
         return False
-    return pod.priority > nominated.priority or (is_due and nominated.uid.startswith(Purpose.HELD.value))
+    return pod.priority > nominated.priority or (is_due and nominated.purpose is Purpose.HELD)
+
+
+def as_recorded(nominated: Pod) -> Pod:
+    """Return a nominated pod in the format of recordings, which have only the fields of pods."""
+    if not isinstance(nominated, StandIn):
+        return nominated
+    spec = replace(nominated.spec, active_deadline_seconds=nominated.lent_s)
+    return Pod(metadata=nominated.metadata, spec=spec, status=nominated.status)
+
+
+def from_recorded(nominated: Pod) -> Pod:
+    """Undo `as_recorded`."""
+    if nominated.spec.scheduler_name:
+        return nominated
+    return StandIn(
+        metadata=nominated.metadata,
+        spec=replace(nominated.spec, active_deadline_seconds=None),
+        status=nominated.status,
+        purpose=next((each for each in Purpose if nominated.uid.startswith(each.value)), Purpose.OWED),
+        lent_s=nominated.spec.active_deadline_seconds,
+    )

@@ -28,6 +28,7 @@ from berth.core.queueing.held_room import HeldRoom
 from berth.core.queueing.kept_out import KeptOut
 from berth.core.queueing.kept_room import KeptRoom, precedence_of
 from berth.core.queueing.quorum import PATIENCE_S, Quorum, count_quorum, explain_wait
+from berth.core.queueing.reports import ReportKind, Reports
 from berth.core.queueing.rooms import Rooms
 
 REPORT_AFTER_S: Final = 0.5  # most groups are complete by then, and need no report
@@ -41,7 +42,6 @@ class GroupAdmission:
     Attributes:
         profiles: the profiles in force, by scheduler name.
         recounted: the entries that may have been admitted, withdrawn or changed. The queue takes them out.
-        reports: the groups whose reason to wait has changed, by root. The reporter takes them out.
     """
 
     def __init__(
@@ -49,6 +49,7 @@ class GroupAdmission:
         groups: Groups,
         rooms: Rooms,
         held_room: HeldRoom,
+        reports: Reports,
         clock: Callable[[], float],
         queued: Callable[[PodKey], QueueEntry | None],
     ) -> None:
@@ -60,9 +61,9 @@ class GroupAdmission:
         self._rooms = rooms
         self._held_room = held_room
         self.kept_room = KeptRoom(rooms)
-        self.kept_out = KeptOut(rooms, clock)
+        self.kept_out = KeptOut(rooms, reports, clock)
         self.recounted: list[GroupEntry] = []
-        self.reports: dict[GroupKey, GroupWait] = {}
+        self._reports = reports
         self._entries: dict[str, GroupEntry] = {}
         self._report_timers: KeyedHeap[str, GroupEntry] = KeyedHeap()
         self._recount_at_s: dict[GroupKey, float] = {}  # for large trees; the next one is first
@@ -207,7 +208,7 @@ class GroupAdmission:
         first = self._report_timers.peek()
         report_s = math.inf if first is None else first.report_at_s
         recount_s = next(iter(self._recount_at_s.values()), math.inf)
-        return min(report_s, recount_s, self.kept_room.next_end_s, self.kept_out.due_s)
+        return min(report_s, recount_s, self.kept_room.next_end_s, self.kept_out.report_at_s)
 
     def fire_timers(self) -> None:
         now_s = self._clock()
@@ -284,7 +285,7 @@ class GroupAdmission:
 
     def _plan_report(self, entry: GroupEntry, time_s: float) -> None:
         """Set the time at which a group that is not admitted is reported. An unsent report is dropped as outdated."""
-        if self.reports.pop(entry.root.key, None):
+        if self._reports.drop(ReportKind.GROUP_NOT_ADMITTED, entry.root.key):
             entry.reported = None
         entry.report_at_s = math.inf if entry.is_admitted else time_s
         if entry.report_at_s < math.inf:
@@ -307,7 +308,7 @@ class GroupAdmission:
         wait = self._wait(quorum, ours.profile)
         if wait is not None and entry.reported != (said := (wait.message, self._facts(quorum))):
             entry.reported = said
-            self.reports[entry.root.key] = wait
+            self._reports.add(ReportKind.GROUP_NOT_ADMITTED, entry.root.key, wait)
 
     def _wait(self, quorum: Quorum, profile_name: str) -> GroupWait | None:
         wait = explain_wait(quorum, tuple(each.pod for each in self.members.in_order(quorum.tree)), self._obstacle)

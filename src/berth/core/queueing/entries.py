@@ -21,21 +21,23 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quotas.held_quota import Precedence, precedence_of_waiting, waits_since_s
 from berth.core.framework.events import Registration
-from berth.core.queueing.rooms import Precedence
 
 NO_BACKOFF: Final = -math.inf
 
 
-class RoomWait(msgspec.Struct):
-    """The state of an entry for which room may be held.
+class HoldWait(msgspec.Struct):
+    """The wait of an entry for held room or for held quota.
 
     Attributes:
         since_s: the start of its wait.
         precedence: see `Precedence`.
-        search_at_s: no nodes are searched for a hold before this time.
-        wake_at_s: if this time is ahead, it then gets an attempt without an event.
+        search_at_s: no search for a hold begins before this time.
+        wake_at_s: the time of the next step. An entry that waits for room then gets an attempt without an event.
         first_held_s: the start of its first hold.
+        is_searching: its search pauses for other pods.
+        has_paused: its search has paused, and goes on at the next step.
     """
 
     since_s: float
@@ -43,6 +45,12 @@ class RoomWait(msgspec.Struct):
     search_at_s: float = 0.0
     wake_at_s: float = 0.0
     first_held_s: float = math.inf
+    is_searching: bool = False
+    has_paused: bool = False
+
+    @classmethod
+    def of(cls, pods: Sequence[PodInfo], now_s: float) -> HoldWait:
+        return cls(waits_since_s(pods, now_s), precedence_of_waiting(pods, now_s))
 
 
 class QueueEntry(msgspec.Struct, eq=False):
@@ -67,7 +75,7 @@ class QueueEntry(msgspec.Struct, eq=False):
         template_key: equal for entries with equal templates and rejecting plugins, so that they can share the answer
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
-        room_wait: None until it fails, and if no room is held for its kind.
+        room_wait, quota_wait: None until it lacks room or quota, and if holds are off for it.
     """
 
     is_group: ClassVar[bool] = False
@@ -89,7 +97,8 @@ class QueueEntry(msgspec.Struct, eq=False):
     flushed_at_s: float | None = None
     template_key: bytes = b""
     spec_key: bytes = b""
-    room_wait: RoomWait | None = None
+    room_wait: HoldWait | None = None
+    quota_wait: HoldWait | None = None
 
     @property
     def info(self) -> PodInfo:

@@ -23,7 +23,7 @@ from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.order import QueueSortOrder, SortKey
+from berth.core.queueing.order import QueueSortOrder, SortKey, Standing
 
 PodsToPlace = Callable[[QueueEntry], Sequence[PodInfo]]
 """Returns the pods of an entry that must be placed together."""
@@ -155,10 +155,22 @@ class FairOrder:
 
     # -- turns ----------------------------------------------------------------------------------------------------
 
-    def pop(self) -> QueueEntry | None:
+    def peek(self) -> QueueEntry | None:
+        line = self._line_with_turn()
+        return None if line is None else line.order.peek()
+
+    def standing(self, entry: QueueEntry) -> Standing:
+        unit = self._unit_of(entry)
+        claims = (self._claim(unit, at) for at in (reversed(unit.queue.line) if unit else (None,)))
+        return _urgency(entry), *((not is_due, share) for is_due, share in claims)
+
+    def _line_with_turn(self) -> _Line | None:
         if self._has_placed or self._best_line() is None:
             self._begin_round()
-        line = self._best_line()
+        return self._best_line()
+
+    def pop(self) -> QueueEntry | None:
+        line = self._line_with_turn()
         if line is None or (entry := line.order.pop()) is None:
             return None
         self.remove(entry.key)

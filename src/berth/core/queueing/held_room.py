@@ -12,26 +12,24 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from berth.api.meta import PodUid
-from berth.core.cluster.pod_ends import latest_end_s, seconds_of
+from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
-from berth.core.queueing.entries import QueueEntry, RoomWait
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.group_entries import GroupEntry
 from berth.core.queueing.rooms import Room, Rooms
 
 _STEP_SHARE: Final = 1 / 8  # of the time left; each step replaces all stand-ins, and an hour takes about 50 steps
 _LEAST_STEP_S: Final = 1.0  # the period of `HeldRoom.review`
-SEARCH_PERIOD_S: Final = 30.0  # a search costs as much as a preemption; a hold that has become useless lasts so long
-_LONGEST_KNOWN_END_S: Final = 86_400.0  # a later deadline is a safety net, and says nothing of the pod's end
-_LATE_S: Final = 60.0  # kubelets enforce a deadline a little late
 
 
 class Hold(Room, eq=False, kw_only=True):
-    """The room that is held for one entry of the queue.
+    """The room or the quota that is held for one entry of the scheduling queue. Only room has stand-ins.
 
     Attributes:
         quota_queue: the name of its team's queue, or empty.
         since_s: the start of the hold.
-        members: the pods that the stand-ins stand for, each with its node.
+        members: the pods that it is held for. For room, each has its node.
         is_due: the guarantee of the queue covers these members.
         waiting: all pods of the entry, also those beyond its minimum.
         awaited: the pods that must end first.
@@ -54,27 +52,9 @@ class Hold(Room, eq=False, kw_only=True):
     def is_for(self, pod: PodInfo) -> bool:
         return pod.uid in self.waiting
 
-    def follow(self, awaited: Sequence[PodInfo], patience_s: float, now_s: float) -> float | None:
-        """Note the pods that must end first. If they are fewer than ever, the hold lasts for *patience_s* more.
-
-        Returns their last known end. It never moves on, or borrowers could extend it one by one.
-        """
-        ends_s = (latest_end_s(each.pod, now_s) for each in awaited)
-        last_s = max((each for each in ends_s if each <= now_s + _LONGEST_KNOWN_END_S), default=None)
-        if last_s is not None and self.lent_until_s is not None:
-            last_s = min(last_s, self.lent_until_s)
-        self.awaited = awaited
-        if len(awaited) < self.fewest_awaited:
-            self.fewest_awaited = len(awaited)
-            self.until_s = max(now_s + patience_s, (last_s or -math.inf) + _LATE_S)
-        return last_s
-
-
-def new_wait(pods: Sequence[PodInfo], now_s: float) -> RoomWait:
-    """Return the wait of pods that start together. It counts from the creation of the newest."""
-    newest = max(each.pod.metadata.creation_timestamp or "" for each in pods)
-    since_s = min(seconds_of(newest, now_s), now_s)
-    return RoomWait(since_s, (1, -pods[0].priority, since_s))  # after all partly bound groups
+    @property
+    def holder(self) -> Group | PodInfo:
+        return self.entry.root if isinstance(self.entry, GroupEntry) else self.entry.info
 
 
 class HeldRoom:

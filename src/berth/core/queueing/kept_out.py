@@ -12,6 +12,7 @@ from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.reports import ReportKind, Reports
 from berth.core.queueing.rooms import Room, Rooms
 
 _TELL_AFTER_S: Final = 1.0  # the room of a gang that just ends, pod by pod, is free by then
@@ -26,30 +27,27 @@ class _Index(NamedTuple):
 
 
 class KeptOut:
-    """The entries that were rejected while room was kept.
+    """The entries that were rejected while room was kept. They are reported at the time *report_at_s*."""
 
-    Attributes:
-        due: by key. The reporter takes them out.
-    """
-
-    def __init__(self, kept: Rooms, clock: Callable[[], float]) -> None:
+    def __init__(self, kept: Rooms, reports: Reports, clock: Callable[[], float]) -> None:
         self._kept = kept
+        self._reports = reports
         self._clock = clock
         self._index = _Index(None, np.zeros(0, dtype=np.intp), ())
         self._noted: dict[str, QueueEntry] = {}
-        self.due: dict[str, QueueEntry] = {}
-        self.due_s = math.inf
+        self.report_at_s = math.inf
 
     def note(self, entry: QueueEntry) -> None:
         if self._kept:
             self._noted[entry.key] = entry
-            self.due_s = min(self.due_s, self._clock() + _TELL_AFTER_S)
+            self.report_at_s = min(self.report_at_s, self._clock() + _TELL_AFTER_S)
 
     def fire_timer(self) -> None:
-        if self.due_s <= self._clock():
-            self.due |= self._noted if self._kept else {}
+        if self.report_at_s <= self._clock():
+            for key, entry in self._noted.items() if self._kept else ():
+                self._reports.add(ReportKind.KEPT_OUT, key, entry)
             self._noted = {}
-            self.due_s = math.inf
+            self.report_at_s = math.inf
 
     def in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:
         """Return a room of others that one of *pods* could use, judged by requests, node affinity and taints.

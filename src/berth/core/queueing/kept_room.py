@@ -12,9 +12,10 @@ from typing import Final
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.pods import PlacedPod, PodInfo
+from berth.core.cluster.quotas.held_quota import Precedence
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.rooms import Precedence, Room, Rooms
+from berth.core.queueing.rooms import Room, Rooms
 
 KEPT_S: Final = 300.0  # from the last loss; a Job backs off for minutes before it replaces a failed pod
 _REPLACED_WITHIN_S: Final = 10.0  # most controllers create a replacement at once

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from berth.api.meta import PodKey
+from berth.api.pod import Pod
 from berth.core.cluster.groups import Groups
 from berth.core.framework.interface import HoldingPlugin
 from berth.core.framework.profile import Profile
@@ -117,7 +118,17 @@ class Moves:
         self._admission.join(group, entry)
         return True
 
-    def follow_admission(self, entry: GroupEntry) -> None:
+    def follow_groups(self) -> None:
+        """Follow the pods that have changed their group, and the groups whose members have changed."""
+        while self._groups.moved:
+            if member := self._admission.members.get(self._groups.moved.pop().key):
+                self.admit_again(member, GROUP_CHANGED)
+        self._admission.follow_changes()
+        for entry in self._admission.recounted:
+            self._follow_admission(entry)
+        self._admission.recounted.clear()
+
+    def _follow_admission(self, entry: GroupEntry) -> None:
         """Bring a group into the queue, take it out, or wake it, after its members have been counted."""
         place = self._places.place_of(entry.key)
         if not entry.is_admitted:
@@ -127,6 +138,18 @@ class Moves:
             self._places.reposition(entry)
         elif not place or (place == UNSCHEDULABLE and entry.has_changed):
             self.to_active(entry, GROUP_CHANGED)
+
+    def entry_of(self, key: PodKey) -> QueueEntry | None:
+        """Return the entry of a queued pod, also if the pod waits with its group."""
+        return self._places.get(key) or self._admission.members.get(key)
+
+    def group_of(self, pod: Pod) -> GroupEntry | None:
+        """Return the entry of the group with which a pod waits."""
+        return self._admission.entry_of(pod)
+
+    def enforces_quotas(self, pod: Pod) -> bool:
+        profile = self._profiles.get(pod.spec.scheduler_name)
+        return profile is not None and profile.quota_plugin is not None
 
     def remove(self, key: PodKey) -> QueueEntry | None:
         """Remove a pod from its group or from its place, and return its entry."""

@@ -22,6 +22,9 @@ SortKey = Callable[[PodInfo, float], Any]
 Rank = tuple[int, tuple[float, int]]
 """A group's claim to free room. The group with the lesser rank has the better claim."""
 
+Standing = tuple[Any, ...]
+"""The claim of a team to the next free room. The team with the lesser standing goes first."""
+
 _FAILURES_IN_A_ROW: Final = 8  # so many attempts of groups delay a new pod by only a few milliseconds
 _LONG_AGO_S: Final = -1e10  # added to a time since 1970, it gives a time before every timestamp in the queue
 
@@ -37,6 +40,12 @@ class Order(Protocol):
 
     def remove(self, key: PodKey) -> None:
         """Remove an entry, if it is present."""
+
+    def peek(self) -> QueueEntry | None:
+        """Return the entry that `pop` would return."""
+
+    def standing(self, entry: QueueEntry) -> Standing:
+        """Return the standing of an entry's team. The entry need not be in this order."""
 
     def pop(self) -> QueueEntry | None:
         """Remove and return the entry whose turn it is. The caller takes an early entry out of its backoff."""
@@ -84,7 +93,6 @@ class QueueSortOrder:
             self._groups.remove(key)
 
     def peek(self) -> QueueEntry | None:
-        """Return the entry that `pop` would return."""
         pod = self._pods.peek()
         group = self._groups.peek()
         if group is None:
@@ -110,6 +118,10 @@ class QueueSortOrder:
 
     def note_waking(self, entry: QueueEntry) -> None:
         """Do nothing, because a woken entry has no other rights than a new one."""
+
+    def standing(self, entry: QueueEntry) -> Standing:
+        del entry
+        return ()
 
     def line_of(self, entry: QueueEntry) -> Hashable:
         """Return None, because all entries wait in one line."""

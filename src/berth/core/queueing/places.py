@@ -7,7 +7,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from itertools import chain
 from typing import Final
 
@@ -53,7 +53,7 @@ class Places:
         self.settings = settings
         self._clock = clock
         self._observer = observer
-        self._sort_key = sort_key
+        self.sort_key = sort_key
         self._quotas = quotas
         self._pods_to_place = pods_to_place
         self.active: dict[PodKey, QueueEntry] = {}
@@ -65,20 +65,28 @@ class Places:
 
     def reconfigure(self, settings: QueueSettings, sort_key: SortKey) -> None:
         self.settings = settings
-        self._sort_key = sort_key
+        self.sort_key = sort_key
         self.order.use_sort_key(sort_key)
         self.backoff.reconfigure(settings, sort_key)
 
     def _choose_order(self) -> None:
         """Make the order that the quotas ask for, and give it the entries that can be popped."""
         self._is_fair = self._quotas.is_on
-        self.order: Order = self._fair_order() if self._is_fair else QueueSortOrder(self._sort_key, self._peek_early)
+        self.order: Order = self._fair_order() if self._is_fair else QueueSortOrder(self.sort_key, self._peek_early)
         self._retry_order = RetryOrder(self.order.line_of)
         for entry in chain(self.active.values(), self.backoff):
             self._file(entry)
 
+    def new_order(self) -> Order:
+        """Return an empty order of the kind in force, without entries that cut their backoff short."""
+        return self._fair_order() if self._quotas.is_on else QueueSortOrder(self.sort_key, lambda: None)
+
+    @property
+    def order_key(self) -> Hashable:
+        return self._quotas.is_on, self.sort_key
+
     def _fair_order(self) -> FairOrder:
-        return FairOrder(self._quotas, self._sort_key, self._pods_to_place)
+        return FairOrder(self._quotas, self.sort_key, self._pods_to_place)
 
     # -- questions ------------------------------------------------------------------------------------------------
 
@@ -93,6 +101,14 @@ class Places:
         if key not in self._place_of:
             return None
         return self.active.get(key) or self.unschedulable.get(key) or self.backoff.get(key)
+
+    def group_place(self, entry: GroupEntry) -> tuple[str, float]:
+        """Return the state of a group as metrics name it, and the latest time of its next attempt."""
+        place = "pending" if entry.is_in_flight else self.place_of(entry.key) or GATED
+        latest_s = self.timer_s(entry.key)
+        if place == BACKOFF and latest_s == math.inf:
+            latest_s = entry.backoff_expiration_s + 1  # the next flush
+        return place, latest_s
 
     def can_pop(self) -> bool:
         return bool(self.active) or (self.settings.pop_from_backoff_q and self.backoff.has_poppable)

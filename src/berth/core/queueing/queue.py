@@ -9,49 +9,49 @@ ends. After a failure, it comes back and waits for an event or for a time. The q
 - `Waking` asks the queueing hints which entries an event may help.
 - `GroupAdmission` keeps the members of groups. A group enters the queue once it has enough of them.
 - `Rooms` has the room that is set aside on nodes: for lost members, and in `HeldRoom` for entries that wait long.
+- `OverQuota` keeps the pods that quotas refuse, and wakes them when the use of a queue falls.
 - `GroupAttempts` fills a popped group with its members, and takes the group back.
 
 Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
 
 import logging
-import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, Final
 
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
-from berth.core.cluster.groups import Form, Groups
-from berth.core.cluster.nominations import Nominations
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.groups import Form
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemptions import Preemptions
-from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import (
     ASSIGNED_POD_DELETE,
-    FORCE_ACTIVATE,
     Action,
     ClusterEvent,
     Resource,
 )
 from berth.core.framework.profile import Profile
+from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.changes import detect_pod_changes
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.fair_order import Place, Turn
+from berth.core.queueing.fair_order import Turn
 from berth.core.queueing.group_attempts import GroupAttempts
 from berth.core.queueing.group_entries import GroupEntry, Retry
 from berth.core.queueing.held_room import HeldRoom
 from berth.core.queueing.in_flight import InFlight
-from berth.core.queueing.moves import GROUP_CHANGED, Moves
-from berth.core.queueing.order import sort_key_of
+from berth.core.queueing.moves import Moves
+from berth.core.queueing.order import Order, Standing, sort_key_of
+from berth.core.queueing.over_quota.over_quota import OverQuota
 from berth.core.queueing.places import ACTIVE, ATTEMPT_FAILED, BACKOFF, GATED, UNSCHEDULABLE, Places
 from berth.core.queueing.queue_observer import QueueObserver
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import QueueingHints, Strategy, collect_hints
+from berth.core.queueing.reports import Reports
 from berth.core.queueing.rooms import Rooms
 from berth.core.queueing.waking import Waking
 
@@ -68,7 +68,7 @@ class QueueError(Exception):
 
 
 class SchedulingQueue:
-    """The queue. It keeps the *nominations* of its pods up to date. *clock* gives seconds since 1970.
+    """The queue. It keeps the nominations of its pods in the *cluster* up to date. *clock* gives seconds since 1970.
 
     Attributes:
         is_reconsidering: True from `reconfigure` until all entries have been passed to `reconsider`.
@@ -80,29 +80,29 @@ class SchedulingQueue:
         *,
         clock: Callable[[], float],
         behaviours: Behaviours,
-        nominations: Nominations,
-        groups: Groups,
+        cluster: Cluster,
         settings: QueueSettings,
         observer: QueueObserver,
-        preemptions: Preemptions,
-        quotas: Quotas,
+        quota_checks: QuotaChecks,
     ) -> None:
+        groups = cluster.groups
         self._clock = clock
         self._behaviours = behaviours
-        self._nominations = nominations
+        self._nominations = cluster.nominations
         self._cluster_groups = groups
         self._observer = observer
         self.in_flight = InFlight(observer)
-        self.rooms = Rooms(nominations, preemptions)
+        self.reports = Reports()
+        self.rooms = Rooms(cluster.nominations, cluster.preemptions)
         self.held_room = HeldRoom(self.rooms, clock)
-        self.groups = GroupAdmission(groups, self.rooms, self.held_room, clock, self.get)
+        self.groups = GroupAdmission(groups, self.rooms, self.held_room, self.reports, clock, self.get)
         self._places = Places(
-            settings, sort_key_of(profiles), clock, observer, quotas=quotas, pods_to_place=self._pods_to_place
+            settings, sort_key_of(profiles), clock, observer, quotas=cluster.quotas, pods_to_place=self._pods_to_place
         )
-        quotas.moves.follow(self._follow_move)
         self._moves = Moves(self._places, self.groups, groups, clock, observer)
-        self._waking = Waking(self._places.unschedulable, self._moves, self.groups, self.in_flight, behaviours)
+        self._waking = Waking(self._places, self._moves, self.groups, self.in_flight, behaviours)
         self.group_attempts = GroupAttempts(self._places, self._moves, self._waking, self.groups, self.in_flight, clock)
+        self.over_quota = OverQuota(cluster, quota_checks, self._places, self._moves, self._waking, self.reports, clock)
         self._use(profiles, settings)
         self._cycle = 0
         self._resizes: dict[PodKey, PodUid] = {}  # the bound pods that were added; some may have left
@@ -159,6 +159,7 @@ class SchedulingQueue:
 
     def delete(self, pod: Pod) -> None:
         self._nominations.delete(pod.uid)
+        self.over_quota.forget(pod.uid)
         key = pod.key
         if self._resizes:
             self._resizes.pop(key, None)
@@ -173,29 +174,20 @@ class SchedulingQueue:
         """Wake the entries that *event* may help and that have a pod that passes *pre_check*."""
         self._waking.wake_for(event, old, new, pre_check)
 
-    def _follow_move(self, _old: Pod, pod: Pod) -> None:
-        """Give a pod or its group a position in the pod's new queue of the quotas."""
-        if entry := self.groups.entry_of(pod) or self._places.get(pod.key):
-            self._places.reposition(entry)
-
     def settle(self) -> None:
-        """Follow the changes of groups, their members and rooms. The core calls this after each event."""
+        """Follow the changes of groups, rooms and quotas. The core calls this after each event."""
+        self._follow_groups_and_rooms()
+        if self.over_quota.settle():
+            self._follow_groups_and_rooms()
+
+    def _follow_groups_and_rooms(self) -> None:
         rooms = self.rooms
         if rooms.opened:
             rooms.close()
         if self._cluster_groups.is_on:
-            self._follow_groups()
+            self._moves.follow_groups()
         while rooms.freed:
             self.move_all_to_active_or_backoff_queue(ASSIGNED_POD_DELETE, rooms.freed.pop(), None)
-
-    def _follow_groups(self) -> None:
-        while self._cluster_groups.moved:
-            if member := self.groups.members.get(self._cluster_groups.moved.pop().key):
-                self._moves.admit_again(member, GROUP_CHANGED)
-        self.groups.follow_changes()
-        for entry in self.groups.recounted:
-            self._moves.follow_admission(entry)
-        self.groups.recounted.clear()
 
     # -- the start of an attempt ----------------------------------------------------------------------------------
 
@@ -270,29 +262,23 @@ class SchedulingQueue:
     def activate(self, pods: Iterable[Pod]) -> None:
         """Make pods or their groups active, even during a backoff. An entry in flight is retried if it fails."""
         for pod in pods:
-            key = pod.key
-            if group := self.groups.entry_of(pod):
-                group.tried = None
-                key = group.key
-            place = self._places.place_of(key)
-            entry = self._places.remove(key) if place == BACKOFF else self._places.unschedulable.get(key)
-            is_active = entry and self._moves.to_active(entry, FORCE_ACTIVATE.label, from_backoff=place == BACKOFF)
-            if not is_active and pod.uid in self.in_flight:
-                self.in_flight.record(FORCE_ACTIVATE, None, pod)
+            self._waking.activate(pod)
 
     def hold(self, entry: QueueEntry, until_s: float) -> None:
         """Give an entry no attempt before this time. Events still wake it; it then waits in the backoff part."""
         self._places.hold(entry, until_s)
 
-    def wake_for_room(self, entry: QueueEntry) -> None:
-        """Let an entry that has just failed be tried again when room is to be held for it, or its hold is reviewed."""
-        time_s = entry.room_wait.wake_at_s if entry.room_wait else 0.0
+    def wake_at(self, entry: QueueEntry, time_s: float) -> None:
+        """Let an unschedulable entry be tried again at this time, unless it is woken before."""
         if self._clock() < time_s < self._places.timer_s(entry.key) and self._places.unschedulable.get(entry.key):
             self._places.set_timer(entry, time_s)
 
-    def review_holds(self) -> None:
+    def each_second(self) -> None:
+        """End the backoffs that are over, review held room, and wake the pods that may reclaim by now."""
+        self.flush_backoff_completed()
         if self.held_room:
             self.held_room.review(self._waits_for_nodes)
+        self.over_quota.wake_due_pods()
 
     def _waits_for_nodes(self, entry: QueueEntry) -> bool:
         return entry.uid in self.in_flight or (self._places.get(entry.key) is entry and not entry.gated)
@@ -330,6 +316,7 @@ class SchedulingQueue:
         """Use other profiles. Entries keep their attempts and backoff; pass each pod to `reconsider` afterwards."""
         self._use(profiles, settings)
         self._places.reconfigure(settings, sort_key_of(profiles))
+        self.over_quota.reset()
         self.is_reconsidering = True
         self._popped_before_swap = set(self.in_flight)
         self.in_flight.record(_RECONFIGURED, None, None)  # a removed plugin may still reject a pod, and has no hints
@@ -381,7 +368,7 @@ class SchedulingQueue:
 
     def get(self, key: PodKey) -> QueueEntry | None:
         """Return the entry of a queued pod, also if the pod waits with its group. A pod in flight is not queued."""
-        return self._places.get(key) or self.groups.members.get(key)
+        return self._moves.entry_of(key)
 
     def entries(self) -> Iterator[QueueEntry]:
         """Return the entries of all queued pods."""
@@ -393,20 +380,22 @@ class SchedulingQueue:
 
     def group_place(self, entry: GroupEntry) -> tuple[str, float]:
         """Return the state of a group as metrics name it, and the latest time of its next attempt."""
-        place = "pending" if entry.is_in_flight else self._places.place_of(entry.key) or GATED
-        due_s = self._places.timer_s(entry.key)
-        if place == BACKOFF and due_s == math.inf:
-            due_s = entry.backoff_expiration_s + 1  # the next flush
-        return place, due_s
+        return self._places.group_place(entry)
 
     def turns(self) -> list[Turn]:
         """Return the queues of teams in the order in which they would get free room. Empty without quotas."""
         return self._places.turns()
 
-    def place_in_line(self, pod: Pod) -> Place | None:
-        """Return the place of a pod or its group in the `turns`. None if it is gated, in flight or not admitted."""
-        group = self.groups.entry_of(pod)
-        return Place.among(self.turns(), pod.key if group is None else group.key)
+    def new_order(self) -> Order:
+        """Return an empty order of the kind in force, for attempts that wait. It is outdated if `order_key` changes."""
+        return self._places.new_order()
+
+    @property
+    def order_key(self) -> Hashable:
+        return self._places.order_key
+
+    def standing(self, entry: QueueEntry) -> Standing:
+        return self._places.order.standing(entry)
 
     def _pods_to_place(self, entry: QueueEntry) -> Sequence[PodInfo]:
         """Return a pod, or the members that a group needs for its minimum. A tree of groups counts with all."""

@@ -10,9 +10,7 @@ from typing import Final, cast
 
 from berth.api.json_objects import rfc3339
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
-from berth.core.cluster.groups import Group
-from berth.core.cluster.pods import PodInfo
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.cluster.quotas.held_quota import name_for, pod_name_for
 from berth.core.queueing.held_room import Hold
 from berth.core.queueing.kept_room import Vacancy
 from berth.core.queueing.rooms import Room
@@ -35,14 +33,7 @@ def _hold_text(room: Hold, namespace: str) -> str:
 
 def kept_out_remark(hold: Hold, namespace: str) -> str:
     """Explain a hold to another pod in few words. They do not change while the hold lasts."""
-    return f"room is held for the waiting {holder_name(hold, namespace)}"
-
-
-def holder_name(hold: Hold, namespace: str) -> str:
-    entry = hold.entry
-    if isinstance(entry, GroupEntry):
-        return _group_name(entry.root, namespace)
-    return f"pod {_pod_name(entry.info, namespace)}"
+    return f"room is held for the waiting {name_for(hold.holder, namespace)}"
 
 
 def held_for_it_text(hold: Hold) -> str:
@@ -52,9 +43,11 @@ def held_for_it_text(hold: Hold) -> str:
 
 
 def given_up_text(hold: Hold) -> str:
+    if not hold.awaited:
+        return "quota is held for it no more, because it has found no nodes"
     namespace = (hold.members or hold.entry.members)[0].pod.metadata.namespace
     nodes = _some(each.pod.spec.node_name for each in hold.awaited)
-    pods = _some(_pod_name(each, namespace) for each in hold.awaited)
+    pods = _some(pod_name_for(each, namespace) for each in hold.awaited)
     return f"room is held for it no more, because {len(hold.awaited)} pod(s) on {nodes} did not end: {pods}"
 
 
@@ -63,19 +56,9 @@ def _vacancy_text(room: Vacancy, namespace: str) -> str:
     if room.next_end_s < room.until_s and next(room.group.waiting(), None) is None:
         end = f"until {_time(room.next_end_s)}, or until {_time(room.until_s)} if a replacement is created"
     return (
-        f"room is kept for {len(room.stand_ins)} lost member(s) of the {_group_name(room.group, namespace)} {end}. "
+        f"room is kept for {len(room.stand_ins)} lost member(s) of the {name_for(room.group, namespace)} {end}. "
         f'To free it, lower the minimum of that PodGroup, or give it the annotation {ELASTIC_ANNOTATION}: "false"'
     )
-
-
-def _group_name(group: Group, namespace: str) -> str:
-    if group.namespace != namespace and group.object is not None:
-        return f"PodGroup {group.object.metadata.uid} of another namespace"
-    return f"PodGroup {group.namespace}/{group.name}"
-
-
-def _pod_name(pod: PodInfo, namespace: str) -> str:
-    return pod.key if pod.pod.metadata.namespace == namespace else f"{pod.uid} of another namespace"
 
 
 def _some(names: Iterable[str]) -> str:

@@ -12,10 +12,8 @@ from berth.api.pod import Pod
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemptions import Preemptions
+from berth.core.cluster.quotas.held_quota import Precedence
 from berth.core.cluster.stand_ins import lends_to
-
-Precedence = tuple[float, ...]
-"""Decides between two that want the same room. The lesser one goes first."""
 
 
 class Room(msgspec.Struct, eq=False, kw_only=True):

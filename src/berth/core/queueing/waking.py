@@ -10,17 +10,16 @@ from typing import Any
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
-from berth.core.framework.events import UNSCHEDULABLE_TIMEOUT, ClusterEvent, Resource
+from berth.core.framework.events import FORCE_ACTIVATE, UNSCHEDULABLE_TIMEOUT, ClusterEvent, Resource
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.moves import Moves
-from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE
+from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE, Places
 from berth.core.queueing.queue_observer import QueueObserver
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import EventHints, QueueingHints, Strategy
-from berth.core.queueing.unschedulable import UnschedulableEntries
 
 _LOG = logging.getLogger(__name__)
 
@@ -30,13 +29,14 @@ class Waking:
 
     def __init__(
         self,
-        unschedulable: UnschedulableEntries,
+        places: Places,
         moves: Moves,
         admission: GroupAdmission,
         in_flight: InFlight,
         behaviours: Behaviours,
     ) -> None:
-        self._unschedulable = unschedulable
+        self._places = places
+        self._unschedulable = places.unschedulable
         self._moves = moves
         self._admission = admission
         self._in_flight = in_flight
@@ -59,6 +59,21 @@ class Waking:
         if pre_check is not None:
             candidates = [entry for entry in candidates if any(map(pre_check, entry.members))]
         self._wake(candidates, event, old, new)
+
+    def activate(self, pod: Pod) -> None:
+        """Make a pod or its group active, even during a backoff. An entry in flight is retried if it fails."""
+        key = pod.key
+        if group := self._admission.entry_of(pod):
+            group.tried = None
+            key = group.key
+        place = self._places.place_of(key)
+        entry = self._places.remove(key) if place == BACKOFF else self._unschedulable.get(key)
+        is_active = entry and self._moves.to_active(entry, FORCE_ACTIVATE.label, from_backoff=place == BACKOFF)
+        if not is_active and pod.uid in self._in_flight:
+            self._in_flight.record(FORCE_ACTIVATE, None, pod)
+
+    def is_in_flight(self, pod: PodInfo) -> bool:
+        return pod.uid in self._in_flight
 
     def wake_leftovers(self, now_s: float) -> None:
         """Wake the entries that have waited too long for an event."""

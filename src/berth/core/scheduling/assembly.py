@@ -21,7 +21,6 @@ from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.plugin_writes import CoreUserCalls, PluginWrites
 from berth.core.scheduling.profiles import Profiles
-from berth.core.scheduling.quotas.limits import Limits
 from berth.core.scheduling.tasks import Tasks
 
 
@@ -55,7 +54,6 @@ class Parts(msgspec.Struct, frozen=True):
     features: Features
     settings: SchedulerSettings
     observer: Observer
-    limits: Limits
 
 
 def assemble(
@@ -91,14 +89,11 @@ def assemble(
         clock=tasks.clock,
         settings=queue_settings(config, features, settings),
         behaviours=features.behaviours,
-        nominations=cluster.nominations,
-        preemptions=cluster.preemptions,
-        groups=cluster.groups,
-        quotas=cluster.quotas,
+        cluster=cluster,
         observer=observer,
+        quota_checks=handle.quota_checks,
     )
-    limits = Limits(cluster, queue, tasks, handle.quota_checks, profiles)
-    return Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer, limits)
+    return Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer)
 
 
 def switch_groups(parts: Parts) -> None:
@@ -121,7 +116,6 @@ def _switch_groups(cluster: Cluster, profiles: Profiles, features: Features) -> 
 def switch_quotas(parts: Parts) -> None:
     """Switch quotas on or off, as the profiles in force ask."""
     _switch_quotas(parts.cluster, parts.profiles)
-    parts.limits.reset()
 
 
 def _switch_quotas(cluster: Cluster, profiles: Profiles) -> None:

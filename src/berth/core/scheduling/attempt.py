@@ -1,5 +1,7 @@
 """`Attempt`: one try to schedule a pod or a group, from leaving the queue to the decision."""
 
+from collections.abc import Hashable
+
 import msgspec
 
 from berth.core.config.types import Extender
@@ -16,6 +18,7 @@ class Attempt(msgspec.Struct, eq=False):
         start_s: the stopwatch when the entry left the queue.
         run_start_s: the stopwatch at the start of the present run.
         has_turn: True if the present run uses a turn of its namespace; see `WaitingAttempts`.
+        line: the key of the line in which it has waited last.
         consultation: the questions to extenders so far, and their answers.
         consulted_with: the profile and the extenders for which these answers hold.
     """
@@ -26,6 +29,7 @@ class Attempt(msgspec.Struct, eq=False):
     progress: Progress
     has_waited: bool = False
     has_turn: bool = False
+    line: Hashable = None
     consultation: Consultation | None = None
     consulted_with: tuple[NodeFinder, tuple[Extender, ...]] | None = None
 

@@ -12,6 +12,7 @@ from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster import kinds
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import Difference
 from berth.core.scheduling.event_handlers import EventHandlers
@@ -126,8 +127,7 @@ class SelfAudit:
             yield from ((POD_GONE, placed.info.pod) for placed in cluster.placed_pods())
             yield from ((POD_NOT_WAITING, entry.pod) for entry in list(self._queue.entries()))
             yield from ((POD_NOT_WAITING, pod) for pod in list(cluster.unscheduled.values()))
-            # A pod without a scheduler name stands in for the lost member of a group.
-            yield from ((NOMINATION, info.pod) for info in cluster.nominations.pods() if info.pod.spec.scheduler_name)
+            yield from ((NOMINATION, it.pod) for it in cluster.nominations.pods() if not isinstance(it.pod, StandIn))
         else:
             yield from ((OBJECT_GONE, known) for known in list(cluster.objects.list(kind)))
 

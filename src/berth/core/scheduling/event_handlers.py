@@ -137,7 +137,6 @@ class EventHandlers:
         if pending is not None:
             self._cluster.remove_pending(pending)
             self._queue.delete(pending)
-            self._parts.limits.forget(pending.uid)
         try:
             self._cluster.add_pod(new)
         except QuantityError as fault:
@@ -198,7 +197,6 @@ class EventHandlers:
         self._cluster.remove_pending(pod)
         self._others.pod_deleted(pod)
         self._queue.delete(pod)
-        self._parts.limits.forget(pod.uid)
         if self._cluster.is_assumed(pod.uid):
             self._assumed_pod_deleted(pod.uid)
         elif nominated:

@@ -14,7 +14,6 @@ Source: k8s pkg/scheduler/framework/preemption/executor.go.
 """
 
 import logging
-from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
@@ -32,10 +31,10 @@ from berth.core.framework.preemption.victim_units import whole_units
 from berth.core.framework.status import unschedulable
 from berth.core.log_lines import preemption
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.reports import ReportKind
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_events import WriteResult
-from berth.core.scheduling.due_pods import DuePods
 from berth.core.scheduling.failures import Failure, failed_scheduling, requeue
 from berth.core.scheduling.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.resizes import waiting_version
@@ -67,7 +66,6 @@ class Evictions:
 
     Attributes:
         running: their number.
-        given_up: reports of given-up nominations. They wait for a `ScheduleOne`, because a standby must not write.
     """
 
     def __init__(self, parts: Parts, bindings: Bindings) -> None:
@@ -83,9 +81,7 @@ class Evictions:
         self._keeps_nominations = self._is_async and parts.features.behaviours.terminating_victims_keep_nominations
         self._backoffs_s: dict[PodUid, float] = {}
         self._terminating: dict[PodUid, _Terminating] = {}
-        self._due_pods = DuePods(parts)
         self.running = 0
-        self.given_up: deque[tuple[RecordEvent, Write]] = deque()
 
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
         """If there are victims to evict, take over the failed attempt and return True."""
@@ -316,7 +312,6 @@ class Evictions:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
                 self.give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
         self._queue.activate(cluster.preemption_backoff.ended(now_s))
-        self._due_pods.wake(now_s)
 
     def _ours_on(self, node_name: str) -> list[PodInfo]:
         profiles = self._parts.profiles.by_name
@@ -326,8 +321,7 @@ class Evictions:
         self._terminating.pop(info.uid, None)
         pod = self._cluster.pending(info.pod) or info.pod
         note = f"Nomination for node {node_name} given up: {reason}"
-        event = RecordEvent(pod, "Warning", "NominationGivenUp", "Preempting", note, pod.spec.scheduler_name)
-        self.given_up.append((event, Write(0, _clear_nomination(pod))))
+        self._queue.reports.add(ReportKind.NOMINATION_GIVEN_UP, pod.uid, (pod, note))
         self._retry_elsewhere(info)
 
     def _retry_elsewhere(self, info: PodInfo) -> None:

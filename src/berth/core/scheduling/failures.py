@@ -7,6 +7,7 @@ Source: k8s pkg/scheduler/schedule_one.go, ``handleSchedulingFailure``.
 
 import logging
 from collections.abc import Set as AbstractSet
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -21,11 +22,12 @@ from berth.core.queueing.queue import QueueError
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.diagnosis import FitError, fit_error_of_one_node
 from berth.core.scheduling.instructions import PatchPodStatus, RecordEvent, Write
-from berth.core.scheduling.quotas.limits import WAITING_FOR_QUOTA
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.wakeups import full_nodes
 
 _LOG = logging.getLogger(__name__)
+
+WAITING_FOR_QUOTA: Final = "WaitingForQuota"
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -50,6 +52,10 @@ class Failure(msgspec.Struct, frozen=True):
     skipped_filters: AbstractSet[str] = frozenset()
 
     @property
+    def is_preempting(self) -> bool:
+        return bool(self.nominated_node_name or self.eviction or self.awaited)
+
+    @property
     def result(self) -> str:
         """The label in metrics."""
         return "unschedulable" if self.status.rejected else "error"
@@ -62,7 +68,7 @@ class Failure(msgspec.Struct, frozen=True):
         return WAITING_FOR_QUOTA if self.waits_for_quota else "Unschedulable"
 
     def for_quota(self, remark: str | None) -> "Failure":
-        """Apply an answer of `Limits.unmarked`. None leaves the failure as it is."""
+        """Apply an answer of `OverQuota.unmarked`. None leaves the failure as it is."""
         if remark is None:
             return self
         status = replace(self.status, reasons=(f"{self.status.message} {remark}".rstrip(),))
@@ -98,7 +104,7 @@ def handle_failure(parts: Parts, entry: QueueEntry, failure: Failure) -> None:
     if requeue(parts, entry, failure):
         parts.cluster.nominations.add(entry.info, failure.nominated_node_name)
         if failure.status.rejected and not pod.spec.node_name:
-            failure = failure.for_quota(parts.limits.unmarked((entry.info,)).get(entry.uid))
+            failure = failure.for_quota(parts.queue.over_quota.unmarked((entry.info,)).get(entry.uid))
         if failure.fit_error and not pod.spec.node_name:
             parts.queue.groups.kept_out.note(entry)
     elif pod.spec.node_name:  # its resize has ended

@@ -3,7 +3,7 @@
 1. Take an attempt whose wait is over, or else the head of the queue.
 2. Check what holds for the entry as a whole, whatever the nodes: that it is still wanted, and that it may run now.
 3. Run its scheduling cycle. A cycle that cannot decide yet raises `MustWait`, and the attempt goes back to step 1.
-4. Bind the placed pods, or fail: evict victims, or return the entry to the queue and perhaps hold room for it.
+4. Bind the placed pods, or fail: evict victims, or return the entry to the queue.
 
 A bound pod whose resize is deferred takes the same steps; see `resizes`.
 
@@ -21,6 +21,7 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NotItsTurn
+from berth.core.scheduling.attempt_listener import AttemptListener
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingResize
 from berth.core.scheduling.evictions import Evictions
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
@@ -29,10 +30,8 @@ from berth.core.scheduling.groups.commit import GroupCommits
 from berth.core.scheduling.groups.group_cycle import GroupCycles
 from berth.core.scheduling.groups.group_evictions import GroupEvictions
 from berth.core.scheduling.history.recorder import Recorder
-from berth.core.scheduling.ignored_groups import warn_of_ignored_groups
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
 from berth.core.scheduling.resizes import waiting_version
-from berth.core.scheduling.room_holding import RoomHolding
 from berth.core.scheduling.time_budgets import TimeBudgets
 from berth.core.scheduling.waiting_attempts import WaitingAttempts
 
@@ -46,21 +45,23 @@ class Attempts:
         recorder: gets the inputs and the outcome of each cycle while a recording runs.
     """
 
-    def __init__(self, parts: Parts, bindings: Bindings, evictions: Evictions) -> None:
+    def __init__(
+        self, parts: Parts, bindings: Bindings, evictions: Evictions, budgets: TimeBudgets, listener: AttemptListener
+    ) -> None:
         self._parts = parts
         self._cluster = parts.cluster
         self._queue = parts.queue
         self._observer = parts.observer
         self._bindings = bindings
         self._evictions = evictions
-        self._budgets = TimeBudgets(parts.tasks.clock)
+        self._budgets = budgets
+        self._listener = listener
         self.extenders = Extenders(parts)
         self._waiting = WaitingAttempts(parts, self.extenders, self._budgets)
         self._group_evictions = GroupEvictions(parts, evictions)
         self.group_rounds = self._group_evictions.rounds
         self.group_commits = GroupCommits(parts, bindings)
         self._group_cycles = GroupCycles(parts, self.extenders, self.group_rounds)
-        self._holding = RoomHolding(parts)
         self.recorder: Recorder | None = None
 
     def has_work(self) -> bool:
@@ -72,6 +73,7 @@ class Attempts:
         if attempt is None:
             return
         try:
+            self._listener.begins(attempt)
             if not self._is_wanted(attempt):
                 return
             if self._must_take_turns(attempt):
@@ -105,8 +107,6 @@ class Attempts:
     def _is_wanted(self, attempt: Attempt) -> bool:
         """Return True if the pod or group still needs a cycle. Otherwise, end the attempt."""
         entry = attempt.entry
-        if not attempt.has_waited:
-            warn_of_ignored_groups(self._parts, entry)
         if entry.is_group:
             return not attempt.has_waited or self._queue.refresh_group(cast("GroupEntry", entry))
         if (attempt.has_waited and not self._refresh(entry)) or self._must_skip(entry):
@@ -149,12 +149,9 @@ class Attempts:
 
     def _schedule_pod(self, attempt: Attempt) -> None:
         entry = attempt.entry
-        if entry.room_wait is not None:
-            self._queue.held_room.open_for(entry)
         outcome = self._pod_cycle(attempt)
         if isinstance(outcome, AssumedPod):
-            if entry.room_wait is not None:
-                self._queue.held_room.release(entry.key)
+            self._listener.placed(entry)
             self._observer.algorithm_finished(self._observer.stopwatch() - attempt.start_s)
             self._bindings.start(entry, outcome, attempt.start_s)
         elif isinstance(outcome, FittingResize):
@@ -162,8 +159,8 @@ class Attempts:
             self._bindings.start_resize(entry, outcome)
         else:
             _log_failure(entry, outcome)
-            self._fail_pod(attempt, self._holding.pod_failed(entry, outcome))
-            self._queue.wake_for_room(entry)
+            self._fail_pod(attempt, self._listener.pod_failed(entry, outcome))
+            self._listener.returned(entry)
 
     def _pod_cycle(self, attempt: Attempt) -> CycleOutcome:
         entry = attempt.entry
@@ -196,16 +193,12 @@ class Attempts:
     def _fail_pod(self, attempt: Attempt, failure: Failure) -> None:
         """Evict the victims that preemption has chosen, or else return the pod to the queue."""
         entry = attempt.entry
-        if self._parts.limits.has_refused(entry.uid):
-            failure = failure.for_quota("")
-        is_evicting = self._evictions.start(entry, failure)
-        if not is_evicting:
+        self._waiting.note_rejection(attempt)
+        if not self._evictions.start(entry, failure):
             handle_failure(self._parts, entry, failure)
         if entry.pod.spec.node_name:  # a resize does not count as an attempt to find a node
             self._observer.resize_checked(self._observer.stopwatch() - attempt.start_s)
             return
-        if not (is_evicting or failure.nominated_node_name):
-            self._bindings.others.attempt_failed(entry)
         duration_s = self._observer.stopwatch() - attempt.start_s
         self._observer.algorithm_finished(duration_s)
         self._observer.attempt_finished(failure.result, entry.profile, duration_s)
@@ -217,15 +210,17 @@ class Attempts:
         decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
         if preemption is not None:
             self._group_evictions.start(entry, preemption)
-        decision = self._holding.group_decided(entry, decision)
+        if decision.status.ok:
+            self._listener.placed(entry)
+        else:
+            self._waiting.note_rejection(attempt)
+            decision = self._listener.group_failed(entry, decision)
         has_new_victims = preemption is not None and preemption.victims and not preemption.is_ongoing
         if not (decision.status.ok or has_new_victims):
             search_s = self._observer.stopwatch() - attempt.run_start_s
             self._queue.hold(entry, self._budgets.charge_failure(attempt.namespace, search_s))
-        if not decision.status.ok and decision.nominations is None:
-            self._bindings.others.attempt_failed(entry)
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
-        self._queue.wake_for_room(entry)
+        self._listener.returned(entry)
 
     # -- after an unexpected exception ----------------------------------------------------------------------------
 

@@ -22,6 +22,7 @@ from berth.core.framework.profile import PluginRegistry, Profile
 from berth.core.framework.user_calls import PermitDecided, PluginChanged
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts, SchedulerSettings, assemble, request_rules
+from berth.core.scheduling.attempt_listener import AttemptListener
 from berth.core.scheduling.audit import SelfAudit, Store
 from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings
@@ -45,12 +46,18 @@ from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.history.repeater import NotRepeatableError, Repeater, Repetition
 from berth.core.scheduling.history.restorer import Restorer
 from berth.core.scheduling.history.state import state_lines
+from berth.core.scheduling.holding.life_cycle import LifeCycle
+from berth.core.scheduling.holding.on_nodes import RoomHolding
+from berth.core.scheduling.holding.on_quota import QuotaHolding
 from berth.core.scheduling.instructions import Instruction
 from berth.core.scheduling.journal import Journal
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.questions import Questions
 from berth.core.scheduling.reconfiguration import Reconfiguration
+from berth.core.scheduling.reports.quota_status import QuotaStatus
+from berth.core.scheduling.reports.reporter import Reporter
 from berth.core.scheduling.schedule_one import Attempts
+from berth.core.scheduling.time_budgets import TimeBudgets
 from berth.core.scheduling.user_plugins import UserPlugins
 from berth.core.scheduling.wakeups import wake_for_released
 
@@ -120,8 +127,15 @@ class Scheduler:
         self._others = OtherSchedulers(parts)
         self._bindings = Bindings(parts, self._others)
         self._evictions = Evictions(parts, self._bindings)
-        self._attempts = Attempts(parts, self._bindings, self._evictions)
+        budgets = TimeBudgets(parts.tasks.clock)
+        holds = LifeCycle(parts, budgets)
+        self._quota_holding = QuotaHolding(parts, holds)
+        listener = AttemptListener(parts, RoomHolding(parts, holds), self._others)
+        self._attempts = Attempts(parts, self._bindings, self._evictions, budgets, listener)
         self._commits = self._attempts.group_commits
+        self._quota_status = QuotaStatus(parts)
+        self._reporter = Reporter(parts, self._commits.reports, self._quota_status)
+        self._unsent_reports = parts.queue.reports.unsent
         self._handlers = EventHandlers(parts, self._bindings, self._evictions)
         self._audit = SelfAudit(parts, self._handlers)
         self._reconfiguration = Reconfiguration(parts, self._bindings)
@@ -142,8 +156,10 @@ class Scheduler:
         match event:
             case ObjectUpdated():
                 self._handlers.updated(event.kind, event.object)
+            case ScheduleOne() if self._unsent_reports:
+                self._reporter.send_next()
             case ScheduleOne():
-                self._lead()
+                self._attempts.schedule_one()
             case Answered():
                 self._tasks.answered(event)
             case ObjectDeleted():
@@ -157,20 +173,9 @@ class Scheduler:
             self._user_plugins.take_notices()
         wake_for_released(self._parts)
         self._parts.queue.settle()
-        self._parts.limits.settle()
+        if self._parts.cluster.quotas.is_on:
+            self._quota_status.follow_use()
         return self._tasks.take_instructions()
-
-    def _lead(self) -> None:
-        """Send one waiting report, or else run one attempt. A standby gets no `ScheduleOne`, so it writes nothing."""
-        if self._evictions.given_up:
-            for instruction in self._evictions.given_up.popleft():
-                self._tasks.emit(instruction)
-        elif self._parts.cluster.groups.is_on and self._commits.reports.has_work():
-            self._commits.reports.report_next()
-        elif self._parts.limits.has_work():
-            self._parts.limits.report_next()
-        else:
-            self._attempts.schedule_one()
 
     def _handle_rare(self, event: RareEvent) -> None:
         match event:
@@ -193,9 +198,7 @@ class Scheduler:
         """True if a `ScheduleOne` is due. False while many bindings wait, so that a slow server cannot fill memory."""
         if len(self._tasks.binding_writes) >= MAX_BINDINGS:
             return False
-        if self._attempts.has_work() or self._evictions.given_up:
-            return True
-        return self._commits.reports.has_work() or self._parts.limits.has_work()
+        return bool(self._unsent_reports) or self._attempts.has_work()
 
     @property
     def now_s(self) -> float:
@@ -353,8 +356,8 @@ class Scheduler:
         _guarded(self._parts.queue.fire_timers)
         if now_s >= self._flush_at_s:
             self._flush_at_s = (now_s // _FLUSH_S + 1) * _FLUSH_S
-            _guarded(self._parts.queue.flush_backoff_completed)
-            _guarded(self._parts.queue.review_holds)
+            _guarded(self._parts.queue.each_second)
+            _guarded(self._quota_holding.review)
             _guarded(self._evictions.check_deadlines)
             _guarded(self._user_plugins.each_second)
             _guarded(self._reconfiguration.retire_plugins)

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from typing import Final
 
 QUICK_S: Final = 0.02  # a shorter search for a group is not long work: it delays others no more than a few plain pods
-WORK_SHARE: Final = 1 / 2  # of the time, for long work while other pods wait
+SLICE_S: Final = 0.001  # of long work that can pause; about the time of a few plain pods
+_WORK_SHARE: Final = 1 / 2  # of the time, for long work while other pods wait
 FAILURE_SHARE: Final = 1 / 10  # of the time, for failed searches; in a busy cluster, each event may cause another one
 _CREDIT_S: Final = 1.0  # a short burst of long work keeps the order of the queue
 _MOST_DEBT_FOR_WORK_S: Final = 2 * _CREDIT_S  # hours of work on an idle scheduler must not count against a namespace
@@ -31,16 +32,21 @@ class TimeBudgets:
     def is_used_up(self, namespace: str) -> bool:
         return self.debt_s(namespace) > _CREDIT_S
 
-    def charge(self, namespace: str, spent_s: float) -> None:
-        """Add the debt for long work that took *spent_s*."""
-        self._add(namespace, spent_s / WORK_SHARE, _MOST_DEBT_FOR_WORK_S)
+    def in_credit_at_s(self, namespace: str) -> float:
+        """Return the time from which a namespace may do long work again. It may be in the past."""
+        return self._paid_at_s.get(namespace, 0.0) - _CREDIT_S
+
+    def charge(self, namespace: str, spent_s: float) -> float:
+        """Add the debt for long work that took *spent_s*. Returns the time for other pods before the next slice."""
+        self._add(namespace, spent_s / _WORK_SHARE, _MOST_DEBT_FOR_WORK_S)
+        return max(spent_s / _WORK_SHARE - spent_s, SLICE_S)
 
     def charge_failure(self, namespace: str, spent_s: float) -> float:
         """Charge a failed search, and return the time until which it must not be repeated."""
         if spent_s <= QUICK_S:
             return self._clock()
         self._add(namespace, spent_s / FAILURE_SHARE, _MOST_DEBT_S)
-        return self._paid_at_s[namespace] - _CREDIT_S
+        return self.in_credit_at_s(namespace)
 
     def _add(self, namespace: str, cost_s: float, most_s: float) -> None:
         now_s = self._clock()

@@ -1,35 +1,35 @@
 """`WaitingAttempts`: the attempts whose cycles have raised `MustWait`. Their pods stay in flight, and hold no room.
 
-An attempt waits for a call, or in a line that has the order of the queue:
+An attempt waits for a call, or in a line that has the `Order` of the scheduling queue:
 
     `Unanswered`   for the answer of an extender; if the extender is busy, in its line
     `Unfinished`   in the line of a plugin's long work, which is done in turns
     `NotItsTurn`   in the line of its namespace, for a turn
 
 After each turn, the queue gets as much time as the turn took. So turns take at most half of the time while other pods
-wait, and all of it otherwise. The next turn goes to the namespace with the least debt in the `TimeBudgets`.
+wait, and all of it otherwise. Of the namespaces that have time left in the `TimeBudgets`, that of the team with the
+best standing goes next, and then the one with the least debt.
 """
 
 import logging
 from collections import deque
 from collections.abc import Awaitable, Hashable, Iterable, Iterator
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple, cast
 
-from berth.api.meta import PodUid
+from berth.api.meta import PodKey
 from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress, Unfinished
-from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.order import sort_key_of
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.order import Order, Standing
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NotItsTurn
 from berth.core.scheduling.extenders.consultation import Unanswered
 from berth.core.scheduling.extenders.extenders import Extenders
 from berth.core.scheduling.resizes import waiting_version
-from berth.core.scheduling.time_budgets import QUICK_S, WORK_SHARE, TimeBudgets
+from berth.core.scheduling.time_budgets import QUICK_S, SLICE_S, TimeBudgets
 
 _LOG = logging.getLogger(__name__)
 
-_TURN_S: Final = 0.001  # of a plugin's steps; about the time of a few plain pods
 _WORKING_LINES: Final = 4  # per namespace; work takes memory once it has begun
 _MIN_SWEEP: Final = 16  # fewer deleted pods are not worth a look at all lines
 
@@ -39,6 +39,17 @@ class _Waiter(NamedTuple):
 
     attempt: Attempt
     steps: Iterator[None]
+
+
+class _Line:
+    """The attempts that wait for the same thing, by the keys of their entries, and their order."""
+
+    def __init__(self, order: Order) -> None:
+        self.order = order
+        self.waiters: dict[PodKey, _Waiter] = {}
+
+    def first(self) -> _Waiter:
+        return self.waiters[cast("QueueEntry", self.order.peek()).key]
 
 
 class WaitingAttempts:
@@ -55,12 +66,12 @@ class WaitingAttempts:
         self._observer = parts.observer
         self._extenders = extenders
         self._budgets = budgets
-        self.lines: dict[Hashable, KeyedHeap[PodUid, _Waiter]] = {}
+        self.lines: dict[Hashable, _Line] = {}
         self.answered = deque[Attempt]()
         self._busy_extenders: dict[Extender, None] = {}  # the keys of the lines that wait for an extender
         self._turns: dict[str, deque[Hashable]] = {}  # the keys of the other lines, by namespace
         self._next_turn_s = 0.0
-        self._sort_key = sort_key_of(parts.profiles.by_name)
+        self._order_key = parts.queue.order_key
         self._adds_until_sweep = _MIN_SWEEP
 
     def add(self, attempt: Attempt, wait: MustWait) -> None:
@@ -111,6 +122,11 @@ class WaitingAttempts:
             attempt.run_start_s = self._observer.stopwatch()
         return attempt
 
+    def note_rejection(self, attempt: Attempt) -> None:
+        """Tell the order of the line in which an attempt has waited that it has found no room."""
+        if attempt.line is not None and (line := self.lines.get(attempt.line)):
+            line.order.note_rejection(attempt.entry)
+
     def charge(self, attempt: Attempt) -> None:
         """Charge the namespace for the run of a cycle that has just ended, if it was long work."""
         spent_s = self._observer.stopwatch() - attempt.run_start_s
@@ -149,11 +165,11 @@ class WaitingAttempts:
     def _take_turn(self) -> Attempt | None:
         """Work for the first attempt of one line, and return that attempt if its work is done."""
         start_s = self._observer.stopwatch()
-        namespace = min(self._turns, key=self._budgets.debt_s)
+        namespace = min(self._turns, key=self._claim_to_time)
         keys = self._turns.pop(namespace)
         key = keys.popleft()
-        first = self.lines[key].peek()
-        is_done = first is None or self._is_gone(first.attempt) or self._work(first)
+        first = self.lines[key].first()
+        is_done = self._is_gone(first.attempt) or self._work(first)
         attempt = self._pop(key) if is_done else None
         if key in self.lines:
             keys.insert(len(keys) if is_done else _WORKING_LINES - 1, key)
@@ -164,9 +180,15 @@ class WaitingAttempts:
             attempt.has_turn = True
         return attempt
 
+    def _claim_to_time(self, namespace: str) -> tuple[bool, Standing, float]:
+        debt_s = self._budgets.debt_s(namespace)
+        if self._budgets.is_used_up(namespace):
+            return True, (), debt_s
+        return False, self._queue.standing(self.lines[self._turns[namespace][0]].first().attempt.entry), debt_s
+
     def _work(self, waiter: _Waiter) -> bool:
         """Do steps for the time of a turn, and return True if none is left."""
-        end_s = self._observer.stopwatch() + _TURN_S
+        end_s = self._observer.stopwatch() + SLICE_S
         try:
             return all(self._observer.stopwatch() < end_s for _ in waiter.steps)
         except Exception:  # noqa: BLE001 - the pod must not stay in flight
@@ -174,38 +196,49 @@ class WaitingAttempts:
             return True
 
     def _end_turn(self, namespace: str, spent_s: float) -> None:
-        self._budgets.charge(namespace, spent_s)
-        self._next_turn_s = self._observer.stopwatch() + max(spent_s / WORK_SHARE - spent_s, _TURN_S)
+        self._next_turn_s = self._observer.stopwatch() + self._budgets.charge(namespace, spent_s)
 
     # -- lines ----------------------------------------------------------------------------------------------------
 
     def _line_up(self, key: Hashable, waiter: _Waiter) -> None:
         self._follow_order_of_queue()
-        self.lines.setdefault(key, KeyedHeap()).put(waiter.attempt.entry.uid, waiter, self._order(waiter))
+        entry = waiter.attempt.entry
+        if key not in self.lines:
+            self.lines[key] = _Line(self._queue.new_order())
+        line = self.lines[key]
+        if replaced := line.waiters.get(entry.key):  # its pod was deleted, and created again under the same name
+            self._drop(line, replaced.attempt)
+        line.waiters[entry.key] = waiter
+        line.order.add(entry)
+        waiter.attempt.line = key
         self._adds_until_sweep -= 1
         if not self._adds_until_sweep:
             self._sweep()
 
-    def _pop(self, key: Hashable) -> Attempt | None:
-        first = self.lines[key].pop()
-        if not self.lines[key]:
+    def _pop(self, key: Hashable) -> Attempt:
+        line = self.lines[key]
+        entry = cast("QueueEntry", line.order.pop())
+        attempt = line.waiters.pop(entry.key).attempt
+        if not line.waiters:
             del self.lines[key]
-        if first is None:
-            return None
-        self._queue.resume(first.attempt.entry.uid)
-        return first.attempt
+        self._queue.resume(entry.uid)
+        return attempt
 
-    def _order(self, waiter: _Waiter) -> Any:
-        entry = waiter.attempt.entry
-        return self._sort_key(entry.info, entry.timestamp_s)
+    def _drop(self, line: _Line, attempt: Attempt) -> None:
+        entry = attempt.entry
+        del line.waiters[entry.key]
+        line.order.remove(entry.key)
+        self._queue.resume(entry.uid)
+        self._queue.done(entry.uid)
 
     def _follow_order_of_queue(self) -> None:
-        """Sort the lines again if a reload has replaced the QueueSort plugin."""
-        sort_key = sort_key_of(self._parts.profiles.by_name)
-        if sort_key != self._sort_key:
-            self._sort_key = sort_key
+        """Sort the lines again if a reload has replaced the QueueSort plugin, or quotas have begun or ended."""
+        if self._order_key != self._queue.order_key:
+            self._order_key = self._queue.order_key
             for line in self.lines.values():
-                line.reorder(self._order)
+                line.order = self._queue.new_order()
+                for waiter in line.waiters.values():
+                    line.order.add(waiter.attempt.entry)
 
     def _is_gone(self, attempt: Attempt) -> bool:
         """Return True if the attempt's pod is deleted or bound. A group may have other members left."""
@@ -214,14 +247,12 @@ class WaitingAttempts:
     def _sweep(self) -> None:
         """Drop the attempts of deleted pods, because their turn may be far off."""
         for line in self.lines.values():
-            for attempt, _ in list(line):
+            for attempt, _ in list(line.waiters.values()):
                 if self._is_gone(attempt) and not attempt.entry.is_group:
-                    line.remove(attempt.entry.uid)
-                    self._queue.resume(attempt.entry.uid)
-                    self._queue.done(attempt.entry.uid)
-        for key in [key for key, line in self.lines.items() if not line]:
+                    self._drop(line, attempt)
+        for key in [key for key, line in self.lines.items() if not line.waiters]:
             del self.lines[key]
         self._busy_extenders = {key: None for key in self._busy_extenders if key in self.lines}
         left = {name: deque(key for key in keys if key in self.lines) for name, keys in self._turns.items()}
         self._turns = {name: keys for name, keys in left.items() if keys}
-        self._adds_until_sweep = max(_MIN_SWEEP, sum(map(len, self.lines.values())))
+        self._adds_until_sweep = max(_MIN_SWEEP, sum(len(line.waiters) for line in self.lines.values()))

@@ -147,8 +147,8 @@ def test_deleted_pods_leave_nothing_behind():
     start(simulation, *waiting)
     simulation.delete(*waiting)
     simulation.run()
-    limits = simulation.parts.limits
-    parts = (vars(each).values() for each in (limits, limits._held, limits._marks))
+    waiting = simulation.queue.over_quota
+    parts = (vars(each).values() for each in (waiting, waiting._refused, waiting._marks, simulation.queue.reports))
     assert [each for values in parts for each in values if isinstance(each, dict) and each] == []
 
 

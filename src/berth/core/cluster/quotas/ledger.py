@@ -14,6 +14,7 @@ from berth.core.cluster.quotas.demand import Loads, claim_keys
 from berth.core.cluster.quotas.routes import PodIndex, Routes
 from berth.core.cluster.quotas.tally import ClaimKey, Load, Stage, Tally
 from berth.core.cluster.quotas.tree import QueueTree, QuotaQueue
+from berth.core.cluster.stand_ins import StandIn
 
 
 class Charge(NamedTuple):
@@ -147,7 +148,7 @@ class Ledger:
             is_terminating = placed.info.pod.metadata.deletion_timestamp is not None
             return placed.info, Stage.TERMINATING if is_terminating else Stage.RUNNING
         info = self._pods.nominations.info_of(uid)
-        counts = info is not None and info.pod.spec.scheduler_name and info.pod.metadata.deletion_timestamp is None
+        counts = info is not None and not (isinstance(info.pod, StandIn) or info.pod.metadata.deletion_timestamp)
         return info if counts else None, Stage.PROMISED
 
     def _charge(self, info: PodInfo, queue: QuotaQueue | None, stage: Stage) -> Charge | None:

@@ -32,7 +32,7 @@ from berth.core.framework.interface import (
     PostFilterResult,
     Victims,
 )
-from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun, select_victims
+from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
     NEVER,
@@ -51,7 +51,11 @@ from berth.core.framework.preemption.pick_node import (
     sample_candidates,
 )
 from berth.core.framework.preemption.ranking import Ranking
-from berth.core.framework.preemption.victim_units import group_priorities, select_units, victim_units, whole_units
+from berth.core.framework.preemption.victim_units import (
+    dry_run_by_node,
+    group_priorities,
+    whole_units,
+)
 from berth.core.framework.status import (
     SUCCESS,
     Code,
@@ -152,12 +156,7 @@ class Evaluator:
 
     def dry_run(self, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
-        cluster = self._cluster
-        budgets = self._budgets
-        if any(group.placed for group in cluster.groups):
-            return select_units(victim_units(cluster, self._ranking, ranks), statuses, budgets, rows)
-        ranked = self._ranking.evictable(ranks, rows, cluster.preemptions.stuck)
-        return select_victims(ranked, statuses, budgets.covering(ranked.pods, ranked.ranks))
+        return dry_run_by_node(self._cluster, self._ranking, ranks, statuses, self._budgets, rows)
 
     def _dry_run_for(self, pod: PodInfo, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """Do the dry run. Devices are searched node by node, so a pod that needs some settles for fewer nodes."""

@@ -23,7 +23,7 @@ from berth.core.cluster.groups import Form, Group, Groups
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PlacedPods, Preemptor, VictimRanks
 from berth.core.framework.interface import NodeStatuses, WhatIfFilters
-from berth.core.framework.preemption.dry_run import Budgets, DryRun, remove_all
+from berth.core.framework.preemption.dry_run import Budgets, DryRun, remove_all, select_victims
 from berth.core.framework.preemption.ranking import NOT_STARTED, RankedPods, Ranking
 
 _NONE: Final = -1
@@ -245,6 +245,22 @@ class UnitDryRun(DryRun, frozen=True, eq=False):
         _, firsts, lost = np.unique(pairs, return_index=True, return_counts=True)
         spare = np.array([each.spare for each in memberships])[pods.by_family().classes[hit[firsts]]]
         return np.bincount(pods.nodes[hit[firsts][lost > spare]], minlength=len(self.ranked.rows))
+
+
+def dry_run_by_node(
+    cluster: Cluster,
+    ranking: Ranking,
+    ranks: VictimRanks,
+    statuses: NodeStatuses,
+    budgets: Budgets,
+    rows: Rows,
+    protected: Collection[PodUid] = (),
+) -> DryRun:
+    """Find the victims for one pod on each of *rows*. Without running groups, that needs no units, and is faster."""
+    if any(group.placed for group in cluster.groups):
+        return select_units(victim_units(cluster, ranking, ranks, protected=protected), statuses, budgets, rows)
+    ranked = ranking.evictable(ranks, rows, {*cluster.preemptions.stuck, *protected})
+    return select_victims(ranked, statuses, budgets.covering(ranked.pods, ranked.ranks))
 
 
 def select_units(units: VictimUnits, statuses: NodeStatuses, budgets: Budgets, rows: Rows) -> UnitDryRun:

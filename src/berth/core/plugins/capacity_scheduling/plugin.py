@@ -4,7 +4,7 @@ A pod is checked in PreEnqueue, and again in its cycle. A gang is checked as a w
 A single pod over the limit gets a cycle if its queue runs less important pods. Filter then tells preemption how many
 of them must go; it runs in no other case.
 
-The plugin registers no event for a fall in use: the core wakes the refused pods, and only as many as fit.
+The plugin registers no event for a fall in use: the scheduling queue wakes the refused pods, and only as many as fit.
 
 Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for the name and the extension points.
 """
@@ -67,6 +67,7 @@ class CapacityScheduling:
         self._cluster = handle.cluster
         self._quotas = handle.cluster.quotas
         self._checks = handle.quota_checks
+        self._clock = handle.clock or float
         self._own_pod = Resource(handle.behaviours.own_pod_event_resource)
         self._reclaim = DefaultPreemption(None, handle)
 
@@ -94,7 +95,7 @@ class CapacityScheduling:
         if is_in_gang:
             refusal = access_refusal(self._quotas, (pod,))
         else:
-            refusal = self._checks.behind_hold((pod,)) or self._refusal(pod)
+            refusal = self._cluster.held_quota.refusal((pod,), self._clock()) or self._refusal(pod)
         if refusal is None or to_preempt(self._cluster, refusal):
             return SUCCESS
         if not self._cluster.in_question:

@@ -16,6 +16,7 @@ from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.framework.handle import Handle
 from berth.core.plugins.dynamic_resources.allocator import INVALID_POOLS, NO_DEVICES, Allocator
 from berth.core.plugins.dynamic_resources.allocator_types import ClaimRequests
@@ -35,7 +36,7 @@ class _Movable(NamedTuple):
 
 def promises_devices(handle: Handle, nominated: Pod) -> bool:
     """Say whether the nomination of a pod keeps devices for it."""
-    return not nominated.spec.scheduler_name or handle.cluster.quotas.queue_of(nominated) is not None
+    return isinstance(nominated, StandIn) or handle.cluster.quotas.queue_of(nominated) is not None
 
 
 class MovedDevices:

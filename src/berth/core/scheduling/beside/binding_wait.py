@@ -158,7 +158,7 @@ class BindingWait:
         nominated = [
             each.on(name)
             for each in cluster.nominations.pods_on(name)
-            if each.pod.spec.scheduler_name and self._foreign.is_foreign(each.pod) and has_valid_requests(each)
+            if self._foreign.is_foreign(each.pod) and has_valid_requests(each)
             if cluster.preemptions.policy.nomination_holds(each.pod, pod.pod)
         ]
         for added in ((), nominated) if nominated else ((),):

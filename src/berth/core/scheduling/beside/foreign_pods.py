@@ -16,6 +16,7 @@ from berth.api.quantity import QuantityError
 from berth.api.requests import is_extended
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.framework.profile import Profile
 from berth.core.framework.traits import Checks
 from berth.core.framework.unfinished import MustWait
@@ -76,7 +77,7 @@ class ForeignPods:
         return bool(self._templates)
 
     def is_foreign(self, pod: Pod) -> bool:
-        return pod.spec.scheduler_name not in self._parts.profiles.by_name
+        return pod.spec.scheduler_name not in self._parts.profiles.by_name and not isinstance(pod, StandIn)
 
     # -- changes ----------------------------------------------------------------------------------------------------
 

@@ -168,10 +168,11 @@ class Placeholders:
     def review(self) -> None:
         """Find out which placeholders have a reason, and write the difference."""
         nominations = self._cluster.nominations
+        profiles = self._parts.profiles.by_name
         other = self._other_scheduler()
         wanted = [(pod, node_name, Reason.PASSED_OVER) for pod, node_name in self._passed_over()]
         for node_name in nominations.nodes():
-            ours = (pod for pod in nominations.pods_on(node_name) if not self._foreign.is_foreign(pod.pod))
+            ours = (pod for pod in nominations.pods_on(node_name) if pod.pod.spec.scheduler_name in profiles)
             wanted += [(pod, node_name, Reason.PREEMPTING) for pod in ours]
         rooms = filter(None, (self._room_for(*each, other) for each in wanted))
         assumed = {uid: kept for uid, kept in self._kept.items() if self._cluster.is_assumed(uid)}

@@ -92,9 +92,9 @@ class Greedy:
     def ran_out_of_time(self) -> bool:
         return self._ran_out_before or self.overtime_s > 0
 
-    def renew_time(self) -> None:
+    def renew_time(self, limit_s: float = _MAX_S) -> None:
         self._ran_out_before = self.ran_out_of_time
-        self._end_s = self._finder.steps.now() + _MAX_S
+        self._end_s = self._finder.steps.now() + limit_s
 
     def run(
         self,

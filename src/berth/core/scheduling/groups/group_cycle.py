@@ -216,7 +216,7 @@ def _behind_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDec
     if plugin is None:
         return None
     needed = [pod for leaf in leaves for pod in leaf.members[: max(1, leaf.min_count - leaf.scheduled)]]
-    if (refusal := parts.limits.behind_hold(needed)) is None:
+    if (refusal := parts.queue.over_quota.held_refusal(needed)) is None:
         return None
     status = unresolvable(refusal.message(f"PodGroup {name_of(entry.root)}")).by(plugin.name)
     return _failed(leaves, status, Cause("room", status.message, leaves[0].scheduled, leaves[0].min_count))

@@ -10,7 +10,6 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``updatePodGroupCondition``.
 
 import math
 import re
-from collections import deque
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Final
@@ -28,13 +27,13 @@ from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.reports import ReportKind
 from berth.core.queueing.room_texts import kept_room_text
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import WriteResult
-from berth.core.scheduling.failures import Failure, failed_scheduling
+from berth.core.scheduling.failures import WAITING_FOR_QUOTA, Failure, failed_scheduling
 from berth.core.scheduling.groups.decision import Cause
 from berth.core.scheduling.instructions import PatchObject, PatchPodStatus, RecordEvent, Write
-from berth.core.scheduling.quotas.limits import WAITING_FOR_QUOTA
 from berth.core.scheduling.tasks import Tasks, TimedWait
 
 _REST_S: Final = 1.0  # between two reports of the same kind of cause; users read no faster
@@ -93,7 +92,6 @@ class GroupReports:
         self._admission = admission
         self._groups = groups
         self._reports: dict[GroupKey, _Report] = {}
-        self._unmarked: deque[tuple[Group, str]] = deque()
         self._retold_until_s = -math.inf
         self._retelling: tuple[GroupKey, float] | None = None
 
@@ -181,34 +179,20 @@ class GroupReports:
 
     def find_unmarked(self) -> None:
         """Find our running groups without the condition True. An earlier leader may have ended before that write."""
-        self._unmarked.clear()
         for group in self._groups:
             if not group.form.is_custom and not _is_true(self._shown(group)) and self._runs(group):
                 member = next((it for leaf in self._groups.leaves(group) for it in leaf.placed.values()), None)
                 if member and (profile := member.info.pod.spec.scheduler_name) in self._parts.profiles.by_name:
-                    self._unmarked.append((group, profile))
+                    self._parts.queue.reports.add(ReportKind.GROUP_RUNS, group.key, (group, profile))
 
-    def has_work(self) -> bool:
-        return bool(self._admission.reports or self._unmarked or self._admission.kept_out.due)
-
-    def report_next(self) -> None:
-        """Send one report that needs no attempt.
-
-        Call this only for a `ScheduleOne`, because a standby must not write.
-        """
-        if waits := self._admission.reports:
-            self._gated(waits.pop(next(iter(waits))))
-            return
-        if kept_out := self._admission.kept_out.due:
-            self._tell_of_kept_room(kept_out.pop(next(iter(kept_out))))
-            return
-        group, profile = self._unmarked.popleft()
+    def found_running(self, subject: tuple[Group, str]) -> None:
+        group, profile = subject
         if self._runs(group):
             report = self._report(group, profile)
             report.condition = _SCHEDULED
             report.wait.wake()
 
-    def _tell_of_kept_room(self, entry: QueueEntry) -> None:
+    def kept_out(self, entry: QueueEntry) -> None:
         """Tell an entry's pods that kept room may be in their way.
 
         This is a separate event, so that the messages of attempts stay those of kube-scheduler.
@@ -227,7 +211,7 @@ class GroupReports:
     def _runs(self, group: Group) -> bool:
         return group.runs or sum(map(self._runs, self._groups.children(group))) >= group.spec.min_count
 
-    def _gated(self, wait: GroupWait) -> None:
+    def not_admitted(self, wait: GroupWait) -> None:
         """Report a group that lacks members or its object.
 
         The members get no condition, or autoscalers would add nodes that cannot help.

@@ -12,6 +12,7 @@ from berth.api.meta import NodeName, PodUid
 from berth.api.storage import PersistentVolume
 from berth.core.cluster.assumed import AssumeCache
 from berth.core.cluster.cache import Cluster, PlacedPod
+from berth.core.cluster.stand_ins import as_recorded
 from berth.core.scheduling.history.lines import (
     ALLOCATION,
     AssumedLine,
@@ -33,7 +34,8 @@ def assume_caches(cluster: Cluster) -> dict[str, AssumeCache[Any]]:
 
 
 def nominated_line(cluster: Cluster, name: NodeName, now_s: float = 0.0) -> NominatedLine:
-    return NominatedLine(t=now_s, nominated=name, pods=tuple(each.pod for each in cluster.nominations.pods_on(name)))
+    pods = tuple(as_recorded(each.pod) for each in cluster.nominations.pods_on(name))
+    return NominatedLine(t=now_s, nominated=name, pods=pods)
 
 
 def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:

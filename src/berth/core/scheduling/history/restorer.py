@@ -7,6 +7,7 @@ from berth.api.meta import NodeName
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import from_recorded
 from berth.core.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.core.scheduling.history import lines
 from berth.core.scheduling.history.assumptions import assume_caches
@@ -32,7 +33,7 @@ class Restorer:
             case lines.AssumedLine():
                 self._assume(line)
             case lines.NominatedLine():
-                self._nominated[line.nominated] = list(map(self._cluster.info, line.pods))
+                self._nominated[line.nominated] = [self._cluster.info(from_recorded(each)) for each in line.pods]
                 self._renominated.add(line.nominated)
             case lines.StuckLine():
                 self._cluster.preemptions.stuck = dict.fromkeys(line.stuck)

@@ -1,4 +1,4 @@
-"""`DuePods`: wakes the waiting pods that may reclaim room now, although no node has changed for them.
+"""`DuePods`: finds the waiting pods that may reclaim room now, although no node has changed for them.
 
 Such a pod was rejected by a filter, and the hints of filters know no queues. It is worth another attempt if its queue
 has fallen below the guarantee, if another queue borrows more, or if the minimum run time of a borrower has ended. A
@@ -6,44 +6,41 @@ changed quota wakes all pods.
 """
 
 import math
-from typing import Final
+from collections.abc import Callable
+from functools import partial
 
 from berth.api.quantity import QuantityError
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.quotas import Demand, QuotaQueue
-from berth.core.framework.events import Action, ClusterEvent, Resource
-from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.wakeups import wake_pods
-
-_MAY_RECLAIM: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "MayReclaim")
 
 
 class DuePods:
     """Compares the queues with their state at the last look. Trials have been undone by then, and wake no pod."""
 
-    def __init__(self, parts: Parts) -> None:
-        self._parts = parts
-        self._cluster = parts.cluster
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self._mark: Mark | None = None
         self._used: dict[QuotaQueue, Demand] = {}
         self._have_specs_changed = False
-        parts.cluster.quotas.spec_changes.follow(self._spec_changed)
+        cluster.quotas.spec_changes.follow(self._spec_changed)
 
-    def wake(self, now_s: float) -> None:
+    def test_for_waking(self, now_s: float) -> Callable[[PodInfo], bool] | None:
+        """Return a function that says whether a pod is worth an attempt, or None if no pod is."""
         preemptions = self._cluster.preemptions
         owed, is_more_on_offer = self._follow_use()
         if now_s >= preemptions.retry_at_s:
             preemptions.retry_at_s = math.inf
             is_more_on_offer = True
-        if self._have_specs_changed:
-            self._have_specs_changed = False
-            wake_pods(self._parts, _MAY_RECLAIM, None, None)
-        elif preemptions.unserved and (owed or is_more_on_offer):
-            among = None if is_more_on_offer else owed
-            wake_pods(self._parts, _MAY_RECLAIM, None, None, lambda pod: self._is_due(pod, among))
         if len(preemptions.unserved) > 2 * len(self._cluster.unscheduled):  # seldom enough to cost each pod little
             preemptions.unserved.intersection_update(pod.uid for pod in self._cluster.unscheduled.values())
+        if self._have_specs_changed:
+            self._have_specs_changed = False
+            return lambda _pod: True
+        if preemptions.unserved and (owed or is_more_on_offer):
+            return partial(self._is_due, among=None if is_more_on_offer else owed)
+        return None
 
     def _spec_changed(self, _old: object, _new: object) -> None:
         self._have_specs_changed |= bool(self._cluster.unscheduled)

@@ -1,4 +1,4 @@
-"""`HeldUnits`: the pods and gangs that quotas have refused. It wakes them when they fit, one after the other.
+"""`RefusedUnits`: the pods and gangs that quotas have refused. It wakes them when they fit, one after the other.
 
 Units of one queue with equal demands form a batch, and only the first of a batch is looked at.
 
@@ -7,21 +7,20 @@ attempt, the second is checked: 16 are used again, and it stays. Had the first f
 """
 
 import math
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 
 import msgspec
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.pod_ends import longest_run_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal, refusal_of
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.order import sort_key_of
-from berth.core.queueing.places import ACTIVE, BACKOFF
-from berth.core.queueing.queue import SchedulingQueue
-from berth.core.scheduling.quotas.holds import QuotaHolds
+from berth.core.queueing.moves import Moves
+from berth.core.queueing.places import ACTIVE, BACKOFF, Places
 
 
 class _Batch(msgspec.Struct, eq=False):
@@ -46,14 +45,19 @@ class _Batch(msgspec.Struct, eq=False):
         return (self.queue.booked.amounts.get(self.resource, 0) if self.queue else 0) <= self.most_booked
 
 
-class HeldUnits:
-    """The refused units. They are in the unschedulable part of the *queue*, where no hint looks at them."""
+class RefusedUnits:
+    """The refused units. They are in the unschedulable part of the scheduling queue, where no hint looks at them."""
 
-    def __init__(self, cluster: Cluster, queue: SchedulingQueue, holds: QuotaHolds) -> None:
-        self._holds = holds
+    def __init__(
+        self, cluster: Cluster, places: Places, moves: Moves, wake: Callable[[Pod], None], clock: Callable[[], float]
+    ) -> None:
         self._cluster = cluster
         self._quotas = cluster.quotas
-        self._queue = queue
+        self._held = cluster.held_quota
+        self._places = places
+        self._moves = moves
+        self._wake = wake
+        self._clock = clock
         self._batches: dict[Hashable, _Batch] = {}
         self._batch_of: dict[PodUid, _Batch] = {}
         self._by_queue: dict[QuotaQueue | None, dict[_Batch, None]] = {}
@@ -63,8 +67,8 @@ class HeldUnits:
         return bool(self._batches)
 
     def refusal(self, pods: Sequence[PodInfo]) -> Refusal | None:
-        """Return the reason why a unit may not start now, which may be a hold for another one."""
-        return self._holds.refusal(pods) or refusal_of(self._quotas, pods)
+        """Return the reason why a unit may not start now, which may be quota that is held for another one."""
+        return self._held.refusal(pods, self._clock()) or refusal_of(self._quotas, pods)
 
     def firsts(self) -> list[Refusal]:
         """Return the first unit of each batch."""
@@ -75,19 +79,19 @@ class HeldUnits:
         return [each.pods[0] for batch in self._by_queue.get(queue, ()) for each in batch.units]
 
     def add(self, refusal: Refusal, *, is_alone: bool = False) -> None:
-        """Hold a unit. Set *is_alone* if only a cycle shows the refusal, so that it says nothing about equal units."""
+        """Keep a unit. Set *is_alone* if only a cycle shows the refusal, so that it says nothing about equal units."""
         first = refusal.pods[0]
         self.remove(first.uid)
-        entry = self._queue.get(first.key)
+        entry = self._moves.entry_of(first.key)
         if entry is None or entry.uid != first.uid:
             return
-        is_special = self._holds.is_for(first.uid) or self._is_promised(first)  # it may fit while its equals do not
+        is_special = self._held.is_for(first.uid) or self._is_promised(first)  # it may fit while its equals do not
         key = first.uid if is_alone or is_special else self._key(refusal)
         batch = self._batches.get(key)
         if batch is None:
             batch = self._batches[key] = _Batch(key, KeyedHeap())
             self._watch(batch, refusal)
-        batch.units.put(first.uid, refusal, sort_key_of(self._queue.profiles)(first, entry.timestamp_s))
+        batch.units.put(first.uid, refusal, self._places.sort_key(first, entry.timestamp_s))
         self._batch_of[first.uid] = batch
         if len(batch.units) == 1 and not is_alone:  # the use may have changed since the refusal
             self._recheck((batch,))
@@ -107,7 +111,7 @@ class HeldUnits:
             self.remove(uid)
 
     def follow_use(self, changed: Iterable[QuotaQueue]) -> None:
-        """Wake units that the use of the *changed* queues has held."""
+        """Wake the units that the use of the *changed* queues has refused."""
         for batch in [each for queue in changed for each in self._by_queue.get(queue, ()) if each.may_fit]:
             self._advance(batch)
 
@@ -116,14 +120,14 @@ class HeldUnits:
         self._recheck(self._batches.values())
 
     def follow_cluster(self) -> None:
-        """Check the batches that a bound of the whole cluster holds. Pods without a queue count for it too."""
+        """Check the batches that a bound of the whole cluster refuses. Pods without a queue count for it too."""
         self._recheck(self._by_queue.get(self._quotas.root, ()))
 
     def follow_hold(self, queue: QuotaQueue) -> None:
         """Follow the start or the end of a hold. Its unit leaves the batch of its equals, which now wait for it."""
-        for pod in self._holds.members_at(queue)[:1]:
-            if (batch := self._batch_of.get(pod.uid)) and (refusal := batch.units.get(pod.uid)):
-                self.add(refusal)
+        uid = self._held.by_queue[queue].pods[0].uid if queue in self._held.by_queue else PodUid("")
+        if (batch := self._batch_of.get(uid)) and (refusal := batch.units.get(uid)):
+            self.add(refusal)
         self._recheck(self._by_queue.get(queue, ()))
 
     def _recheck(self, batches: Iterable[_Batch]) -> None:
@@ -140,7 +144,7 @@ class HeldUnits:
             batch = next(iter(self._with_woken))
             del self._with_woken[batch]
             self._advance(batch)
-            if self._queue.has_work() or not self._with_woken:
+            if self._places.can_pop() or not self._with_woken:
                 return
 
     def _advance(self, batch: _Batch) -> None:
@@ -158,13 +162,12 @@ class HeldUnits:
                 return
             batch.woken = first.pods[0].pod
             self.remove(batch.woken.uid)
-            self._queue.activate((batch.woken,))
-            self._queue.settle()  # admits the group that the pod may have joined
+            self._wake(batch.woken)
 
     def _awaits_attempt(self, pod: Pod) -> bool:
-        if group := self._queue.groups.entry_of(pod):
-            return self._queue.group_place(group)[0] in (ACTIVE, BACKOFF)
-        return self._queue.place_of(pod.key) == ACTIVE
+        if group := self._moves.group_of(pod):
+            return self._places.group_place(group)[0] in (ACTIVE, BACKOFF)
+        return self._places.place_of(pod.key) == ACTIVE
 
     def _is_promised(self, pod: PodInfo) -> bool:
         return self._cluster.nominations.info_of(pod.uid) is not None
@@ -175,8 +178,8 @@ class HeldUnits:
             return pod.metadata.namespace, refusal.reason
         demand = frozenset(self._quotas.demand_of(refusal.pods).items())
         shared = (claim.resource_claim_name for each in refusal.pods for claim in each.pod.spec.resource_claims)
-        deadline = pod.spec.active_deadline_seconds is not None  # such a pod may use held quota
-        return pod.metadata.namespace, self._quotas.queue_of(pod), demand, frozenset(shared), deadline
+        run_s = max(longest_run_s(each.pod) for each in refusal.pods)  # a short run may use held quota
+        return pod.metadata.namespace, self._quotas.queue_of(pod), demand, frozenset(shared), run_s
 
     def _watch(self, batch: _Batch, refusal: Refusal) -> None:
         """Note how far the use must fall before the batch is worth another look."""

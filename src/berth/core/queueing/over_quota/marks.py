@@ -7,17 +7,17 @@ Only equal units share the room below a limit. Otherwise a pod that no new node 
 """
 
 import math
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 
 import msgspec
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import refusal_of
 from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.cluster.quotas.tree import QuotaQueue
-from berth.core.queueing.queue import SchedulingQueue
 
 _Units = dict[PodUid, Sequence[PodInfo]]  # by the uid of the first pod, oldest first
 
@@ -34,9 +34,9 @@ class _Equals(msgspec.Struct, eq=False):
 class Marks:
     """The units whose last attempt found no node. A unit whose mark must change is woken, so its attempt changes it."""
 
-    def __init__(self, quotas: Quotas, queue: SchedulingQueue) -> None:
+    def __init__(self, quotas: Quotas, wake: Callable[[Pod], None]) -> None:
         self._quotas = quotas
-        self._queue = queue
+        self._wake = wake
         self._equals: dict[Hashable, _Equals] = {}
         self._by_queue: dict[QuotaQueue, dict[_Equals, None]] = {}
         self._unit_of: dict[PodUid, tuple[_Equals, PodUid]] = {}
@@ -103,11 +103,11 @@ class Marks:
         while len(equals.marked) > room:
             uid, pods = equals.marked.popitem()
             equals.unmarked[uid] = pods
-            self._queue.activate((pods[0].pod,))
+            self._wake(pods[0].pod)
         while equals.unmarked and len(equals.marked) < room:
             uid = next(iter(equals.unmarked))
             pods = equals.marked[uid] = equals.unmarked.pop(uid)
-            self._queue.activate((pods[0].pod,))
+            self._wake(pods[0].pod)
 
     def _room(self, pods: Sequence[PodInfo]) -> float:
         """Return the number of such units that the limits would let start."""

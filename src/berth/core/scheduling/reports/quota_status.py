@@ -1,4 +1,4 @@
-"""`ObjectReports`: writes the use of each queue into the status of its object, and reports the faults of objects.
+"""`QuotaStatus`: writes the use of each queue into the status of its object, and reports the faults of objects.
 
 A status is written when Berth's own count changes, and never in answer to another client's write. The controller of
 scheduler-plugins counts only running pods, and the two would otherwise overwrite each other for ever.
@@ -12,14 +12,14 @@ from typing import Any, Final
 
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import CPU, PODS, amount, quantity_text
-from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.quotas.specs import Fault, Reader
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.log_lines.few_warnings import FewWarnings
+from berth.core.queueing.reports import ReportKind
+from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.instructions import PatchObject, RecordEvent
-from berth.core.scheduling.tasks import Tasks
 
 _LOG = logging.getLogger(__name__)
 
@@ -28,15 +28,16 @@ _REST_PER_WRITE_S: Final = 0.2  # so many busy queues leave most of the rate lim
 _REST_AFTER_REFUSAL_S: Final = 60.0  # a missing right is seldom granted sooner
 
 
-class ObjectReports:
-    """The unsent reports about quota objects. One task at a time writes, so that quick changes are merged."""
+class QuotaStatus:
+    """The reports about quota objects. One task at a time writes, so that quick changes are merged."""
 
-    def __init__(self, cluster: Cluster, tasks: Tasks) -> None:
-        self._cluster = cluster
-        self._quotas = cluster.quotas
-        self._tasks = tasks
+    def __init__(self, parts: Parts) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._quotas = parts.cluster.quotas
+        self._tasks = tasks = parts.tasks
+        self._reports = parts.queue.reports
         self._warnings = FewWarnings(_LOG, monotonic=tasks.clock)
-        self._faults: dict[Fault, None] = {}
         self._mark: Mark | None = None  # of the last round
         self._unwritten: deque[QuotaQueue] = deque()
         self._written: dict[str, Mapping[str, str]] = {}  # by the uid of the object
@@ -44,37 +45,36 @@ class ObjectReports:
         self._has_warned = False
         self._quotas.fault_changes.follow(self._fault_changed)
 
-    def has_work(self) -> bool:
-        if self._faults:
-            return True
-        is_due = self._tasks.now_s >= self._write_at_s and self._quotas.is_on
-        return is_due and (bool(self._unwritten) or self._quotas.mark() != self._mark)
+    def follow_use(self) -> None:
+        """Ask for a round of writes if the use of a queue has changed, and the rest after the last round is over."""
+        if self._tasks.now_s >= self._write_at_s and (self._unwritten or self._quotas.mark() != self._mark):
+            self._reports.add(ReportKind.QUOTA_USE, None, None)
 
-    def report_next(self, controller: str) -> None:
-        """Report one fault, or else start a round of writes."""
-        if self._faults:
-            fault, _ = self._faults.popitem()
-            source = fault.source
-            name = "/".join(filter(None, (source.namespace, source.name)))
-            self._warnings.warn("%s %s: %s", source.kind, name, fault.message)
-            event = RecordEvent(source, "Warning", "InvalidQuota", "Reading", fault.message, controller, False)
-            self._tasks.emit(event)
-        elif reader := self._quotas.reader:
-            changed = self._quotas.changed_since(self._mark)
-            self._mark = self._quotas.mark()
-            if changed is None:
-                changed = list(self._quotas)
-                uids = {queue.spec.source.uid for queue in changed}
-                self._written = {uid: each for uid, each in self._written.items() if uid in uids}
-            self._unwritten = deque(dict.fromkeys((*self._unwritten, *changed)))
-            self._write_at_s = math.inf
-            self._tasks.start(self._write_round(reader, self._unwritten))
+    def write_use(self, _subject: None) -> None:
+        if (reader := self._quotas.reader) is None:
+            return
+        changed = self._quotas.changed_since(self._mark)
+        self._mark = self._quotas.mark()
+        if changed is None:
+            changed = list(self._quotas)
+            uids = {queue.spec.source.uid for queue in changed}
+            self._written = {uid: each for uid, each in self._written.items() if uid in uids}
+        self._unwritten = deque(dict.fromkeys((*self._unwritten, *changed)))
+        self._write_at_s = math.inf
+        self._tasks.start(self._write_round(reader, self._unwritten))
+
+    def report_fault(self, fault: Fault) -> None:
+        source = fault.source
+        name = "/".join(filter(None, (source.namespace, source.name)))
+        self._warnings.warn("%s %s: %s", source.kind, name, fault.message)
+        controller = next(iter(self._parts.profiles.by_name))
+        self._tasks.emit(RecordEvent(source, "Warning", "InvalidQuota", "Reading", fault.message, controller, False))
 
     def _fault_changed(self, mended: Fault | None, new: Fault | None) -> None:
         if new is not None:
-            self._faults[new] = None
-        elif mended is not None:
-            self._faults.pop(mended, None)
+            self._reports.add(ReportKind.QUOTA_FAULT, new, new)
+        else:
+            self._reports.drop(ReportKind.QUOTA_FAULT, mended)
 
     async def _write_round(self, reader: Reader, queues: deque[QuotaQueue]) -> None:
         rest_s = 0.0

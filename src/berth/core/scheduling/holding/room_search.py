@@ -8,7 +8,7 @@ domains, and has the same limits. It runs as a question: nothing is evicted, and
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 import numpy as np
 from msgspec.structs import replace
@@ -17,9 +17,7 @@ from berth.api.log_record import muted
 from berth.api.meta import PodUid
 from berth.api.policy import PodDisruptionBudget
 from berth.core.cluster.columns import Amounts, Indices
-from berth.core.cluster.groups import Group
 from berth.core.cluster.node_view import MovablePods
-from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
 from berth.core.framework.cycle_state import CycleState
@@ -27,7 +25,7 @@ from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
 from berth.core.framework.preemption.pick_node import pick_candidate
 from berth.core.framework.preemption.ranking import Ranking
-from berth.core.framework.preemption.victim_units import VictimUnits, select_units, victim_units
+from berth.core.framework.preemption.victim_units import dry_run_by_node, victim_units
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
@@ -38,18 +36,12 @@ from berth.core.scheduling.groups.group_cycle import leaves_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import subtree_of
 from berth.core.scheduling.groups.post_filter import GroupWhatIf
+from berth.core.scheduling.holding.life_cycle import Plan
 from berth.core.scheduling.verdicts import QuestionFinders
 
-# Other pods wait, so a search has a time limit. It is this many times that of an attempt, because searches are rare,
-# and one for a gang of the cluster's size takes all pods off their nodes.
-_TIME_FACTOR: Final = 3
-
-
-class RoomPlan(NamedTuple):
-    """The *members* fit on the nodes that they name, once the *awaited* pods have ended."""
-
-    members: Sequence[PodInfo]
-    awaited: Sequence[PodInfo]
+# Other pods wait, so a search has a time limit. It is three times that of an attempt, because searches are rare, and
+# one for a gang of the cluster's size takes all pods off their nodes.
+_LONGEST_SEARCH_S: Final = 3.0
 
 
 class _NoBudgets(Budgets):
@@ -64,15 +56,15 @@ class _NoBudgets(Budgets):
 
 
 class RoomSearch:
-    """Searches for all profiles."""
+    """Searches for all profiles. The *ranking* is that of `LifeCycle`."""
 
-    def __init__(self, parts: Parts) -> None:
+    def __init__(self, parts: Parts, ranking: Ranking) -> None:
         self._parts = parts
         self._cluster = parts.cluster
         self._finders = QuestionFinders(parts)
-        self._ranking = Ranking(parts.cluster.table, (_may_end,))  # empty until the first search
+        self._ranking = ranking
 
-    def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> RoomPlan | None:
+    def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
         """Return a plan for an entry that has just failed, or None if the end of pods cannot help.
 
         The plan awaits none of the *stuck* pods. The *preferred* nodes are searched in any case.
@@ -81,46 +73,48 @@ class RoomSearch:
             CycleError, PluginError: a plugin failed.
         """
         finder = self._finders.of(entry.profile)
-        finder.steps.now = lambda: self._parts.observer.stopwatch() / _TIME_FACTOR
+        finder.steps.now = self._parts.observer.stopwatch
         with self._cluster.question(), self._cluster.device_claims.freeing(), muted():
             if isinstance(entry, GroupEntry):
                 return self._for_group(finder, entry, stuck, preferred)
             return self._for_pod(finder, entry.info, stuck)
 
-    def _for_pod(self, finder: NodeFinder, pod: PodInfo, stuck: Collection[PodUid]) -> RoomPlan | None:
+    def _for_pod(self, finder: NodeFinder, pod: PodInfo, stuck: Collection[PodUid]) -> Plan | None:
         state = CycleState()
         outcome = finder.schedule(state, pod, 0)
         if not isinstance(outcome, FitError):
             return None
         statuses = finder.statuses(state, pod, outcome)
-        found = select_units(self._ending((), stuck), statuses, _NoBudgets(), statuses.unschedulable_rows())
+        rows = statuses.unschedulable_rows()
+        found = dry_run_by_node(self._cluster, self._ranking, self._ending(), statuses, _NoBudgets(), rows, stuck)
         if not len(found.candidates):
             return None
         node = pick_candidate(found, found.candidates)
-        return RoomPlan((pod.on(self._cluster.table.name(found.ranked.rows.item(node))),), found.victims(node))
+        return Plan((pod.on(self._cluster.table.name(found.ranked.rows.item(node))),), found.victims(node))
 
     def _for_group(
         self, finder: NodeFinder, entry: GroupEntry, stuck: Collection[PodUid], preferred: Collection[str]
-    ) -> RoomPlan | None:
+    ) -> Plan | None:
         cluster = self._cluster
         leaves = {leaf.group.key: leaf for leaf in _needed_leaves(self._parts, entry)}
-        units = self._ending([leaf.group for leaf in leaves.values()], stuck)
+        own = frozenset(leaf.group for leaf in leaves.values())  # their running members wait for the others
+        units = victim_units(cluster, self._ranking, self._ending(), own, protected=stuck)
         if not len(units.ranked.pods):
             return None
         tree = subtree_of(cluster.groups, entry.root, leaves)
         rows = [row for row in map(cluster.table.row_of, preferred) if row is not None]
         with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
+            search.greedy.renew_time(_LONGEST_SEARCH_S)
             what_if = GroupWhatIf(search, cluster.groups, entry.root, tree.untried(), None, None)
             plan = VictimSearch(cluster, what_if, units, _NoBudgets(), rows).search()
         if not isinstance(plan, VictimPlan) or not plan.units:
             return None
-        return RoomPlan(plan.members, [pod for unit in plan.units for pod in unit.pods])
+        return Plan(plan.members, [pod for unit in plan.units for pod in unit.pods])
 
-    def _ending(self, own: Collection[Group], stuck: Collection[PodUid]) -> VictimUnits:
-        """Return the pods that may end, all of one rank. The members of the *own* groups wait for the others."""
+    def _ending(self) -> VictimRanks:
+        """Offer the pods that may end as victims, all of one rank."""
         pods = self._ranking.placed_pods()
-        ranks = VictimRanks(may_evict=pods.facts[0] > 0, ranks=np.zeros_like(pods.priorities))
-        return victim_units(self._cluster, self._ranking, ranks, frozenset(own), protected=stuck)
+        return VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=np.zeros_like(pods.priorities))
 
 
 def needed_pods(parts: Parts, entry: QueueEntry) -> Sequence[PodInfo]:
@@ -141,7 +135,3 @@ def is_waiting_gang(parts: Parts, entry: GroupEntry) -> bool:
     """Return True if the entry is or has a gang that lacks its minimum. Other members wait like single pods."""
     short = (it for it in leaves_of(parts, entry) if it.members and it.min_count > it.scheduled)
     return any(entry.root.spec.is_gang or each.group.spec.is_gang for each in short)
-
-
-def _may_end(pod: PodInfo) -> float:
-    return may_end(pod.pod)

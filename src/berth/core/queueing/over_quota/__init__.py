@@ -1,0 +1,1 @@
+"""The pods that wait because of quotas. `OverQuota` is the one place that wakes them."""

@@ -1,0 +1,232 @@
+"""`OverQuota`: follows the checks of quotas after each event, and wakes the pods that a change of quotas may help.
+
+No queueing hint does that, because it would look at each of thousands of equal pods whenever one pod ends. Three parts
+find the pods: `RefusedUnits` those that fit below their limit, `Marks` those whose condition must change, and `DuePods`
+those that may reclaim.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from berth.api.meta import PodKey, PodUid
+from berth.api.pod import Pod
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quotas.limits import Refusal
+from berth.core.cluster.quotas.shortfall import awaits_only_victims, to_preempt
+from berth.core.framework.events import Action, ClusterEvent, Resource
+from berth.core.framework.quota_checks import QuotaChecks
+from berth.core.queueing.moves import Moves
+from berth.core.queueing.over_quota.due_pods import DuePods
+from berth.core.queueing.over_quota.marks import Marks
+from berth.core.queueing.over_quota.refused import RefusedUnits
+from berth.core.queueing.places import Places
+from berth.core.queueing.reports import ReportKind, Reports
+from berth.core.queueing.waking import Waking
+
+_EQUALS_FILL_LIMIT: Final = "No node is requested for it: equal pods that wait already fill the limit of its queue."
+_RECHECK_S: Final = 1.0  # as long as the shortest backoff, so users notice no delay
+_MAY_RECLAIM: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "MayReclaim")
+
+
+class OverQuota:
+    """The part of the scheduling queue that knows quotas. The plugin that enforces them fills *checks*."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        checks: QuotaChecks,
+        places: Places,
+        moves: Moves,
+        waking: Waking,
+        reports: Reports,
+        clock: Callable[[], float],
+    ) -> None:
+        self._cluster = cluster
+        self._quotas = cluster.quotas
+        self._held = cluster.held_quota
+        self._checks = checks
+        self._places = places
+        self._moves = moves
+        self._waking = waking
+        self._reports = reports
+        self._clock = clock
+        self._refused = RefusedUnits(cluster, places, moves, self._wake, clock)
+        self._marks = Marks(cluster.quotas, self._wake)
+        self._due_pods = DuePods(cluster)
+        self._mark: Mark | None = None  # None while no pod waits for a change
+        self._recheck_at_s = 0.0
+        self._moved: list[Pod] = []
+        self._told: dict[PodUid, Refusal] = {}  # the last refusal that each gated pod was told
+        self._quotas.moves.follow(self._pod_moved)
+
+    # -- waking ---------------------------------------------------------------------------------------------------
+
+    def settle(self) -> bool:
+        """Keep the units that were refused during an event, and wake those that it has helped. False if it was idle."""
+        checks = self._checks
+        is_busy = bool(self._refused or self._marks or self._moved or checks.gated or checks.refused)
+        if is_busy or self._held.by_queue or self._held.changed:
+            self._follow_changes()
+            self._take_refusals()
+            self._refused.follow_woken()
+            self._take_refusals()  # of the woken pods
+        else:
+            self._mark = None
+        checks.passed.clear()
+        return is_busy
+
+    def wake_due_pods(self) -> None:
+        if (test := self._due_pods.test_for_waking(self._clock())) is not None:
+            self._waking.wake_for(_MAY_RECLAIM, None, None, test)
+
+    def _wake(self, pod: Pod) -> None:
+        self._waking.activate(pod)
+        if self._cluster.groups.is_on:
+            self._moves.follow_groups()  # admits the group that the pod may have joined
+
+    def _pod_moved(self, _old: Pod, pod: Pod) -> None:
+        """Give a pod or its group a position in the pod's new queue, and check it again after the event."""
+        if entry := self._moves.group_of(pod) or self._places.get(pod.key):
+            self._places.reposition(entry)
+        self._moved.append(pod)
+
+    def _follow_changes(self) -> None:
+        for uid in self._checks.passed:
+            if self._cluster.is_assumed(uid):
+                self.forget(uid)
+        while self._moved:
+            pod = self._moved.pop()
+            self.forget(pod.uid)
+            self._wake(pod)
+        changed = () if self._mark is None else self._quotas.changed_since(self._mark)
+        self._mark = self._quotas.mark()
+        if changed is None:
+            self._refused.follow_objects()
+            self._marks.follow_objects()
+        else:
+            self._refused.follow_use(changed)
+            self._marks.follow_use(changed)
+        if self._clock() >= self._recheck_at_s:
+            self._recheck_at_s = self._clock() + _RECHECK_S
+            self._refused.follow_cluster()
+            self._wake_preemptors()
+        while self._held.changed:
+            queue, _ = self._held.changed.popitem()
+            self._refused.follow_hold(queue)
+            for each in self._refused.pods_at(queue):
+                if (told := self._told.get(each.uid)) and not told.held:  # once, and not for each later hold
+                    self._reports.add(ReportKind.OVER_QUOTA, each.uid, each.key)
+
+    def _wake_preemptors(self) -> None:
+        """Wake gated pods that could preempt by now, for example because another pod took the quota that was freed."""
+        for first in self._refused.firsts():
+            entry = self._moves.entry_of(first.pods[0].key)
+            may_help = entry and entry.gated and to_preempt(self._cluster, first)
+            if may_help and not self._held.refusal(first.pods, self._clock()):
+                self._wake(first.pods[0].pod)
+
+    # -- refusals -------------------------------------------------------------------------------------------------
+
+    def forget(self, uid: PodUid) -> None:
+        """Forget a pod that waits for its quota no longer."""
+        if self._quotas.reader is not None:
+            self._refused.remove(uid)
+            self._held.release_for(uid)
+            self._marks.remove(uid)
+            self._forget_telling(uid)
+
+    def reset(self) -> None:
+        """Forget all pods, because new profiles will check each of them again."""
+        self._refused.clear()
+        self._marks.clear()
+        self._checks.clear()
+        self._moved.clear()
+        if self._quotas.reader is None:
+            self._told.clear()
+            for queue in list(self._held.by_queue):
+                self._held.release(queue)
+
+    def first_refusals(self) -> list[Refusal]:
+        """Return the first of each set of equal refused units."""
+        return self._refused.firsts()
+
+    def held_refusal(self, pods: Sequence[PodInfo]) -> Refusal | None:
+        """Refuse the needed members of a group before its cycle, if they would take quota that is held."""
+        refusal = self._held.refusal(pods, self._clock())
+        if refusal is not None and not self._cluster.in_question:
+            self._checks.refused[pods[0].uid] = refusal
+        return refusal
+
+    def _take_refusals(self) -> None:
+        refused = list(self._checks.refused.values())
+        gated = list(self._checks.gated.items())
+        self._checks.clear()
+        for refusal in refused:
+            self._keep_after_cycle(refusal)
+        for uid, refusal in gated:
+            self._marks.remove(uid)
+            self._refused.add(refusal)
+            if self._is_news(refusal):
+                self._reports.add(ReportKind.OVER_QUOTA, uid, refusal.pods[0].key)
+
+    def _keep_after_cycle(self, refusal: Refusal) -> None:
+        entries = [self._moves.entry_of(pod.key) for pod in refusal.pods]
+        pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
+        if len(pods) == len(entries):
+            lasting = self._refused.refusal(pods)
+            self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
+        elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
+            self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims
+
+    # -- failed attempts ------------------------------------------------------------------------------------------
+
+    def has_refused(self, uid: PodUid) -> bool:
+        """Return True if a quota has refused the pod in its present attempt."""
+        return uid in self._checks.refused
+
+    def unmarked(self, pods: Sequence[PodInfo], needed: int = 1) -> dict[PodUid, str]:
+        """Note that the attempt of these *pods* has failed. The first *needed* of them can only start together.
+
+        Returns those that must not be marked Unschedulable, each with a remark for its message, if it needs one.
+        """
+        if not (self._quotas.is_on and self._moves.enforces_quotas(pods[0].pod)):
+            return {}
+        for pod in pods:
+            self._forget_telling(pod.uid)
+        remarks: dict[PodUid, str] = {}
+        for unit in (pods[:needed], *((pod,) for pod in pods[needed:])):
+            uids = [pod.uid for pod in unit]
+            if not self._checks.refused.keys().isdisjoint(uids):
+                remark = ""
+                for uid in uids:
+                    self._marks.remove(uid)
+            elif self._marks.may_mark(unit):
+                continue
+            else:
+                remark = _EQUALS_FILL_LIMIT
+            if len(unit) > 1:  # further members wait for the gang
+                return dict.fromkeys((pod.uid for pod in pods), remark)
+            remarks[uids[0]] = remark
+        return remarks
+
+    # -- reports --------------------------------------------------------------------------------------------------
+
+    def take_news(self, key: PodKey) -> Refusal | None:
+        """Return the present refusal of a gated pod if it is new to the pod. The caller must tell it."""
+        entry = self._moves.entry_of(key)
+        refusal = self._refused.refusal((entry.info,)) if entry and entry.gated else None
+        if refusal is None or not self._is_news(refusal) or awaits_only_victims(self._cluster, refusal):
+            return None
+        self._told[refusal.pods[0].uid] = refusal._replace(pods=())
+        return refusal
+
+    def _is_news(self, refusal: Refusal) -> bool:
+        """Say whether a pod has not been told this reason yet. Other numbers alone are no news."""
+        told = self._told.get(refusal.pods[0].uid)
+        return told is None or told.reason != refusal.reason
+
+    def _forget_telling(self, uid: PodUid) -> None:
+        self._told.pop(uid, None)
+        self._reports.drop(ReportKind.OVER_QUOTA, uid)

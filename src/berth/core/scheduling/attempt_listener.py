@@ -1,0 +1,51 @@
+"""`AttemptListener`: tells held room, quotas and the other schedulers' watch how each attempt goes."""
+
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.attempt import Attempt
+from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.holding.on_nodes import RoomHolding
+from berth.core.scheduling.ignored_groups import warn_of_ignored_groups
+
+
+class AttemptListener:
+    """The one object that `Attempts` tells of its steps. A failure comes back with the remarks that explain it."""
+
+    def __init__(self, parts: Parts, holding: RoomHolding, others: OtherSchedulers) -> None:
+        self._parts = parts
+        self._queue = parts.queue
+        self._holding = holding
+        self._others = others
+
+    def begins(self, attempt: Attempt) -> None:
+        """Follow the start of each run of an attempt."""
+        entry = attempt.entry
+        if not attempt.has_waited:
+            warn_of_ignored_groups(self._parts, entry)
+        if entry.room_wait is not None and not entry.is_group:  # a group's room is opened when it gets its members
+            self._queue.held_room.open_for(entry)
+
+    def placed(self, entry: QueueEntry) -> None:
+        if entry.room_wait is not None:
+            self._holding.release(entry)
+        entry.room_wait = entry.quota_wait = None
+
+    def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
+        failure = self._holding.pod_failed(entry, failure)
+        if not (failure.is_preempting or entry.pod.spec.node_name):
+            self._others.attempt_failed(entry)
+        return failure.for_quota("") if self._queue.over_quota.has_refused(entry.uid) else failure
+
+    def group_failed(self, entry: GroupEntry, decision: RootDecision) -> RootDecision:
+        decision = self._holding.group_failed(entry, decision)
+        if decision.nominations is None:
+            self._others.attempt_failed(entry)
+        return decision
+
+    def returned(self, entry: QueueEntry) -> None:
+        """Follow the return of a failed entry to the queue. It gets an attempt when its hold takes the next step."""
+        if entry.room_wait is not None:
+            self._queue.wake_at(entry, entry.room_wait.wake_at_s)

@@ -1,0 +1,139 @@
+"""`QuotaHolding`: lets quota gather for a gang or a pod that smaller ones of its queue keep over the limit.
+
+Example: a queue may use 16 GPUs, 16 small jobs run, and a gang has waited long for 12. It awaits the 12 jobs that end
+first. Once it is within the limit, room on nodes is held for it, if it lacks any.
+
+Pods that are over their limit get no attempts. So their claims advance each second.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Hashable, Sequence
+from functools import partial
+from typing import Final, cast
+
+import numpy as np
+
+from berth.api.meta import PodUid
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.core.cluster.columns import Amounts
+from berth.core.cluster.node_view import MovablePods
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import VictimRanks
+from berth.core.cluster.quotas.held_quota import HeldQuota
+from berth.core.cluster.quotas.quotas import QuotaQueue, Rule
+from berth.core.queueing.entries import HoldWait, QueueEntry
+from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.held_room import Hold
+from berth.core.queueing.places import GATED
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.holding.life_cycle import Claim, LifeCycle, Plan
+
+_UNKNOWN_END_S: Final = 2**30  # from now; later than any deadline, and within the range of ranks
+
+
+class QuotaHolding:
+    """The holds on quota, at most one on the limit of each queue. Implements `HoldKind`."""
+
+    def __init__(self, parts: Parts, life_cycle: LifeCycle) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._quotas = parts.cluster.quotas
+        self._held = parts.cluster.held_quota
+        self._life_cycle = life_cycle
+        self._holds: dict[Hashable, Hold] = {}  # by the queue that has the limit
+
+    def review(self) -> None:
+        """Renew or end the holds, and give one to the refused units that have waited long enough."""
+        queue = self._parts.queue
+        self._holds = {at: hold for at, hold in self._holds.items() if at in self._held.by_queue}
+        for hold in list(self._holds.values()):
+            self._advance(hold.entry, hold.members)
+        for pods in (each.pods for each in queue.over_quota.first_refusals() if each.excess):
+            entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
+            if entry is not None and not any(self._held.is_for(each.uid) for each in pods):
+                self._advance(entry, pods)
+
+    def _advance(self, entry: QueueEntry, pods: Sequence[PodInfo]) -> None:
+        group = self._cluster.group_of(pods[0].pod)
+        is_gang = group is not None and group.missing > 0
+        if self._life_cycle.is_off(is_gang=is_gang):
+            self.release(entry)
+            return
+        entry.quota_wait = entry.quota_wait or HoldWait.of(pods, self._parts.tasks.now_s)
+        self._life_cycle.advance(self, Claim(entry, pods, entry.quota_wait, is_gang), self.review)
+
+    # -- `HoldKind` -----------------------------------------------------------------------------------------------
+
+    def hold_at(self, place: Hashable) -> Hold | None:
+        return self._holds.get(place)
+
+    def place_for(self, claim: Claim) -> QuotaQueue | None:
+        """Return the queue whose limit refuses a claim. A hold stays there when the claim is within the limit."""
+        entry = claim.entry
+        unit = self._quotas.unit_of(claim.pods)
+        is_gated = isinstance(entry, GroupEntry) and self._parts.queue.group_place(entry)[0] == GATED
+        if unit is None or is_gated or self._quotas.refusal(claim.pods[0].pod):
+            return None
+        if (own := self._place_of(entry)) is not None:
+            return own if own in unit.queue.line else None
+        excess = self._quotas.over_limit(unit)
+        return excess.queue if excess and excess.rule is Rule.LIMIT else None
+
+    def search(self, claim: Claim, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
+        """Choose the pods of the queue that end first, and that bring the claim within the limit."""
+        at = cast("QuotaQueue", place)
+        limit = at.spec.limit
+        asked = self._held.unpromised_demand(claim.pods)
+        lack = +Counter({it: at.use.amounts.get(it, 0) + asked[it] - limit[it] for it in asked if it in limit})
+        ending = self._ending(at, stuck)
+        freed = {name: self._amounts(ending, name) for name in lack}
+        has_smaller = any(np.any((each > 0) & (each < asked[name])) for name, each in freed.items())
+        if not (claim.is_gang or has_smaller or self._place_of(claim.entry)):
+            return None  # the end of any pod frees enough, so the order of the queue shall decide
+        is_awaited = np.zeros(len(ending), dtype=np.bool_)
+        for name, amounts in freed.items():
+            sums = np.cumsum(amounts, dtype=np.float64)  # int64 could overflow
+            if not len(sums) or sums[-1] < lack[name]:
+                return None
+            is_awaited |= (amounts > 0) & (sums - amounts < lack[name])
+        return Plan(claim.pods, [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()])
+
+    def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
+        at = cast("QuotaQueue", place)
+        if self._holds.get(at) is not hold:
+            self._held.release(at)
+        self._holds[at] = hold
+        hold.members = plan.members
+        hold.lent_until_s = lent_until_s
+        self._held.put(at, HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s))
+        return f"quota of the queue {at.name} is held for it. It awaits the end of {len(hold.awaited)} pod(s)"
+
+    def release(self, entry: QueueEntry) -> None:
+        if (at := self._place_of(entry)) is not None:
+            del self._holds[at]
+            self._held.release(at)
+
+    def _place_of(self, entry: QueueEntry) -> QuotaQueue | None:
+        return next((cast("QuotaQueue", at) for at, hold in self._holds.items() if hold.entry is entry), None)
+
+    def _ending(self, at: QuotaQueue, stuck: Collection[PodUid]) -> MovablePods:
+        """Return the running pods in and below a queue that may end: first by their known end, then the oldest."""
+        ranking = self._life_cycle.ranking
+        pods = ranking.placed_pods()
+        left_s = np.nan_to_num(pods.facts[0] - self._parts.tasks.now_s).clip(0, _UNKNOWN_END_S)
+        ranks = VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=left_s.astype(np.int64))
+        ranked = ranking.evictable(ranks, self._cluster.table.live_rows(), stuck)
+        ranked = ranked.take(np.flatnonzero(ranked.pods.weights(partial(self._runs_in, at), by_family=True)))
+        return ranked.pods.take(np.lexsort((ranked.starts_us, ranked.ranks)))
+
+    def _runs_in(self, at: QuotaQueue, pod: PodInfo) -> bool:
+        queue = self._quotas.queue_of(pod.pod)
+        return queue is not None and at in queue.line and pod.pod.metadata.deletion_timestamp is None
+
+    def _amounts(self, pods: MovablePods, resource: str) -> Amounts:
+        def weigh(pod: PodInfo) -> int:
+            return self._quotas.demand_of((pod,)).get(resource, 0)
+
+        if resource.endswith(CLASS_RESOURCE_SUFFIX):  # pods of one family may have different claims
+            return np.array([weigh(pods.pod(index)) for index in range(len(pods))], dtype=np.int64)
+        return pods.weights(weigh, by_family=True)
