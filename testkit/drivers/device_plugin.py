@@ -43,7 +43,7 @@ class Turns:
     def wake(self) -> None:
         self.woken += 1
 
-    async def turn(self, at_most_s: float) -> bool:
+    async def pause(self, at_most_s: float) -> bool:
         assert at_most_s > 0
         if not self.scene.story:
             return False

@@ -78,13 +78,13 @@ class Step:
 
     async def pre_bind(self, state: CycleState, pod: PodInfo, node_name: str) -> Status:
         del state, pod, node_name
-        await self.handle.writer.wait(self.takes_s).turn(self.takes_s)
+        await self.handle.writer.wait(self.takes_s).pause(self.takes_s)
         self.diary.append(f"{self.name} prepares")
         return said(self.at_pre_bind)
 
     async def bind(self, state: CycleState, pod: PodInfo, node_name: str) -> Status:
         del state
-        await self.handle.writer.wait(self.binds_s).turn(self.binds_s)
+        await self.handle.writer.wait(self.binds_s).pause(self.binds_s)
         self.diary.append(f"{self.name} binds {pod.key} to {node_name}")
         return said(self.at_bind)
 

@@ -22,7 +22,7 @@ class RankByLabel(PriorityPolicy):
     def victims_key(self, _pod):
         return "any pod"
 
-    def nomination_holds(self, _nominated, against):
+    def nomination_counts(self, _nominated, against):
         return "rank" in against.metadata.labels
 
     def cache_key(self, pod):

@@ -147,11 +147,11 @@ def test_a_held_entry_waits_for_its_time_whatever_wakes_it(kind: str, when: str)
     world.add(*pods)
     entry = world.groups.entry_of(pods[0]) or world.queue.get(pods[0].key)
     if when == "active":
-        world.queue.hold(entry, world.now_s + 5)
+        world.queue.delay(entry, world.now_s + 5)
     else:
         assert world.queue.pop() is entry
         if when == "in flight":
-            world.queue.hold(entry, world.now_s + 5)
+            world.queue.delay(entry, world.now_s + 5)
         if kind == "group":
             world.queue.group_attempts.finish(entry, Retry.ON_EVENT, FIT)
         else:
@@ -159,7 +159,7 @@ def test_a_held_entry_waits_for_its_time_whatever_wakes_it(kind: str, when: str)
             world.queue.add_unschedulable_if_not_present(entry)
         free_nothing(world)
         if when == "woken":
-            world.queue.hold(entry, world.now_s + 5)
+            world.queue.delay(entry, world.now_s + 5)
     world.queue.activate(pods)
     assert (world.run(4.9), world.run(0.2)) == (set(), {pods[0].metadata.name})
 
@@ -168,7 +168,7 @@ def test_a_short_hold_does_not_cut_the_backoff_after_an_error() -> None:
     world = QueuedGroups(1)
     world.gang("g", 1, 1)
     entry = popped(world)
-    world.queue.hold(entry, world.now_s + 0.1)
+    world.queue.delay(entry, world.now_s + 0.1)
     world.queue.group_attempts.finish(entry, Retry.AFTER_ERROR)
     assert (world.run(0.9), world.run(1.2)) == (set(), {"g-0"})
 

@@ -66,7 +66,7 @@ def test_timed_wait(timeout_s: float, wake_s: float | None, expected: list[tuple
 
     async def turns() -> None:
         for _ in range(3):
-            has_time = await wait.turn(1)
+            has_time = await wait.pause(1)
             ends.append((tasks.now_s, has_time))
 
     tasks.start(turns())

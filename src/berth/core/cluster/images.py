@@ -27,17 +27,17 @@ class ImageTable:
 
     def __init__(self) -> None:
         self._states: dict[str, ImageState] = {}
-        self._held: dict[int, tuple[ContainerImage, ...]] = {}
+        self._by_row: dict[int, tuple[ContainerImage, ...]] = {}
         self.version = 0
 
     def set(self, row: int, images: tuple[ContainerImage, ...]) -> None:
-        if self._held.get(row, ()) == images:
+        if self._by_row.get(row, ()) == images:
             return
         self.version += 1
         self._remove(row)
         if not images:
             return
-        self._held[row] = images
+        self._by_row[row] = images
         for image in images:
             for name in image.names:
                 state = self._states.get(name)
@@ -57,7 +57,7 @@ class ImageTable:
         return {name: state.size_bytes for name, state in self._states.items()}
 
     def _remove(self, row: int) -> None:
-        for image in self._held.pop(row, ()):
+        for image in self._by_row.pop(row, ()):
             for name in image.names:
                 state = self._states.get(name)
                 if state is None:

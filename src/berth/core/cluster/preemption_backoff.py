@@ -95,15 +95,15 @@ class PreemptionBackoff:
 
     def ended(self, now_s: float) -> list[Pod]:
         """Return the pods whose backoff has ended since the last call. They are worth another attempt."""
-        due = []
+        ready = []
         for record in self._records.values():
             if record.until_s is not None and now_s >= record.until_s:
                 record.until_s = None
-                due.append(record.pod)
+                ready.append(record.pod)
             elif record.futile_until_s is not None and now_s >= record.futile_until_s:
                 record.futile_until_s = None
-                due.append(record.pod)
-        return due
+                ready.append(record.pod)
+        return ready
 
 
 def _version(pod: Pod) -> tuple[int, Labels, Labels]:

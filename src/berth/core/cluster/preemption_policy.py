@@ -163,11 +163,11 @@ class PreemptionPolicy(Protocol):
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         """Say why the policy offered *preemptor* too few victims. There is no text if priorities are the cause."""
 
-    def nomination_holds(self, nominated: Pod, against: Pod) -> bool:
+    def nomination_counts(self, nominated: Pod, against: Pod) -> bool:
         """Say whether the pod *against* must leave free the room that is promised to the pod *nominated*."""
 
     def cache_key(self, pod: Pod) -> Hashable | None:
-        """Return a key that is equal for pods against which the same nominations hold, or None if there is none."""
+        """Return a key that is equal for pods against which the same nominations count, or None if there is none."""
 
 
 class PriorityPolicy:
@@ -189,7 +189,7 @@ class PriorityPolicy:
         del preemptor
         return Obstacle()
 
-    def nomination_holds(self, nominated: Pod, against: Pod) -> bool:
+    def nomination_counts(self, nominated: Pod, against: Pod) -> bool:
         return nominated.priority >= against.priority
 
     def cache_key(self, pod: Pod) -> Hashable | None:

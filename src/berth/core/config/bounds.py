@@ -29,7 +29,7 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
     most: int | None = None
     detail: str
 
-    def holds(self, value: int) -> bool:
+    def allows(self, value: int) -> bool:
         return (self.least is None or value >= self.least) and (self.most is None or value <= self.most)
 
 
@@ -127,6 +127,6 @@ def out_of_bounds(struct: msgspec.Struct, path: str) -> list[Fault]:
     faults = []
     for bounds in BOUNDS[type(struct)]:
         value = getattr(struct, bounds.attribute)
-        if value is not None and not bounds.holds(value):
+        if value is not None and not bounds.allows(value):
             faults.append(invalid(f"{path}.{bounds.key}" if path else bounds.key, value, bounds.detail))
     return faults

@@ -85,8 +85,8 @@ class ProtectingPolicy:
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         return self._base.explain_failure(preemptor)
 
-    def nomination_holds(self, nominated: api.Pod, against: api.Pod) -> bool:
-        return self._base.nomination_holds(nominated, against)
+    def nomination_counts(self, nominated: api.Pod, against: api.Pod) -> bool:
+        return self._base.nomination_counts(nominated, against)
 
     def cache_key(self, pod: api.Pod) -> Hashable | None:
         return self._base.cache_key(pod)

@@ -151,12 +151,12 @@ class GroupFit(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         members: the members that fit, with the names of their nodes. Empty if they are too few.
-        holds: runs Filter and Reserve for them again, on the same nodes. True if all pass.
+        still_fits: runs Filter and Reserve for them again, on the same nodes. True if all pass.
     """
 
     status: Status
     members: tuple[PodInfo, ...]
-    holds: Callable[[], bool]
+    still_fits: Callable[[], bool]
 
 
 class UnfitGroup(Protocol):
@@ -165,7 +165,7 @@ class UnfitGroup(Protocol):
     Attributes:
         members: the queued members. At least ``needed`` of them must fit.
         states: the states of the members that were tried.
-        nominated: the nominated nodes of the members. They hold no room during the cycle.
+        nominated: the nominated nodes of the members. They take no room during the cycle.
         round: the preemption under way.
         protected: the pods that must stay, because an extender has refused victims on their node.
         topology_key: the node label whose value all members must share, or empty.

@@ -47,12 +47,12 @@ class WriteConflictError(WriteError):
 
 
 class Wait(Protocol):
-    """A wait for another component, such as a volume controller. It consists of turns that share one timeout."""
+    """A wait for another component, such as a volume controller. It consists of pauses that share one timeout."""
 
     def wake(self) -> None:
-        """End the current turn. If no turn is running, the next one ends at once."""
+        """End the current pause. If there is none, the next one ends at once."""
 
-    async def turn(self, at_most_s: float) -> bool:
+    async def pause(self, at_most_s: float) -> bool:
         """Wait for `wake`, but no longer than *at_most_s*. Return False if the shared timeout has passed."""
 
 

@@ -95,7 +95,7 @@ class PreEnqueuePlugin(Plugin, Protocol):
 
 
 @runtime_checkable
-class HoldingPlugin(PreEnqueuePlugin, Protocol):
+class ListingPlugin(PreEnqueuePlugin, Protocol):
     """A plugin that may gate hundreds of pods at a time."""
 
     def gated_pods(self) -> AbstractSet[PodUid]:

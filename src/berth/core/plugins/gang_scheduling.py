@@ -1,6 +1,6 @@
 """GangScheduling: the members of a built-in PodGroup are placed only if `minCount` of them fit together.
 
-If a profile has this plugin, the queue holds a gang back until it has enough members. No member waits in Permit,
+If a profile has this plugin, a gang gets no attempt until it has enough members. No member waits in Permit,
 because the whole gang is decided in one cycle.
 
 Source: k8s pkg/scheduler/framework/plugins/gangscheduling/gangscheduling.go; KEP-4671.

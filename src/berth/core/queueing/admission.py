@@ -181,7 +181,7 @@ class GroupAdmission:
         if self._keep_room() and isinstance(old, Pod):
             for entry in groups:
                 self.kept_out.note(entry)
-            asleep.update(it for it in groups if not it.incumbent_age and self._rooms.holds(old, against=it.pod))
+            asleep.update(it for it in groups if not it.incumbent_age and self._rooms.counts(old, against=it.pod))
         return [each for each in entries if each not in asleep]
 
     def follow_changes(self) -> None:
@@ -214,7 +214,7 @@ class GroupAdmission:
         now_s = self._clock()
         self.kept_room.expire(now_s)
         self.kept_out.fire_timer()
-        for key in [key for key, due_s in self._recount_at_s.items() if due_s <= now_s]:
+        for key in [key for key, at_s in self._recount_at_s.items() if at_s <= now_s]:
             del self._recount_at_s[key]
             self._recount(key)
         while (entry := self._report_timers.peek()) is not None and entry.report_at_s <= now_s:

@@ -1,8 +1,8 @@
-"""`BackoffQueue`: the pods and groups that wait for a time, after a failed attempt or because they are held.
+"""`BackoffQueue`: the pods and groups that wait for a time, after a failed attempt or because they are delayed.
 
 Rejected entries and entries with errors have separate heaps. Only rejected ones may be popped early, because an error
 often means that the API server is overloaded. If early pops are on, backoffs end on whole seconds, and the entries of
-one second leave by priority. A held entry is never popped early; a timer in `Places` releases it.
+one second leave by priority. A delayed entry is never popped early; a timer in `Places` releases it.
 
 Source: k8s pkg/scheduler/backend/queue/backoff_queue.go; KEP-5142.
 """
@@ -38,16 +38,16 @@ class BackoffQueue:
         self._sort_key = sort_key
         self._rejected: KeyedHeap[PodKey, QueueEntry] = KeyedHeap()
         self._failed: KeyedHeap[PodKey, QueueEntry] = KeyedHeap()
-        self._held: dict[PodKey, QueueEntry] = {}
+        self._delayed: dict[PodKey, QueueEntry] = {}
 
     def __len__(self) -> int:
-        return len(self._rejected) + len(self._failed) + len(self._held)
+        return len(self._rejected) + len(self._failed) + len(self._delayed)
 
     def __contains__(self, key: object) -> bool:
-        return key in self._rejected or key in self._failed or key in self._held
+        return key in self._rejected or key in self._failed or key in self._delayed
 
     def __iter__(self) -> Iterator[QueueEntry]:
-        return chain(self._rejected, self._failed, self._held.values())
+        return chain(self._rejected, self._failed, self._delayed.values())
 
     @property
     def has_poppable(self) -> bool:
@@ -78,7 +78,7 @@ class BackoffQueue:
         return self.expiration_s(entry) >= self._align(self._clock())
 
     def get(self, key: PodKey) -> QueueEntry | None:
-        return self._rejected.get(key) or self._failed.get(key) or self._held.get(key)
+        return self._rejected.get(key) or self._failed.get(key) or self._delayed.get(key)
 
     def put(self, entry: QueueEntry) -> None:
         """Add an entry that waits for the end of its backoff."""
@@ -86,9 +86,9 @@ class BackoffQueue:
         heap = self._failed if failed else self._rejected
         heap.put(entry.key, entry, self._order(entry, failed=failed))
 
-    def hold(self, entry: QueueEntry) -> None:
-        """Add an entry that waits for the end of its hold."""
-        self._held[entry.key] = entry
+    def put_delayed(self, entry: QueueEntry) -> None:
+        """Add an entry that waits for the end of its delay."""
+        self._delayed[entry.key] = entry
 
     def update(self, entry: QueueEntry) -> None:
         """Move a changed entry to its new position."""
@@ -98,7 +98,7 @@ class BackoffQueue:
             self._rejected.put(entry.key, entry, self._order(entry, failed=False))
 
     def remove(self, key: PodKey) -> QueueEntry | None:
-        return self._rejected.remove(key) or self._failed.remove(key) or self._held.pop(key, None)
+        return self._rejected.remove(key) or self._failed.remove(key) or self._delayed.pop(key, None)
 
     def peek(self) -> QueueEntry | None:
         """Return the next rejected entry, even during its backoff."""

@@ -1,4 +1,4 @@
-"""`QueueEntry`: the unit that the queue orders, backs off and wakes.
+"""`QueueEntry`: a pod or a group, as the queue orders and wakes it.
 
 It is a single pod, or a group as a `GroupEntry`.
 
@@ -62,7 +62,7 @@ class QueueEntry(msgspec.Struct, eq=False):
         timestamp_s: when it was added, or its last attempt failed. With the first member, it decides the order.
         attempts: how often it was popped.
         backoff_expiration_s: the end of its backoff; `NO_BACKOFF` until that is computed.
-        held_until_s: it gets no attempt before this time, whatever wakes it.
+        delayed_until_s: it gets no attempt before this time, whatever wakes it.
         unschedulable_count: attempts that a plugin rejected.
         consecutive_errors_count: attempts in a row that ended with an error.
         initial_attempt_timestamp_s: when it first entered the active queue.
@@ -85,7 +85,7 @@ class QueueEntry(msgspec.Struct, eq=False):
     timestamp_s: float
     attempts: int = 0
     backoff_expiration_s: float = NO_BACKOFF
-    held_until_s: float = 0.0
+    delayed_until_s: float = 0.0
     unschedulable_count: int = 0
     consecutive_errors_count: int = 0
     initial_attempt_timestamp_s: float | None = None

@@ -40,7 +40,7 @@ class GroupAttempts:
     def start(self, entry: GroupEntry) -> bool:
         """Begin the attempt of a popped group. Returns False if the group yields, or has too few members."""
         if until_s := self._moves.pace.yields_until_s(entry):
-            entry.held_until_s = until_s
+            entry.delayed_until_s = until_s
             self._places.to_backoff(entry, GROUP_CHANGED)
             return False
         self._places.forget_rejection(entry)
@@ -97,7 +97,7 @@ class GroupAttempts:
             return
         self._admission.kept_out.note(entry)
         if plugin := self._admission.gang_plugin(entry.root, entry.profile):
-            self._places.hold(entry, self._clock() + plugin.traits.group_backoff_s)
+            self._places.delay(entry, self._clock() + plugin.traits.group_backoff_s)
         if self._moves.requeue(entry, self._waking.missed_in_flight(entry), ATTEMPT_FAILED) != UNSCHEDULABLE:
             return
         wait_s = self._places.settings.max_in_unschedulable_s

@@ -42,7 +42,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         needed: for each PodGroup, the number of these members that must be placed together; 0 if it has its minimum.
             For a composite group, the number of children that must have theirs.
         by_spec, by_template: one member of each spec and of each template, for hints.
-        planned: the nodes that members had found when the attempt was interrupted. They hold no room.
+        planned: the nodes that members had found when the attempt was interrupted. They take no room.
         first: a member with the highest priority. It gives the entry its position.
         size: the number of waiting members at the last count.
         incumbent_age: the `Group.age` of the oldest group in the tree that has bound members, but too few.

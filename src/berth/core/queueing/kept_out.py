@@ -59,7 +59,7 @@ class KeptOut:
         for pod in {pod.spec_template: pod for pod in pods}.values():
             for index in map(int, _with_room(table, self._index.rows, pod)):
                 room, stand_in = self._index.stand_ins[index]
-                is_kept_out = not room.is_for(pod) and self._kept.holds(stand_in.pod, against=pod.pod)
+                is_kept_out = not room.is_for(pod) and self._kept.counts(stand_in.pod, against=pod.pod)
                 if is_kept_out and _suits(table, self._index.rows.item(index), pod):
                     return room
         return None

@@ -11,7 +11,7 @@ from typing import Final
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Groups
-from berth.core.framework.interface import HoldingPlugin
+from berth.core.framework.interface import ListingPlugin
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import guarded
 from berth.core.queueing.admission import GroupAdmission
@@ -49,7 +49,7 @@ class Moves:
         self._clock = clock
         self._observer = observer
         self._profiles: Mapping[str, Profile] = {}
-        self.listing_plugins: dict[PluginId, HoldingPlugin] = {}
+        self.listing_plugins: dict[PluginId, ListingPlugin] = {}
         self.pace = Pace(clock)
 
     def use(self, profiles: Mapping[str, Profile]) -> None:
@@ -58,7 +58,7 @@ class Moves:
             (name, plugin.name): plugin
             for name, profile in profiles.items()
             for plugin in profile.pre_enqueue
-            if isinstance(plugin, HoldingPlugin)
+            if isinstance(plugin, ListingPlugin)
         }
 
     def requeue(self, entry: QueueEntry, strategy: Strategy, label: str) -> str:
@@ -93,8 +93,8 @@ class Moves:
         if self._places.settings.pop_from_backoff_q and not self.passes_pre_enqueue(entry):
             self.to_unschedulable(entry, label)
             return UNSCHEDULABLE
-        if entry.held_until_s > self._clock():  # the end of a short hold must not end the backoff
-            entry.held_until_s = max(entry.held_until_s, self._places.backoff.expiration_s(entry))
+        if entry.delayed_until_s > self._clock():  # the end of a short delay must not end the backoff
+            entry.delayed_until_s = max(entry.delayed_until_s, self._places.backoff.expiration_s(entry))
         self._places.to_backoff(entry, label)
         return BACKOFF
 

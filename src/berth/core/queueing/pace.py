@@ -3,7 +3,7 @@
 A rejected group has no growing backoff, because the room for all its members would stay idle or go to others meanwhile.
 Without any limit, each event of a busy cluster would cost an attempt, and two groups could wake each other for ever.
 
-Example: a group fails at 0.0 s and at 0.1 s. It is woken again at 0.2 s, and is held until 0.26 s.
+Example: a group fails at 0.0 s and at 0.1 s. It is woken again at 0.2 s, and is delayed until 0.26 s.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ _INCUMBENT_IN_ADVANCE: Final = 4  # a partly bound group wastes the room that it
 
 
 class Pace:
-    """Computes the times until which the queue holds groups back."""
+    """Computes the times until which the queue delays groups."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -31,11 +31,11 @@ class Pace:
         entry.paced_until_s = max(entry.paced_until_s, self._clock()) + _PACE_S
 
     def delay_woken(self, entry: GroupEntry) -> None:
-        """Hold a woken group back if it has had too many attempts lately."""
+        """Delay a woken group if it has had too many attempts lately."""
         in_advance = _INCUMBENT_IN_ADVANCE if entry.incumbent_age else _IN_ADVANCE
         ready_s = entry.paced_until_s - in_advance * _PACE_S
-        if ready_s > max(self._clock(), entry.held_until_s):
-            entry.held_until_s = ready_s
+        if ready_s > max(self._clock(), entry.delayed_until_s):
+            entry.delayed_until_s = ready_s
             rank = rank_of(entry)
             self._delayed.put(entry.key, (rank, ready_s), rank)
 

@@ -1,4 +1,4 @@
-"""`Places`: the three parts of the queue. Each part holds entries of both kinds, pods and groups.
+"""`Places`: the three parts of the queue. Each part has entries of both kinds, pods and groups.
 
 An entry is *active* if it is ready for an attempt. It is in *backoff* while it waits for a time, and *unschedulable*
 while it waits for an event or is gated. This class only carries out moves; `Moves` decides on them.
@@ -94,7 +94,7 @@ class Places:
         return chain(self.active.values(), self.backoff, self.unschedulable)
 
     def place_of(self, key: PodKey) -> str:
-        """Return the name of the part that holds an entry, or an empty string."""
+        """Return the name of the part that has an entry, or an empty string."""
         return self._place_of.get(key, "")
 
     def get(self, key: PodKey) -> QueueEntry | None:
@@ -123,8 +123,8 @@ class Places:
     # -- in -------------------------------------------------------------------------------------------------------
 
     def to_active(self, entry: QueueEntry, label: str, *, as_wanted: bool = False) -> None:
-        """Make an entry active, or put it into backoff if it is held."""
-        if entry.held_until_s and entry.held_until_s > self._clock():
+        """Make an entry active, or put it into backoff if it is delayed."""
+        if entry.delayed_until_s and entry.delayed_until_s > self._clock():
             self.to_backoff(entry, label)
             return
         self._enter(entry.key, ACTIVE)
@@ -133,11 +133,11 @@ class Places:
         self._announce(entry, ACTIVE, label, as_wanted=as_wanted)
 
     def to_backoff(self, entry: QueueEntry, label: str) -> None:
-        """Put an entry into backoff, until its hold or its backoff ends."""
+        """Put an entry into backoff, until its delay or its backoff ends."""
         self.remove(entry.key)
-        if entry.held_until_s > self._clock():
-            self.backoff.hold(entry)
-            self.set_timer(entry, entry.held_until_s)
+        if entry.delayed_until_s > self._clock():
+            self.backoff.put_delayed(entry)
+            self.set_timer(entry, entry.delayed_until_s)
         else:
             self.backoff.put(entry)
             self._file(entry, is_woken=True)
@@ -152,10 +152,10 @@ class Places:
         if self.unschedulable.put(entry, has_profile=has_profile, is_listed=is_listed):
             self._announce(entry, UNSCHEDULABLE, label, as_wanted=as_wanted)
 
-    def hold(self, entry: QueueEntry, until_s: float) -> None:
+    def delay(self, entry: QueueEntry, until_s: float) -> None:
         """Give an entry no attempt before this time. If it could be popped now, it goes into backoff."""
-        if until_s > max(entry.held_until_s, self._clock()):
-            entry.held_until_s = until_s
+        if until_s > max(entry.delayed_until_s, self._clock()):
+            entry.delayed_until_s = until_s
             if entry.key in self.active or self.backoff.can_pop_early(entry.key):
                 self.to_backoff(entry, ATTEMPT_FAILED)
 
@@ -238,7 +238,7 @@ class Places:
     # -- timers ---------------------------------------------------------------------------------------------------
 
     def set_timer(self, entry: QueueEntry, time_s: float) -> None:
-        """Let `pop_due` return a held or unschedulable entry at this time, unless the entry moves before."""
+        """Let `pop_timed_out` return a delayed or unschedulable entry at this time, unless the entry moves before."""
         self._timers.put(entry.key, (time_s, entry), time_s)
 
     def timer_s(self, key: PodKey) -> float:
@@ -250,7 +250,7 @@ class Places:
         first = self._timers.peek()
         return math.inf if first is None else first[0]
 
-    def pop_due(self) -> QueueEntry | None:
+    def pop_timed_out(self) -> QueueEntry | None:
         """Remove and return an entry whose timer has expired."""
         first = self._timers.peek()
         return self.remove(first[1].key) if first is not None and first[0] <= self._clock() else None

@@ -3,7 +3,7 @@
 An entry is a single pod or a whole group. It is added, popped for an attempt, and is *in flight* until the attempt
 ends. After a failure, it comes back and waits for an event or for a time. The queue is built from these parts:
 
-- `Places` holds the entries, in an active, a backoff and an unschedulable part.
+- `Places` has the entries, in an active, a backoff and an unschedulable part.
 - `Order` is the policy that chooses the next active entry.
 - `Moves` chooses the part for an entry, and runs PreEnqueue on the way.
 - `Waking` asks the queueing hints which entries an event may help.
@@ -264,9 +264,9 @@ class SchedulingQueue:
         for pod in pods:
             self._waking.activate(pod)
 
-    def hold(self, entry: QueueEntry, until_s: float) -> None:
+    def delay(self, entry: QueueEntry, until_s: float) -> None:
         """Give an entry no attempt before this time. Events still wake it; it then waits in the backoff part."""
-        self._places.hold(entry, until_s)
+        self._places.delay(entry, until_s)
 
     def wake_at(self, entry: QueueEntry, time_s: float) -> None:
         """Let an unschedulable entry be tried again at this time, unless it is woken before."""
@@ -305,9 +305,9 @@ class SchedulingQueue:
         return min(self._places.next_timer_s, self.groups.next_timer_s)
 
     def fire_timers(self) -> None:
-        """Release the entries whose hold or timed wait has ended, and do the timed work for groups."""
+        """Release the entries whose delay or timed wait has ended, and do the timed work for groups."""
         self.groups.fire_timers()
-        while (entry := self._places.pop_due()) is not None:
+        while (entry := self._places.pop_timed_out()) is not None:
             self._moves.to_active(entry, _BACKOFF_COMPLETE)
 
     # -- profiles -------------------------------------------------------------------------------------------------
@@ -375,7 +375,7 @@ class SchedulingQueue:
         return chain((each for each in self._places if not each.is_group), self.groups.members)
 
     def place_of(self, key: PodKey) -> str:
-        """Return the part that holds a pod, or an empty string. A pod that waits with its group counts as active."""
+        """Return the part that has a pod, or an empty string. A pod that waits with its group counts as active."""
         return ACTIVE if self.groups.members.get(key) else self._places.place_of(key)
 
     def group_place(self, entry: GroupEntry) -> tuple[str, float]:

@@ -117,8 +117,8 @@ def _lack_of_members(
         least = group.spec.task_minimums[task]
         sentence = f"{least - absent[task]} of {least} members of the task {task:.100} exist"
         return GroupWait(quorum.tree[0], group, WaitReason.QUORUM, existing, pods, sentence)
-    held = [(pod.key, text) for pod in waiting if (text := obstacle(pod))]
-    if existing - len(held) >= wanted:
+    blocked = [(pod.key, text) for pod in waiting if (text := obstacle(pod))]
+    if existing - len(blocked) >= wanted:
         return None
-    sentence = f"{existing - len(held)} of {wanted} members are ready, member {' '.join(min(held))}"
+    sentence = f"{existing - len(blocked)} of {wanted} members are ready, member {' '.join(min(blocked))}"
     return GroupWait(quorum.tree[0], group, WaitReason.GATED_MEMBER, existing, pods, sentence)

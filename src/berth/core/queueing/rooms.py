@@ -1,6 +1,6 @@
 """`Rooms`: room on nodes that is set aside for a gang or a pod.
 
-The room is the nominations of stand-ins. So it holds against the same pods as any nomination, and it counts again if a
+The room is the nominations of stand-ins. So it counts against the same pods as any nomination, and it counts again if a
 lost node returns. During the attempt of its owner, it is *open*: the nominations are taken away.
 """
 
@@ -70,9 +70,9 @@ class Rooms:
     def __iter__(self) -> Iterator[Room]:
         return iter(self._rooms)
 
-    def holds(self, stand_in: Pod, *, against: Pod) -> bool:
+    def counts(self, stand_in: Pod, *, against: Pod) -> bool:
         """Return True if the pod *against* must leave the room of a stand-in free."""
-        return self._preemptions.policy.nomination_holds(stand_in, against) and not lends_to(stand_in, against)
+        return self._preemptions.policy.nomination_counts(stand_in, against) and not lends_to(stand_in, against)
 
     def add(self, room: Room, stand_in: PodInfo) -> None:
         self.version += 1
@@ -109,7 +109,7 @@ class Rooms:
         """Open the rooms of *owners*, and those that come after *precedence* and whose pods do not outrank *pod*."""
         for room in self._rooms:
             is_later = room.precedence > precedence
-            if room.owner in owners or (is_later and all(self.holds(pod, against=it.pod) for it in room.stand_ins)):
+            if room.owner in owners or (is_later and all(self.counts(pod, against=it.pod) for it in room.stand_ins)):
                 self.open(room)
 
     def close(self) -> None:

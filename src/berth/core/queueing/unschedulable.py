@@ -18,7 +18,7 @@ import msgspec
 
 from berth.api.meta import PodKey
 from berth.core.framework.events import Keys, Topic
-from berth.core.framework.interface import HoldingPlugin
+from berth.core.framework.interface import ListingPlugin
 from berth.core.queueing.entries import QueueEntry
 
 PluginId = tuple[str, str]
@@ -103,7 +103,7 @@ class UnschedulableEntries:
         return slot.entry
 
     def concerned(
-        self, topics: Topics, old: Any, new: Any, subject: QueueEntry | None, listing: Mapping[PluginId, HoldingPlugin]
+        self, topics: Topics, old: Any, new: Any, subject: QueueEntry | None, listing: Mapping[PluginId, ListingPlugin]
     ) -> list[QueueEntry]:
         """Return the entries that an event with these *topics* may concern, oldest first.
 

@@ -78,14 +78,14 @@ class Waking:
     def wake_leftovers(self, now_s: float) -> None:
         """Wake the entries that have waited too long for an event."""
         longest_s = self._settings.max_in_unschedulable_s
-        due = [it for it in self._unschedulable if now_s - max(it.timestamp_s, it.flushed_at_s or 0) > longest_s]
-        if not due:
+        stale = [it for it in self._unschedulable if now_s - max(it.timestamp_s, it.flushed_at_s or 0) > longest_s]
+        if not stale:
             return
-        for entry in due:
+        for entry in stale:
             entry.was_flushed_from_unschedulable = True
-        self._wake(due, UNSCHEDULABLE_TIMEOUT, None, None)
+        self._wake(stale, UNSCHEDULABLE_TIMEOUT, None, None)
         if self._behaviours.leftover_flush_retries_gated_pods:
-            for entry in due:
+            for entry in stale:
                 if entry.gated:
                     entry.was_flushed_from_unschedulable = False
                     entry.flushed_at_s = now_s

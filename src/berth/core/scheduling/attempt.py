@@ -17,7 +17,7 @@ class Attempt(msgspec.Struct, eq=False):
     Attributes:
         start_s: the stopwatch when the entry left the queue.
         run_start_s: the stopwatch at the start of the present run.
-        has_turn: True if the present run uses a turn of its namespace; see `WaitingAttempts`.
+        has_slice: True if the present run uses a slice of its namespace; see `WaitingAttempts`.
         line: the key of the line in which it has waited last.
         consultation: the questions to extenders so far, and their answers.
         consulted_with: the profile and the extenders for which these answers hold.
@@ -28,7 +28,7 @@ class Attempt(msgspec.Struct, eq=False):
     run_start_s: float
     progress: Progress
     has_waited: bool = False
-    has_turn: bool = False
+    has_slice: bool = False
     line: Hashable = None
     consultation: Consultation | None = None
     consulted_with: tuple[NodeFinder, tuple[Extender, ...]] | None = None
@@ -38,5 +38,5 @@ class Attempt(msgspec.Struct, eq=False):
         return self.entry.pod.metadata.namespace
 
 
-class NotItsTurn(MustWait):
-    """The attempt may take long, so it waits for a turn of its namespace."""
+class NeedsSlice(MustWait):
+    """The attempt may take long, so it waits for a slice of its namespace."""

@@ -73,7 +73,7 @@ class Bindings:
         running: their placements.
         others: the other schedulers.
         in_pre_bind: the tasks that wait for other schedulers or run PreBind plugins, by pod.
-        held: the members of groups that are not in Bind, each with the function that takes it out for a reason.
+        before_bind: the members of groups that are not in Bind, each with the function that takes it out for a reason.
     """
 
     def __init__(self, parts: Parts, others: OtherSchedulers) -> None:
@@ -86,7 +86,7 @@ class Bindings:
         self._cancel_reasons: dict[PodUid, str] = {}
         self.running: set[AssumedPod] = set()
         self.in_pre_bind: dict[PodUid, Task[Status]] = {}
-        self.held: dict[PodUid, Callable[[str], None]] = {}
+        self.before_bind: dict[PodUid, Callable[[str], None]] = {}
 
     def start(self, entry: QueueEntry, placement: AssumedPod, start_s: float) -> None:
         """Start the binding cycle of a single pod. *start_s* is the stopwatch at the start of its scheduling cycle."""
@@ -132,7 +132,7 @@ class Bindings:
 
         Returns False for any other pod.
         """
-        if take_out := self.held.pop(uid, None):
+        if take_out := self.before_bind.pop(uid, None):
             take_out(reason)
             return True
         task = self.in_pre_bind.get(uid)
@@ -143,7 +143,7 @@ class Bindings:
         return True
 
     def node_deleted(self, name: str) -> None:
-        for uid in list(self.held):
+        for uid in list(self.before_bind):
             if (placed := self._parts.cluster.placed(uid)) and placed.node_name == name:
                 self.cancel_pre_bind(uid, node_is_gone(name))
 
@@ -196,7 +196,7 @@ class Bindings:
         waiting = self._parts.waiting[pod.uid] = WaitingPod(pod, placement.permit.waits, wait.wake)
         while (status := waiting.outcome) is None:
             plugin, timeout_s = min(waiting.pending.items(), key=itemgetter(1))
-            await wait.turn(start_s + timeout_s - tasks.now_s)
+            await wait.pause(start_s + timeout_s - tasks.now_s)
             if plugin in waiting.pending:
                 waited = Duration(round(timeout_s * 1e9))
                 waiting.reject(plugin, f"rejected due to timeout after waiting {waited} at plugin {plugin}")

@@ -89,7 +89,7 @@ class ReconfigureStep(msgspec.Struct, frozen=True):
 
 
 class Reconfigured(msgspec.Struct, frozen=True):
-    """Put the proposed configuration in force. No `ReconfigureStep` may be due."""
+    """Put the proposed configuration in force. No `ReconfigureStep` may be left."""
 
 
 class ConfigWithdrawn(msgspec.Struct, frozen=True):

@@ -214,10 +214,10 @@ class EventHandlers:
         wake_pods(self._parts, ASSIGNED_POD_DELETE, placed.info.pod, None)
 
     def _nomination_ended(self, pod: Pod) -> None:
-        """Wake the pods against which the nomination of *pod* has held."""
+        """Wake the pods against which the nomination of *pod* has counted."""
         self._others.room_freed(pod.status.nominated_node_name)
-        holds = self._cluster.preemptions.policy.nomination_holds
-        wake_pods(self._parts, ASSIGNED_POD_DELETE, pod, None, lambda other: holds(pod, other.pod))
+        counts = self._cluster.preemptions.policy.nomination_counts
+        wake_pods(self._parts, ASSIGNED_POD_DELETE, pod, None, lambda other: counts(pod, other.pod))
 
     # -- nodes and other objects ----------------------------------------------------------------------------------
 

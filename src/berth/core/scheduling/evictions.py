@@ -266,7 +266,7 @@ class Evictions:
         if waiting is not None and end_wait(waiting, eviction.plugin, "preempted"):
             preemption.waiting_pod_preempted(eviction.preemptor, victim, eviction.node_name)
             return True
-        may_cancel = self._preempts_in_memory or victim.uid in self._bindings.held
+        may_cancel = self._preempts_in_memory or victim.uid in self._bindings.before_bind
         if may_cancel and self._bindings.cancel_pre_bind(victim.uid, f"preempted by {eviction.plugin}"):
             preemption.pod_in_pre_bind_preempted(eviction.preemptor, victim, eviction.node_name)
             return True
@@ -283,9 +283,9 @@ class Evictions:
     # -- nominations ----------------------------------------------------------------------------------------------
 
     def displace(self, node_name: str, preemptor: Pod) -> list[Pod]:
-        """End the nominations on a node that do not hold against *preemptor*. Returns their pods."""
-        holds = self._cluster.preemptions.policy.nomination_holds
-        displaced = [other for other in self._ours_on(node_name) if not holds(other.pod, preemptor)]
+        """End the nominations on a node that do not count against *preemptor*. Returns their pods."""
+        counts = self._cluster.preemptions.policy.nomination_counts
+        displaced = [other for other in self._ours_on(node_name) if not counts(other.pod, preemptor)]
         for other in displaced:
             self._retry_elsewhere(other)
         return [other.pod for other in displaced]

@@ -1,4 +1,4 @@
-"""The nominated pods that count when a pod is filtered: all others whose nomination holds against it.
+"""The nominated pods that count when a pod is filtered: all others that its policy does not let it pass.
 
 During a wave of preemptions hundreds of nodes have nominations, and each attempt needs all of them. So pods that the
 policy treats alike share one cached list, and only nodes whose nominations have changed are read again.
@@ -56,8 +56,8 @@ class NominatedPods(msgspec.Struct, frozen=True, eq=False):
         return what_if.at(nodes)
 
 
-class _Holding:
-    """The nominated pods whose nominations hold against a given pod."""
+class _Counted:
+    """The nominated pods whose nominations count against a given pod."""
 
     def __init__(self, cluster: Cluster, against: Pod, node_names: Iterable[str]) -> None:
         self._table = cluster.table
@@ -93,7 +93,7 @@ class _Holding:
                 self.row_of.update((pod.uid, row) for pod in pods)
 
     def _counts(self, pod: PodInfo, row: int) -> bool:
-        if not self._policy.nomination_holds(pod.pod, self._against) or pod.uid in self._table.pods(row):
+        if not self._policy.nomination_counts(pod.pod, self._against) or pod.uid in self._table.pods(row):
             return False
         if lends_to(pod.pod, self._against):
             return False
@@ -109,7 +109,7 @@ class NominatedPodsCache:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._by_key: dict[Hashable, _Holding] = {}  # the most recently used one last
+        self._by_key: dict[Hashable, _Counted] = {}  # the most recently used one last
 
     def __bool__(self) -> bool:
         """True if any pod is nominated."""
@@ -121,15 +121,15 @@ class NominatedPodsCache:
             return _NO_NOMINATIONS
         if pod.pod.spec.active_deadline_seconds is not None:
             return None
-        return None if pod.uid in self._holding(pod.pod).row_of else self._cluster.nominations.version
+        return None if pod.uid in self._counted(pod.pod).row_of else self._cluster.nominations.version
 
     def against(self, pod: PodInfo, rows: Rows) -> NominatedPods:
         """Return the nominated pods on *rows* that count against *pod*. They are valid until a nomination changes."""
         table = self._cluster.table
         if len(rows) == 1:
-            found = _Holding(self._cluster, pod.pod, [table.name(rows.item())])
+            found = _Counted(self._cluster, pod.pod, [table.name(rows.item())])
         else:
-            found = self._holding(pod.pod)
+            found = self._counted(pod.pod)
         by_row = found.by_row
         if by_row and len(rows) not in (1, len(table)):
             is_wanted = np.isin(list(by_row), rows, kind="table").tolist()
@@ -141,13 +141,13 @@ class NominatedPodsCache:
                 by_row[own_row] = _OnNode(*zip(*others, strict=True))
         return NominatedPods(by_row, found.classes)
 
-    def _holding(self, against: Pod) -> _Holding:
+    def _counted(self, against: Pod) -> _Counted:
         key = self._cluster.preemptions.policy.cache_key(against)
         if key is not None and against.spec.active_deadline_seconds is not None:  # stand-ins may lend it their room
             key = key, longest_run_s(against)
         found = self._by_key.pop(key, None)
         if found is None or not found.update(against):
-            found = _Holding(self._cluster, against, self._cluster.nominations.nodes())
+            found = _Counted(self._cluster, against, self._cluster.nominations.nodes())
         if key is not None:
             self._by_key[key] = found
         if len(self._by_key) > _CACHED_LISTS:

@@ -20,7 +20,7 @@ from berth.core.log_lines import schedule_one as log_lines
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.attempt import Attempt, NotItsTurn
+from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.attempt_listener import AttemptListener
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingResize
 from berth.core.scheduling.evictions import Evictions
@@ -76,8 +76,8 @@ class Attempts:
             self._listener.begins(attempt)
             if not self._is_wanted(attempt):
                 return
-            if self._must_take_turns(attempt):
-                self._waiting.add(attempt, NotItsTurn())
+            if self._needs_slices(attempt):
+                self._waiting.add(attempt, NeedsSlice())
             elif attempt.entry.is_group:
                 self._schedule_group(attempt)
             else:
@@ -96,7 +96,7 @@ class Attempts:
     def _take(self) -> Attempt | None:
         """Return an attempt whose wait is over, or else a new one for the head of the queue."""
         waiting = self._waiting
-        if (waiting.lines or waiting.answered) and waiting.is_due():
+        if (waiting.lines or waiting.answered) and waiting.goes_next():
             return waiting.resume()
         start_s = self._observer.stopwatch()
         entry = self._queue.pop()
@@ -136,7 +136,7 @@ class Attempts:
             return True
         return self._cluster.is_assumed(entry.uid)
 
-    def _must_take_turns(self, attempt: Attempt) -> bool:
+    def _needs_slices(self, attempt: Attempt) -> bool:
         """Return True for a new attempt with a huge pod, or for a group whose namespace has used up its time."""
         if attempt.has_waited:
             return False
@@ -218,7 +218,7 @@ class Attempts:
         has_new_victims = preemption is not None and preemption.victims and not preemption.is_ongoing
         if not (decision.status.ok or has_new_victims):
             search_s = self._observer.stopwatch() - attempt.run_start_s
-            self._queue.hold(entry, self._budgets.charge_failure(attempt.namespace, search_s))
+            self._queue.delay(entry, self._budgets.charge_failure(attempt.namespace, search_s))
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
         self._listener.returned(entry)
 

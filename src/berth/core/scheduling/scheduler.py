@@ -195,7 +195,7 @@ class Scheduler:
 
     @property
     def has_work(self) -> bool:
-        """True if a `ScheduleOne` is due. False while many bindings wait, so that a slow server cannot fill memory."""
+        """True if a cycle can start. False while many bindings wait, so that a slow server cannot fill memory."""
         if len(self._tasks.binding_writes) >= MAX_BINDINGS:
             return False
         return bool(self._unsent_reports) or self._attempts.has_work()
@@ -235,7 +235,7 @@ class Scheduler:
 
     @property
     def is_reconfiguring(self) -> bool:
-        """True if a `ReconfigureStep` is due."""
+        """True if a `ReconfigureStep` is left."""
         return self._reconfiguration.steps is not None
 
     @property
@@ -348,7 +348,7 @@ class Scheduler:
         return Repeater(self._parts)
 
     def _tick(self, now_s: float) -> None:
-        """Run the timers and the periodic work that are due.
+        """Run the timers and the periodic work whose time has come.
 
         Periods begin at whole seconds, because backoffs end there.
         """

@@ -192,7 +192,7 @@ class TimedWait:
         self._is_woken = True
         self._tasks.resolve(self._timer, None)
 
-    async def turn(self, at_most_s: float) -> bool:
+    async def pause(self, at_most_s: float) -> bool:
         tasks = self._tasks
         if not self._is_woken and tasks.now_s < self._end_s:
             self._timer = tasks.sleep_until(min(tasks.now_s + at_most_s, self._end_s))

@@ -1,14 +1,14 @@
-"""`WaitingAttempts`: the attempts whose cycles have raised `MustWait`. Their pods stay in flight, and hold no room.
+"""`WaitingAttempts`: the attempts whose cycles have raised `MustWait`. Their pods stay in flight, and take no room.
 
 An attempt waits for a call, or in a line that has the `Order` of the scheduling queue:
 
     `Unanswered`   for the answer of an extender; if the extender is busy, in its line
-    `Unfinished`   in the line of a plugin's long work, which is done in turns
-    `NotItsTurn`   in the line of its namespace, for a turn
+    `Unfinished`   in the line of a plugin's long work, which is done in slices of time
+    `NeedsSlice`   in the line of its namespace, for a slice
 
-After each turn, the queue gets as much time as the turn took. So turns take at most half of the time while other pods
-wait, and all of it otherwise. Of the namespaces that have time left in the `TimeBudgets`, that of the team with the
-best standing goes next, and then the one with the least debt.
+After each slice, the queue gets as much time as the slice took. So slices take at most half of the time while other
+pods wait, and all of it otherwise. Of the namespaces that have time left in the `TimeBudgets`, that of the team with
+the best standing goes next, and then the one with the least debt.
 """
 
 import logging
@@ -22,7 +22,7 @@ from berth.core.framework.unfinished import MustWait, Progress, Unfinished
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.order import Order, Standing
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.attempt import Attempt, NotItsTurn
+from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.extenders.consultation import Unanswered
 from berth.core.scheduling.extenders.extenders import Extenders
 from berth.core.scheduling.resizes import waiting_version
@@ -69,8 +69,8 @@ class WaitingAttempts:
         self.lines: dict[Hashable, _Line] = {}
         self.answered = deque[Attempt]()
         self._busy_extenders: dict[Extender, None] = {}  # the keys of the lines that wait for an extender
-        self._turns: dict[str, deque[Hashable]] = {}  # the keys of the other lines, by namespace
-        self._next_turn_s = 0.0
+        self._by_namespace: dict[str, deque[Hashable]] = {}  # the keys of the other lines, by namespace
+        self._next_slice_s = 0.0
         self._order_key = parts.queue.order_key
         self._adds_until_sweep = _MIN_SWEEP
 
@@ -83,9 +83,9 @@ class WaitingAttempts:
                 self._wait_for_extenders(attempt, wait)
             case Unfinished():
                 attempt.progress = Progress((), attempt.progress.kept)
-                self._wait_for_turn(attempt, wait.key, wait.steps)
+                self._wait_for_slice(attempt, wait.key, wait.steps)
             case _:
-                self._wait_for_turn(attempt, (NotItsTurn, attempt.namespace), iter(()))
+                self._wait_for_slice(attempt, (NeedsSlice, attempt.namespace), iter(()))
 
     def has_work(self) -> bool:
         """Return True if a cycle can start, for a waiting attempt or for an entry of the queue."""
@@ -93,20 +93,22 @@ class WaitingAttempts:
             return True
         if self._extenders.calls_under_way and not self.lines.keys() >= self._extenders.answering_soon():
             return False  # no pod overtakes one that is about to get its answer, unless others wait for it already
-        return bool(self._turns) or self._queue.has_work()
+        return bool(self._by_namespace) or self._queue.has_work()
 
     def _has_answer(self) -> bool:
         """Return True if an attempt has got its answer from an extender, or may ask for it now."""
         return bool(self.answered) or any(map(self._extenders.is_free, self._busy_extenders))
 
-    def is_due(self) -> bool:
+    def goes_next(self) -> bool:
         """Return True if a waiting attempt goes before the next entry of the queue."""
         if self._has_answer():
             return True
-        return bool(self._turns) and (self._observer.stopwatch() >= self._next_turn_s or not self._queue.has_work())
+        return bool(self._by_namespace) and (
+            self._observer.stopwatch() >= self._next_slice_s or not self._queue.has_work()
+        )
 
     def resume(self) -> Attempt | None:
-        """Take out the next attempt whose wait is over. Returns None after a turn that has not finished its work."""
+        """Take out the next attempt whose wait is over. Returns None after a slice that has not finished its work."""
         self._follow_order_of_queue()
         extender = next(filter(self._extenders.is_free, self._busy_extenders), None)
         attempt: Attempt | None
@@ -117,7 +119,7 @@ class WaitingAttempts:
             if extender not in self.lines:
                 del self._busy_extenders[extender]
         else:
-            attempt = self._take_turn()
+            attempt = self._take_slice()
         if attempt is not None:
             attempt.run_start_s = self._observer.stopwatch()
         return attempt
@@ -130,9 +132,9 @@ class WaitingAttempts:
     def charge(self, attempt: Attempt) -> None:
         """Charge the namespace for the run of a cycle that has just ended, if it was long work."""
         spent_s = self._observer.stopwatch() - attempt.run_start_s
-        if attempt.has_turn:
-            attempt.has_turn = False
-            self._end_turn(attempt.namespace, spent_s)
+        if attempt.has_slice:
+            attempt.has_slice = False
+            self._end_slice(attempt.namespace, spent_s)
         elif spent_s > QUICK_S:
             self._budgets.charge(attempt.namespace, spent_s)
 
@@ -154,19 +156,19 @@ class WaitingAttempts:
             await call
         self.answered.append(attempt)
 
-    # -- turns ----------------------------------------------------------------------------------------------------
+    # -- slices ---------------------------------------------------------------------------------------------------
 
-    def _wait_for_turn(self, attempt: Attempt, key: Hashable, steps: Iterator[None]) -> None:
+    def _wait_for_slice(self, attempt: Attempt, key: Hashable, steps: Iterator[None]) -> None:
         self._queue.pause(attempt.entry.uid)  # it needs no events, because its cycle starts anew
         if key not in self.lines:
-            self._turns.setdefault(attempt.namespace, deque()).append(key)
+            self._by_namespace.setdefault(attempt.namespace, deque()).append(key)
         self._line_up(key, _Waiter(attempt, steps))
 
-    def _take_turn(self) -> Attempt | None:
+    def _take_slice(self) -> Attempt | None:
         """Work for the first attempt of one line, and return that attempt if its work is done."""
         start_s = self._observer.stopwatch()
-        namespace = min(self._turns, key=self._claim_to_time)
-        keys = self._turns.pop(namespace)
+        namespace = min(self._by_namespace, key=self._claim_to_time)
+        keys = self._by_namespace.pop(namespace)
         key = keys.popleft()
         first = self.lines[key].first()
         is_done = self._is_gone(first.attempt) or self._work(first)
@@ -174,20 +176,20 @@ class WaitingAttempts:
         if key in self.lines:
             keys.insert(len(keys) if is_done else _WORKING_LINES - 1, key)
         if keys:
-            self._turns[namespace] = keys
-        self._end_turn(namespace, self._observer.stopwatch() - start_s)
+            self._by_namespace[namespace] = keys
+        self._end_slice(namespace, self._observer.stopwatch() - start_s)
         if attempt is not None:
-            attempt.has_turn = True
+            attempt.has_slice = True
         return attempt
 
     def _claim_to_time(self, namespace: str) -> tuple[bool, Standing, float]:
         debt_s = self._budgets.debt_s(namespace)
         if self._budgets.is_used_up(namespace):
             return True, (), debt_s
-        return False, self._queue.standing(self.lines[self._turns[namespace][0]].first().attempt.entry), debt_s
+        return False, self._queue.standing(self.lines[self._by_namespace[namespace][0]].first().attempt.entry), debt_s
 
     def _work(self, waiter: _Waiter) -> bool:
-        """Do steps for the time of a turn, and return True if none is left."""
+        """Do steps for the time of a slice, and return True if none is left."""
         end_s = self._observer.stopwatch() + SLICE_S
         try:
             return all(self._observer.stopwatch() < end_s for _ in waiter.steps)
@@ -195,8 +197,8 @@ class WaitingAttempts:
             _LOG.exception("pod %s: the work of a plugin raised an unexpected exception", waiter.attempt.entry.key)
             return True
 
-    def _end_turn(self, namespace: str, spent_s: float) -> None:
-        self._next_turn_s = self._observer.stopwatch() + self._budgets.charge(namespace, spent_s)
+    def _end_slice(self, namespace: str, spent_s: float) -> None:
+        self._next_slice_s = self._observer.stopwatch() + self._budgets.charge(namespace, spent_s)
 
     # -- lines ----------------------------------------------------------------------------------------------------
 
@@ -245,7 +247,7 @@ class WaitingAttempts:
         return waiting_version(self._parts, attempt.entry.pod) is None
 
     def _sweep(self) -> None:
-        """Drop the attempts of deleted pods, because their turn may be far off."""
+        """Drop the attempts of deleted pods, because their slice may be far off."""
         for line in self.lines.values():
             for attempt, _ in list(line.waiters.values()):
                 if self._is_gone(attempt) and not attempt.entry.is_group:
@@ -253,6 +255,6 @@ class WaitingAttempts:
         for key in [key for key, line in self.lines.items() if not line.waiters]:
             del self.lines[key]
         self._busy_extenders = {key: None for key in self._busy_extenders if key in self.lines}
-        left = {name: deque(key for key in keys if key in self.lines) for name, keys in self._turns.items()}
-        self._turns = {name: keys for name, keys in left.items() if keys}
+        left = {name: deque(key for key in keys if key in self.lines) for name, keys in self._by_namespace.items()}
+        self._by_namespace = {name: keys for name, keys in left.items() if keys}
         self._adds_until_sweep = max(_MIN_SWEEP, sum(len(line.waiters) for line in self.lines.values()))

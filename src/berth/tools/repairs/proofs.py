@@ -112,8 +112,8 @@ class Prover:
         pod = members[0]
         owner = members[0].metadata.controller_uid
         replicas = [it for it in self._others() if owner and _template(world, it) == _template(world, pod)]
-        holds = world.cluster.preemptions.policy.nomination_holds
-        for each in (*replicas, *(it for it in self._others() if not holds(it, pod))):
+        counts = world.cluster.preemptions.policy.nomination_counts
+        for each in (*replicas, *(it for it in self._others() if not counts(it, pod))):
             self._hide(each)
         world.schedule()
         self._queue_name = "" if pod.priority >= SYSTEM_CRITICAL else self._queue_of(pod)  # it evicts by priority

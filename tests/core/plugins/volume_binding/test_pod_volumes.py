@@ -40,7 +40,7 @@ class Turns:
     def wake(self) -> None:
         self.woken += 1
 
-    async def turn(self, at_most_s: float) -> bool:
+    async def pause(self, at_most_s: float) -> bool:
         assert at_most_s == 1
         if not self.scene.story:
             return False

@@ -255,19 +255,19 @@ class Reserves:
     def __init__(self, tree: QueueTree) -> None:
         self._tree = tree
         self._mark: Mark | None = None
-        self._holders: set[str] = set()
+        self._with_reserve: set[str] = set()
         self._idle: dict[QuotaQueue, Demand] = {}
         self._idle_below: dict[QuotaQueue, dict[str, int]] = {}
 
     def __bool__(self) -> bool:
-        return bool(self._holders)
+        return bool(self._with_reserve)
 
     def queue_changed(self, name: str) -> None:
-        self._holders.discard(name)
+        self._with_reserve.discard(name)
         self._idle.clear()
         self._idle_below.clear()
         if (queue := self._tree.by_name.get(name)) and any(queue.spec.reserved.values()):
-            self._holders.add(name)
+            self._with_reserve.add(name)
 
     def idle_with(self, leaf: QuotaQueue, resource: str, added: int) -> int:
         """Return how much of a resource all reserves would leave idle, if the use of *leaf* grew by *added*."""
@@ -282,7 +282,7 @@ class Reserves:
         changed = self._tree.changed_since(self._mark)
         self._mark = self._tree.mark
         if changed is None:
-            changed = list({each for name in self._holders for each in self._tree.by_name[name].line})
+            changed = list({each for name in self._with_reserve for each in self._tree.by_name[name].line})
         for queue in sorted(changed, key=lambda each: -len(each.line)):
             if queue.parent is not None:
                 below = self._idle_below.get(queue, {})

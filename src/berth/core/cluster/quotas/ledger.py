@@ -1,6 +1,6 @@
 """`Ledger`: counts each pod that is placed or promised a node in its queue, and in all queues above it.
 
-The pods of all schedulers count. Stand-ins do not: they hold room for pods that count themselves when they come.
+The pods of all schedulers count. Stand-ins do not: they take room for pods that count themselves when they come.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator

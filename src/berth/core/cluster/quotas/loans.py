@@ -51,7 +51,7 @@ class Loans:
         self.unit_of = np.repeat(np.arange(len(self.units)), [len(each.pods) for each in self.units])
         rows = (table.row_of(pod.pod.spec.node_name) for pod in pods)
         self._rows = np.array([-1 if row is None else row for row in rows], dtype=np.intp)
-        self._holders: dict[str, Mask] = {}
+        self._users: dict[str, Mask] = {}
         self._protected_until_s = np.full(len(self.units), -math.inf)
         if any(queue.spec.min_run_s for queue in self.queues):
             self._protected_until_s[:] = [_protected_until_s(each) for each in self.units]
@@ -69,12 +69,12 @@ class Loans:
         return True
 
     def helping(self, lacks: Mapping[str, Mask]) -> Mask:
-        """Mark the units that hold a resource on a node that lacks it. *lacks* has a mask of rows for each resource."""
+        """Mark the units that use a resource on a node that lacks it. *lacks* has a mask of rows for each resource."""
         helps: Mask = np.zeros(len(self.units), dtype=np.bool_)
         for resource, rows in lacks.items():
-            if resource not in self._holders:
-                self._holders[resource] = np.array([resource in each.demand for each in self.units], dtype=np.bool_)
-            helps[self.unit_of[self._holders[resource][self.unit_of] & rows[self._rows] & (self._rows >= 0)]] = True
+            if resource not in self._users:
+                self._users[resource] = np.array([resource in each.demand for each in self.units], dtype=np.bool_)
+            helps[self.unit_of[self._users[resource][self.unit_of] & rows[self._rows] & (self._rows >= 0)]] = True
         return helps & self.is_current
 
     def old_enough(self, now_s: float) -> Mask:

@@ -4,7 +4,7 @@ A unit may evict less important pods of its own queue. If it is due, it may also
 queues run on borrowed room, whatever their priority. It prefers victims in this order:
 
 1. Pods that are leaving anyway.
-2. Borrowed units that hold a resource which it lacks on their node: the queue with the highest share first, and there
+2. Borrowed units that use a resource which it lacks on their node: the queue with the highest share first, and there
    the lowest priority.
 3. The pods of its own queue, by priority.
 4. As a last resort, owned pods in place of equal borrowed ones; see `loans`.
@@ -13,7 +13,7 @@ A gang that would fall below its minimum goes whole, since its rest would use th
 
 Pods without a queue evict only each other, and are not reclaimed. System-critical pods go by priority alone.
 
-A nomination holds against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
+A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
 the victims would take it first. This follows from the objects alone, so a new leader keeps the promise.
 """
 
@@ -259,7 +259,7 @@ class QuotaPolicy(PriorityPolicy):
 
     # -- nominations ------------------------------------------------------------------------------------------------
 
-    def nomination_holds(self, nominated: Pod, against: Pod) -> bool:
+    def nomination_counts(self, nominated: Pod, against: Pod) -> bool:
         quotas = self._quotas
         if not quotas.is_on or max(nominated.priority, against.priority) >= SYSTEM_CRITICAL:
             return nominated.priority >= against.priority

@@ -4,7 +4,7 @@ A *unit* is a pod, or the members of a group that are placed together. It is *du
 on top of the queue's use. The *share* of a queue is the largest part of a resource of the cluster that it borrows,
 divided by its weight.
 
-A terminating pod counts for limits until it is gone, since it still holds its room. For all else, it counts no longer.
+A terminating pod counts for limits until it is gone, since it still takes its room. For all else, it counts no longer.
 """
 
 import enum

@@ -39,7 +39,7 @@ def due(unit: Unit, *, has_lenders: bool, until_s: float) -> str:
 
 
 def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:
-    """Say what a victim gives back: what it holds of the taker's guarantee, or else of the taker's demand.
+    """Say what a victim gives back: what it uses of the taker's guarantee, or else of the taker's demand.
 
     Returns None if the victim goes for its priority.
     """

@@ -136,11 +136,11 @@ def remove_all(
 
 
 def _reprieve(what_if: WhatIfFilters, nodes: Indices, num_pods: Amounts, order: Indices, is_victim: Mask) -> None:
-    """Put the pods back in *order*, one per node and turn, and mark the victims."""
+    """Put the pods back in *order*, one per node and step, and mark the victims."""
     first = np.cumsum(num_pods) - num_pods
-    for turn in range(int(num_pods[nodes].max(initial=0))):
-        nodes = nodes[num_pods[nodes] > turn]
-        pods = order[first[nodes] + turn]
+    for step in range(int(num_pods[nodes].max(initial=0))):
+        nodes = nodes[num_pods[nodes] > step]
+        pods = order[first[nodes] + step]
         what_if.move(pods, 1)
         victims = pods[what_if.run(nodes, again=True) != 0]
         if len(victims):

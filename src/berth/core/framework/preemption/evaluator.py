@@ -173,8 +173,8 @@ class Evaluator:
     def _failure_key(self, pod: PodInfo, policy_key: Hashable) -> Hashable:
         """Return the key under which equal pods share one failed dry run, while the nodes do not change."""
         preemptions = self._cluster.preemptions
-        holding = preemptions.policy.cache_key(pod.pod)
-        return self._plugin_name, policy_key, holding, frozenset(preemptions.stuck), self._cluster.groups.epoch
+        nominations = preemptions.policy.cache_key(pod.pod)
+        return self._plugin_name, policy_key, nominations, frozenset(preemptions.stuck), self._cluster.groups.epoch
 
     def _refusal(self, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult | None:
         """Return the result for a pod that must not preempt on any node, or None if the pod may preempt."""

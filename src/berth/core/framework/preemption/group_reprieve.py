@@ -85,14 +85,14 @@ class Removal:
 
 
 def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: GroupFit) -> list[Unit] | None:
-    """Return the *units* that must go so that *fit* holds, or None if the search takes too long.
+    """Return the *units* that must go so that the members of *fit* still fit, or None if the search takes too long.
 
     Earlier units are reprieved first.
     """
     removal.take_only(units)
     last_step = group.steps + _MOST_STEPS + 3 * len(fit.members)
     victims = _victims_beside_members(removal, group, units, fit.members, last_step)
-    if victims is None or len(victims) == len(units) or fit.holds():
+    if victims is None or len(victims) == len(units) or fit.still_fits():
         return victims
     chosen = set(victims)
     others = [unit for unit in units if unit not in chosen]
@@ -102,7 +102,7 @@ def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: Gr
         if group.steps > last_step:
             return None
         removal.put_back(block := blocks.pop())
-        if not fit.holds():
+        if not fit.still_fits():
             removal.take(block)
             if half := len(block) // 2:
                 blocks += block[half:], block[:half]

@@ -281,11 +281,11 @@ def select_units(units: VictimUnits, statuses: NodeStatuses, budgets: Budgets, r
 
 
 def _reprieve(what_if: WhatIfFilters, units: VictimUnits, order: Indices, is_victim: Mask) -> None:
-    """Put the pods back in *order*, one unit per node and turn, and mark the victims."""
+    """Put the pods back in *order*, one unit per node and step, and mark the victims."""
     nodes = units.ranked.pods.nodes
-    turns = _sums_by_node(nodes[order], units.is_head[order].astype(np.int64))
-    for turn in range(1, int(turns.max()) + 1):
-        pods = order[turns == turn]
+    steps = _sums_by_node(nodes[order], units.is_head[order].astype(np.int64))
+    for step in range(1, int(steps.max()) + 1):
+        pods = order[steps == step]
         is_head = units.is_head[pods]
         what_if.move(pods, 1)
         victims = pods[what_if.run(nodes[pods[is_head]], again=True)[np.cumsum(is_head) - 1] != 0]

@@ -67,7 +67,7 @@ class ClaimBinder:
         """Wait for the binding conditions."""
         with self._waiting(claims, timeout_s) as wait:
             while pending := [claim for claim in claims if not self._is_ready(claim)]:
-                if not await wait.turn(_POLL_CONDITIONS_S):
+                if not await wait.pause(_POLL_CONDITIONS_S):
                     raise WriteError(f"device binding timeout: claim={pending[-1].key}")
 
     def _is_ready(self, claim: ResourceClaim) -> bool:
@@ -97,7 +97,7 @@ class ClaimBinder:
         writers.append(wait)
         try:
             while writers[0] is not wait:
-                await wait.turn(_POLL_CONDITIONS_S)
+                await wait.pause(_POLL_CONDITIONS_S)
             each.claim = self._current(each.claim)
             if uid in shared.written:
                 each.assumed = None
@@ -118,7 +118,7 @@ class ClaimBinder:
         # The devices stay assumed under the old uid until the cache knows the new claim.
         with self._waiting([claim], _CREATED_TIMEOUT_S) as wait:
             while not self._claims.assume_written(claim):
-                if not await wait.turn(_POLL_S):
+                if not await wait.pause(_POLL_S):
                     raise WriteError(f"claim {claim.key} was created, but is not shown")
         self._claims.forget_allocation(each.assumed_uid, for_all=True)
         status = PodExtendedResourceClaimStatus(
@@ -160,7 +160,7 @@ class ClaimBinder:
         """Wait for the claim's next version from the watch. Return *claim* itself if none comes soon."""
         with self._waiting([claim], _NEWER_TIMEOUT_S) as wait:
             while not is_older(claim.metadata.resource_version, self._current(claim).metadata.resource_version):
-                if not await wait.turn(_POLL_S):
+                if not await wait.pause(_POLL_S):
                     return claim
         return self._current(claim)
 

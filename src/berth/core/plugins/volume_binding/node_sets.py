@@ -56,7 +56,7 @@ class NodeSet:
             self.single = int(self._rows[0]) if len(self._rows) == 1 else NOTHING
         return self._rows
 
-    def holds(self, row: int) -> bool:
+    def has(self, row: int) -> bool:
         rows = self.rows()
         if self._set is None:
             self._set = frozenset(rows.tolist())
@@ -65,7 +65,7 @@ class NodeSet:
     def mask(self, rows: Rows, capacity: int) -> Mask:
         """Return for each of *rows* whether it is in the set. *capacity* is the capacity of the node table."""
         if len(rows) == 1:
-            return np.array([self.holds(int(rows[0]))], dtype=np.bool_)
+            return np.array([self.has(int(rows[0]))], dtype=np.bool_)
         all_rows = np.zeros(capacity, dtype=np.bool_)
         all_rows[self.rows()] = True
         return all_rows[rows]

@@ -185,7 +185,7 @@ class VolumeBinding:
             except WriteError as fault:
                 assumed.restore()
                 return error(str(fault))
-            while await wait.turn(_POLL_S):
+            while await wait.pause(_POLL_S):
                 try:
                     if not self._is_pending(assumed, pod):
                         return SUCCESS

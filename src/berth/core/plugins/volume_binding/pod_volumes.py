@@ -107,7 +107,7 @@ class PodVolumes:
             try:
                 return await self.write(writer)
             except WriteConflictError:
-                await wait.turn(_WATCH_LAG_S)
+                await wait.pause(_WATCH_LAG_S)
         return await self.write(writer)
 
     def awaited(self) -> list[str]:

@@ -95,7 +95,7 @@ class BindingWait:
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")
-            if not await waiter.wait.turn(_POLL_S if is_nominated else min(_POLL_S, nominate_at_s - tasks.now_s)):
+            if not await waiter.wait.pause(_POLL_S if is_nominated else min(_POLL_S, nominate_at_s - tasks.now_s)):
                 break
             if waiter.newcomers and not (status := self._judge(waiter)).ok:
                 return status
@@ -159,7 +159,7 @@ class BindingWait:
             each.on(name)
             for each in cluster.nominations.pods_on(name)
             if self._foreign.is_foreign(each.pod) and has_valid_requests(each)
-            if cluster.preemptions.policy.nomination_holds(each.pod, pod.pod)
+            if cluster.preemptions.policy.nomination_counts(each.pod, pod.pod)
         ]
         for added in ((), nominated) if nominated else ((),):
             with as_if(cluster, [pod], added):

@@ -61,7 +61,7 @@ class _Member(msgspec.Struct, eq=False):
     stage: _Stage = _Stage.PREPARING
     ready_s: float = math.inf
     failure: Failure | None = None  # the last one
-    turn: Future[None] = msgspec.field(default_factory=Future)  # resolved at BINDING and RELEASED
+    goes_on: Future[None] = msgspec.field(default_factory=Future)  # resolved at BINDING and RELEASED
 
 
 class GroupBinding:
@@ -139,8 +139,8 @@ class GroupBinding:
             self._has_waited = True
         if not (self._had_bound_members or self._is_stopping):
             for group in (each for each in self._unreported if each.key in self._at[_Stage.BOUND]):
-                due_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(self._parts, group, self._profile))
-                self._tasks.start(evict_if_asked(self._parts, group, self._profile, due_s))
+                at_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(self._parts, group, self._profile))
+                self._tasks.start(evict_if_asked(self._parts, group, self._profile, at_s))
 
     def _complete(self, *stages: _Stage) -> set[GroupKey]:
         """The groups that have their minimum with the members at *stages*, and whose ancestors have theirs."""
@@ -271,7 +271,7 @@ class GroupBinding:
     async def _binding_cycle(self, member: _Member, start_s: float) -> None:
         placement = self._permit(member.assignment)
         self._bindings.add(placement)
-        self._hold(member)
+        self._let_take_out(member)
         try:
             if failure := await self._prepare(member, placement):
                 self._fail(member, failure)
@@ -279,9 +279,9 @@ class GroupBinding:
                 member.ready_s = self._tasks.now_s
                 self._move(member, _Stage.READY)
             while member.stage < _Stage.BOUND:
-                await member.turn
+                await member.goes_on
                 if member.stage is _Stage.BINDING:
-                    member.turn = Future()
+                    member.goes_on = Future()
                     self._answered(member, await self._bindings.bind(placement))
         except Exception as fault:  # noqa: BLE001 - the group must not stay assumed
             self._fail(member, Failure(unexpected(placement, fault)))
@@ -356,8 +356,8 @@ class GroupBinding:
             waiting.preempt("", failure.status.message)
         self._bindings.cancel_pre_bind(member.entry.uid, failure.status.message)
 
-    def _hold(self, member: _Member) -> None:
-        self._bindings.held[member.entry.uid] = lambda reason: self._fail(member, Failure(error(reason)))
+    def _let_take_out(self, member: _Member) -> None:
+        self._bindings.before_bind[member.entry.uid] = lambda reason: self._fail(member, Failure(error(reason)))
 
     def _move(self, member: _Member, stage: _Stage) -> None:
         key = member.group.key
@@ -369,10 +369,10 @@ class GroupBinding:
         member.stage = stage
         self._at[stage].setdefault(key, {})[uid] = member
         if stage is _Stage.REFUSED:
-            self._hold(member)
+            self._let_take_out(member)
         elif stage in (_Stage.BINDING, _Stage.RELEASED):
-            self._bindings.held.pop(uid, None)
-            self._tasks.resolve(member.turn, None)
+            self._bindings.before_bind.pop(uid, None)
+            self._tasks.resolve(member.goes_on, None)
         self._wake()
 
     def _members(self, *stages: _Stage) -> list[_Member]:
@@ -393,8 +393,8 @@ def patience_s(parts: Parts, group: Group, profile: str) -> float:
     return min(max(0, group.spec.timeout_s or 0) or default_s, _LONGEST_PATIENCE_S)
 
 
-async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float) -> None:
-    """From *due_s* on, evict the members that are placed now, as long as the group has not reached its minimum.
+async def evict_if_asked(parts: Parts, group: Group, profile: str, at_s: float) -> None:
+    """From *at_s* on, evict the members that are placed now, as long as the group has not reached its minimum.
 
     Only the process that bound them evicts them. After a restart, a job whose finished pods were deleted may look the
     same.
@@ -408,7 +408,7 @@ async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float)
     uids = list(group.placed)
     said = ""
     while uids and policy == "Evict":
-        await tasks.sleep_until(due_s)
+        await tasks.sleep_until(at_s)
         note = f"only {group.bound} of {wanted} members were bound, so they are evicted"
         refused = []
         for uid in uids:
@@ -423,7 +423,7 @@ async def evict_if_asked(parts: Parts, group: Group, profile: str, due_s: float)
             record_event(tasks, group, profile, "Warning", "PartlyBound", note)
         uids = refused
         said = note
-        due_s = tasks.now_s + _EVICTION_RETRY_S
+        at_s = tasks.now_s + _EVICTION_RETRY_S
 
 
 def _policy(group: Group) -> str:

@@ -1,7 +1,7 @@
 """The scheduling cycle of a group: it checks the group, searches nodes for the members, and may look for victims.
 
-A trial does not pause between members: it would hold room, or need a copy of the cluster and of each plugin's
-reservations. Shorter turns would not end the wait of other pods, because the last turn must check and reserve all
+A trial does not pause between members: it would take room, or need a copy of the cluster and of each plugin's
+reservations. Shorter slices would not end the wait of other pods, because the last slice must check and reserve all
 members.
 
 Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and ``podGroupCycle``.
@@ -22,7 +22,7 @@ from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.attempt import Attempt, NotItsTurn
+from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
 from berth.core.scheduling.filters import CycleError
 from berth.core.scheduling.groups.causes import unproven
@@ -38,8 +38,8 @@ from berth.core.scheduling.history.recorder import Recorder
 
 _LOG = logging.getLogger(__name__)
 
-# A search that runs out of time holds no room, and waits for its next turn. It then checks each member on the node that
-# it had found, which is faster than searching. If it gets less than a tenth further, it fails with the cause `size`.
+# A search that runs out of time takes no room, and waits for its next slice. It then checks each member on the node
+# that it had found, which is faster than searching. If it gets less than a tenth further, it fails with cause `size`.
 _GROWTH: Final = 1.1
 
 GroupOutcome = tuple[RootDecision, GroupPostFilterResult | None]
@@ -117,7 +117,7 @@ class GroupCycles:
     def run(self, attempt: Attempt, entry: GroupEntry, recorder: Recorder | None) -> GroupOutcome:
         """Return the decision, and the preemption that makes room for a failed group, if there is one.
 
-        After a success, the members are assumed and reserved. After a failure or a `MustWait`, they hold no room.
+        After a success, the members are assumed and reserved. After a failure or a `MustWait`, they take no room.
         """
         attempt_begins(name_of(entry.root), "compositepodgroup" if entry.root.children else "podgroup")
         self._warn_if_no_gang_plugin(entry)
@@ -187,8 +187,8 @@ def _decide(attempt: Attempt, entry: GroupEntry, cycle: GroupCycle, recorder: Re
         recorder.group_decided(search, cycle.progress, decision, result)
     if greedy.is_postponed:
         entry.planned = greedy.chosen
-        attempt.has_turn = True  # so the queue goes next
-        raise NotItsTurn
+        attempt.has_slice = True  # so the queue goes next
+        raise NeedsSlice
     return decision, result
 
 

@@ -1,4 +1,4 @@
-"""`GroupEvictions`: evicts the victims of groups, and holds their nominations until the victims are gone.
+"""`GroupEvictions`: evicts the victims of groups, and keeps their nominations until the victims are gone.
 
 A group has at most one round. It is not gated meanwhile, because it may find room elsewhere.
 
@@ -24,7 +24,7 @@ from berth.core.scheduling.instructions import PatchPodStatus
 _ALL_NODES: Final = "cluster"
 _CHECK_S: Final = 1.0  # between two checks of a round; grace periods are whole seconds too
 _FIRST_BACKOFF_S: Final = 0.25  # after a failed deletion; short, because most such failures pass at once
-_LONGEST_BACKOFF_S: Final = 10.0  # short, because the nominations hold room meanwhile
+_LONGEST_BACKOFF_S: Final = 10.0  # short, because the nominations take room meanwhile
 
 
 class GroupEvictions:

@@ -280,7 +280,7 @@ class GroupReports:
             elif is_over and condition is None:
                 break
             is_busy = condition or self._tasks.now_s < report.said_at_s + self._rest_s
-            await report.wait.turn(self._rest_s if is_busy else _CHECK_S)
+            await report.wait.pause(self._rest_s if is_busy else _CHECK_S)
         self._set_cause(report, None)
         if self._reports.get(group.key) is report:
             del self._reports[group.key]

@@ -42,7 +42,7 @@ FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, beca
 class GroupSearch:
     """A context manager for one search. On exit, all placements are undone, unless `keep` was called.
 
-    Within the block, the nominations of the *members* hold no room.
+    Within the block, the nominations of the *members* take no room.
 
     The number of the *attempt* breaks ties. Without *progress*, no filter raises `Unfinished`.
 

@@ -1,6 +1,6 @@
 """`GroupConsultation`: asks the extenders about each member of a group, before the search.
 
-The search cannot wait for an answer, because it would have to hold room meanwhile. So an extender gets all nodes on
+The search cannot wait for an answer, because it would have to take room meanwhile. So an extender gets all nodes on
 which the member could fit without the other members. Its answer then serves every run of the search.
 
 Some extenders choose one node, and book a device there. Offered n1 and n2, such an extender answers n1 for both members
@@ -77,20 +77,20 @@ class GroupConsultation(Consultation):
         self.is_what_if = False
         self.dead_ends.first = None
         for member in (each for each in members if each.uid not in self._members):
-            self._turn_to(configured, member, "room")
+            self._ask_about(configured, member, "room")
             if self._extenders and member.uid not in self.replies:
                 self._store(member, self._replies(profile, member))
             self._members[member.uid] = _Answered(self, member) if self._extenders else None
         if question := self.dead_ends.question:
-            self._turn_to(configured, question[0], f"dead end {self.dead_ends.num_asked}")
+            self._ask_about(configured, question[0], f"dead end {self.dead_ends.num_asked}")
             self._ask_again(*question)
         for member in (it for it in members if self._num_plans and it.uid not in self._asked_about_full_nodes):
-            self._turn_to(configured, member, "full nodes")
+            self._ask_about(configured, member, "full nodes")
             if self._having("filter"):
                 self._ask_about_full_nodes(profile, member)
             self._asked_about_full_nodes.add(member.uid)
         while self._unreviewed:
-            self._turn_to(configured, self._unreviewed[-1][0], "victims")
+            self._ask_about(configured, self._unreviewed[-1][0], "victims")
             self._ask_about_victims(profile, members, *self._unreviewed[-1])
             self._unreviewed.pop()
 
@@ -148,7 +148,7 @@ class GroupConsultation(Consultation):
     def _may_refuse_victims(self) -> bool:
         return any(each and each.preempts for each in self._members.values())
 
-    def _turn_to(self, configured: Sequence[Extender], member: PodInfo, subject: str) -> None:
+    def _ask_about(self, configured: Sequence[Extender], member: PodInfo, subject: str) -> None:
         if (asking := (member.uid, subject, self._num_plans)) != self._asking:
             self.forget()
             self._asking = asking

@@ -95,14 +95,14 @@ class PlacementSearch:
 
     def _intersect(self, firsts: Sequence[Placement], seconds: Sequence[Placement]) -> Sequence[Placement]:
         """Return a placement for each pair that shares nodes. Pairs without any cost no work."""
-        holders = defaultdict[int, list[Placement]](list)
+        containing = defaultdict[int, list[Placement]](list)
         for second in seconds:
             for row in second.rows.tolist():
-                holders[row].append(second)
+                containing[row].append(second)
         shared = defaultdict[tuple[Placement, Placement], list[int]](list)
         for first in firsts:
             for row in first.rows.tolist():
-                for second in holders[row]:
+                for second in containing[row]:
                     shared[first, second].append(row)
         self._search.spend(sum(map(len, shared.values())) // _ROWS_PER_STEP + len(shared) // _PLACEMENTS_PER_STEP)
         return [

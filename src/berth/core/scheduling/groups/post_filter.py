@@ -186,9 +186,11 @@ class GroupWhatIf:
         if decision.status.code is Code.ERROR:
             raise PluginError(decision.status.message)
         self.obstacles |= decision.rejecting_plugins
-        return GroupFit(decision.status, tuple(it.pod for it in decision.assignments), partial(self._holds, decision))
+        return GroupFit(
+            decision.status, tuple(it.pod for it in decision.assignments), partial(self._still_fits, decision)
+        )
 
-    def _holds(self, decision: RootDecision) -> bool:
+    def _still_fits(self, decision: RootDecision) -> bool:
         try:
             return all(self.search.redo(leaf).status.ok for leaf in decision.leaves if leaf.status.ok)
         finally:
