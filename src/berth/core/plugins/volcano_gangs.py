@@ -59,7 +59,7 @@ class VolcanoGangs(CustomGangs):
     def _gaps(
         self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
     ) -> list[str]:
-        for each in queue.line if queue else ():
+        for each in queue.path if queue else ():
             taken = Counter(each.booked.amounts) + unused.get(each, Counter())
             left = {name: limit - taken[name] for name, limit in each.spec.limit.items()}
             if gaps := _described(wanted, left, f"left in queue {each.name}", unused.get(each)):
@@ -89,7 +89,7 @@ class VolcanoGangs(CustomGangs):
             for member in members:
                 unused.subtract(member.taken)
             queue = self._cluster.quotas.queue_of(members[0].pod)
-            for key in (None, *(queue.line if queue else ())):
+            for key in (None, *(queue.path if queue else ())):
                 found.setdefault(key, Counter()).update(+unused)
         return found
 

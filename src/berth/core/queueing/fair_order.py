@@ -161,7 +161,7 @@ class FairOrder:
 
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
-        claims = (self._claim(unit, at) for at in (reversed(unit.queue.line) if unit else (None,)))
+        claims = (self._claim(unit, at) for at in (reversed(unit.queue.path) if unit else (None,)))
         return _urgency(entry), *((not is_due, share) for is_due, share in claims)
 
     def _line_with_turn(self) -> _Line | None:
@@ -257,7 +257,7 @@ class FairOrder:
 
     def _rank_branches(self, lowest: QuotaQueue) -> None:
         """Rank an inner queue among its siblings, and then each of its ancestors."""
-        for queue in lowest.line:
+        for queue in lowest.path:
             best = self._children[queue].peek()
             if best is None:
                 self._children[queue.parent].remove(queue)

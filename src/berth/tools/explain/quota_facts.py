@@ -93,7 +93,7 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
     if unit is None:
         return None
     quotas = questions.cluster.quotas
-    line = unit.queue.line
+    line = unit.queue.path
     uses = tuple(filter(None, (_use_text(each, unit) for each in line)))
     faults = tuple(f"{each.name} has a bad value, {it.message}" for each in line for it in quotas.faults_of(each))
     found = QuotaPlace(unit.queue.name, any(quotas.is_due(unit, each) for each in line), uses, faults)

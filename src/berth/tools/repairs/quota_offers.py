@@ -43,7 +43,7 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
     if excess := refusal and refusal.excess:
         largest = max(each.asked.get(excess.resource, 0) for each in unit.pods)
         yield from request_offer(pod, excess.resource, largest, len(unit.pods) > 1, "it still waits")
-    for queue in unit.queue.line:
+    for queue in unit.queue.path:
         for name in (each for each in total if each in queue.spec.limit):
             old = queue.spec.limit[name]
             yield from _raising(world, queue, "limit", name, old, queue.booked.amounts.get(name, 0) + total[name] - old)
@@ -56,7 +56,7 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
 
 def _spare(quotas: Quotas, queue: QuotaQueue, resource: str) -> int:
     """Return how much more a queue can be guaranteed, within the guarantee above it or else within the cluster."""
-    above = next((each for each in queue.line[1:] if resource in each.spec.guarantee), None)
+    above = next((each for each in queue.path[1:] if resource in each.spec.guarantee), None)
     if above is None:
         return quotas.total(resource) - quotas.root.guarantee[resource]
     return above.guarantee[resource] - above.children_guarantee.get(resource, 0)

@@ -9,7 +9,7 @@ from berth.core.cluster.quotas.tree import MAX_DEPTH
 
 
 def lines(teams):
-    return ["/".join(each.name for each in reversed(queue.line)) for queue in teams.quotas]
+    return ["/".join(each.name for each in reversed(queue.path)) for queue in teams.quotas]
 
 
 def problems(teams):
@@ -54,7 +54,7 @@ def test_a_long_chain_is_cut(order):
     teams = Teams()
     for level in order(range(100)):
         teams.queue(f"q{level}", parent=f"q{level - 1}" if level else "")
-    assert max(len(queue.line) for queue in teams.quotas) == MAX_DEPTH
+    assert max(len(queue.path) for queue in teams.quotas) == MAX_DEPTH
     assert problems(teams).keys() == {f"q{level}" for level in range(MAX_DEPTH, 100)}
 
 

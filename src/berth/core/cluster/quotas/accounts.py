@@ -273,7 +273,7 @@ class Reserves:
         """Return how much of a resource all reserves would leave idle, if the use of *leaf* grew by *added*."""
         self._catch_up()
         change = 0
-        for queue in leaf.line:
+        for queue in leaf.path:
             below = self._idle_below.get(queue, {}).get(resource, 0) + change
             change = max(below, _unused(queue, resource) - added) - self._idle.get(queue, {}).get(resource, 0)
         return self._idle_below.get(self._tree.root, {}).get(resource, 0) + change
@@ -282,8 +282,8 @@ class Reserves:
         changed = self._tree.changed_since(self._mark)
         self._mark = self._tree.mark
         if changed is None:
-            changed = list({each for name in self._with_reserve for each in self._tree.by_name[name].line})
-        for queue in sorted(changed, key=lambda each: -len(each.line)):
+            changed = list({each for name in self._with_reserve for each in self._tree.by_name[name].path})
+        for queue in sorted(changed, key=lambda each: -len(each.path)):
             if queue.parent is not None:
                 below = self._idle_below.get(queue, {})
                 idle = {name: max(below.get(name, 0), _unused(queue, name)) for name in (*below, *queue.spec.reserved)}

@@ -112,7 +112,7 @@ class HeldQuotas:
             return None
         if unit is None:
             return None
-        for at in unit.queue.line:
+        for at in unit.queue.path:
             held = self.by_queue.get(at)
             if held is None or self._may_pass(unit, held, now_s):
                 continue

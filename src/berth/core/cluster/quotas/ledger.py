@@ -126,7 +126,7 @@ class Ledger:
         sums: dict[QuotaQueue, list[Charge]] = {queue: [] for queue in (self._tree.root, *self._tree.by_name.values())}
         for info, stage in map(self._present, self.all_uids()):
             if info is not None and (charge := self._charge(info, self._routes.queue_of(info.pod), stage)):
-                for queue in (*charge.queue.line, self._tree.root):
+                for queue in (*charge.queue.path, self._tree.root):
                     sums[queue].append(charge)
         found = []
         for queue, charges in sums.items():
@@ -172,7 +172,7 @@ class Ledger:
         info, leaf, load, stage = charge
         if stage is Stage.RUNNING and (count := leaf.priorities.pop(info.priority, 0) + sign):
             leaf.priorities[info.priority] = count
-        for queue in leaf.line:
+        for queue in leaf.path:
             queue.count(load, stage, sign)
         self._tree.root.count(load, stage, sign)
         self._tree.touch(leaf)

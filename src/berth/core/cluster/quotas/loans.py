@@ -111,7 +111,7 @@ def substitutes(
     """
     borrowed = dict(compress(zip(loans.units, loans.old_enough(now_s).tolist(), strict=True), loans.is_current))
     for queue in loans.queues:
-        named = {resource for each in queue.line for resource in each.guarantee}
+        named = {resource for each in queue.path for resource in each.guarantee}
         pools: dict[Hashable, list[PlacedUnit]] = {}
         demands: dict[int, Hashable] = {}  # by identity, since equal pods mostly share one object
         for unit in quotas.placed_units(queue) if named else ():

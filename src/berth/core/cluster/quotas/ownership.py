@@ -111,7 +111,7 @@ class Ownership:
             return
         if old is not None:
             self._remove(old)
-        for queue in new.queue.line if new else ():
+        for queue in new.queue.path if new else ():
             self._divisions.pop(queue, None)
 
     def _unit_of(self, charge: Charge) -> PlacedUnit | None:
@@ -138,7 +138,7 @@ class Ownership:
         """
         uid = charge.info.uid
         unit = self._unit_of(charge)
-        for queue in charge.queue.line:
+        for queue in charge.queue.path:
             division = self._divisions.get(queue)
             if unit is None or unit.is_core or division is None or division.borrowed.pop(uid, None) is None:
                 self._divisions.pop(queue, None)

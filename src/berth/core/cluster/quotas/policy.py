@@ -159,7 +159,7 @@ class QuotaPolicy(PriorityPolicy):
         pod, that one would reclaim such a pod of another queue, which would evict an owned pod in turn, without end.
         """
         quotas = self._quotas
-        for level in unit.queue.line if may_evict.any() else ():
+        for level in unit.queue.path if may_evict.any() else ():
             if not level.guarantee or quotas.is_due(unit, level):
                 continue
             exceeded = exceeded_by(unit, level)
@@ -184,7 +184,7 @@ class QuotaPolicy(PriorityPolicy):
         return bool(self._due_at(unit)) or any(each.pod.status.nominated_node_name for each in unit.pods)
 
     def _due_at(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
-        return () if unit is None else tuple(each for each in unit.queue.line if self._quotas.is_due(unit, each))
+        return () if unit is None else tuple(each for each in unit.queue.path if self._quotas.is_due(unit, each))
 
     def _lacks(self, unit: Unit) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it."""
@@ -210,7 +210,7 @@ class QuotaPolicy(PriorityPolicy):
         """
         quotas = self._quotas
         self._follow_changes()
-        wanted = {name for each in unit.queue.line for name in each.guarantee if name in unit.demand}
+        wanted = {name for each in unit.queue.path for name in each.guarantee if name in unit.demand}
         found = []
         debts = []
         for branch, units in quotas.reclaimable(unit):

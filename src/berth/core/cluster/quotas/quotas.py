@@ -91,7 +91,7 @@ class Quotas(Accounts):
 
     def branches(self, one: QuotaQueue, other: QuotaQueue) -> tuple[QuotaQueue, QuotaQueue]:
         """Return the ancestors of two queues that are siblings. If one is in or below the other, return it twice."""
-        pairs = list(zip(reversed(one.line), reversed(other.line), strict=False))
+        pairs = list(zip(reversed(one.path), reversed(other.path), strict=False))
         return next((pair for pair in pairs if pair[0] is not pair[1]), pairs[-1])
 
     def waiting(self, queue: QuotaQueue) -> list[Pod]:
@@ -138,7 +138,7 @@ class Quotas(Accounts):
         each other after a limit is lowered.
         """
         gone = self._placed_among(without) if without else []
-        for queue in unit.queue.line:
+        for queue in unit.queue.path:
             if limit := queue.spec.limit:
                 used, added = self._booked_with(unit, queue, gone)
                 for name, asked in added.items():
@@ -166,7 +166,7 @@ class Quotas(Accounts):
         """
         loads = self._uncounted(unit)
         is_due = False
-        for queue in unit.queue.line:
+        for queue in unit.queue.path:
             used = queue.use.amounts
             added = queue.use.growth(loads)
             is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
@@ -195,7 +195,7 @@ class Quotas(Accounts):
 
     def reclaimable(self, unit: Unit) -> Iterator[tuple[QuotaQueue, Sequence[PlacedUnit]]]:
         """Yield the branches from which a unit may ask back room, nearest first, each with the units that may go."""
-        for own in unit.queue.line:
+        for own in unit.queue.path:
             if own.parent is None or not self.is_due(unit, own):
                 continue
             for _, branch in sorted(own.parent.children.items()):
@@ -249,7 +249,7 @@ class Quotas(Accounts):
         if not gone and len(uncounted) == len(unit.loads):
             return queue.booked.amounts, queue.booked.growth(uncounted)
         charges = self._ledger.charges
-        leaving = [each.load for each in gone if queue is self.root or queue in each.queue.line]
+        leaving = [each.load for each in gone if queue is self.root or queue in each.queue.path]
         promised = [each.load for pod in unit.pods if (each := charges.get(pod.uid)) and each.stage is Stage.PROMISED]
         tally = queue.booked.without(leaving + promised) if uncounted else queue.placed.without(leaving)
         return tally.amounts, tally.growth(uncounted + promised)

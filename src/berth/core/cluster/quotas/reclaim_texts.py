@@ -46,7 +46,7 @@ def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:
     if taker is None or victim is None or taker.queue is victim.queue or taker.pods[0].priority >= SYSTEM_CRITICAL:
         return None
     shared = [name for name in victim.demand if name in taker.demand]
-    guaranteed = [name for name in shared if any(name in each.guarantee for each in taker.queue.line)]
+    guaranteed = [name for name in shared if any(name in each.guarantee for each in taker.queue.path)]
     names = guaranteed or [name for name in shared if name != PODS and not name.endswith(CLASS_RESOURCE_SUFFIX)]
     note = f"{taker.queue.name} asked back {_amounts(victim.demand, names or shared)} that {victim.queue.name} borrowed"
     return Reclaim(victim.queue.name, taker.queue.name, note)

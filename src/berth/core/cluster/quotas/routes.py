@@ -71,7 +71,7 @@ class Routes:
     def queue_named(self, leaf: str, pod: Pod) -> QuotaQueue | None:
         """Return the queue *leaf*, if it exists and the pod may use it."""
         queue = self._queues.get(leaf)
-        for each in queue.line if queue else ():
+        for each in queue.path if queue else ():
             if each.spec.namespaces is not None and pod.metadata.namespace not in each.spec.namespaces:
                 return None
         return queue
@@ -86,7 +86,7 @@ class Routes:
             return f"queue {leaf} does not exist" if leaf and self.reader and self.reader.needs_queue(leaf) else ""
         if queue.children:
             return f"queue {leaf} has child queues, and takes no pods itself"
-        for each in queue.line:
+        for each in queue.path:
             if each.spec.is_closed:
                 return f"queue {each.name} is closed"
             if each.spec.namespaces is not None and pod.metadata.namespace not in each.spec.namespaces:

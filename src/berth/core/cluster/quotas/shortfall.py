@@ -47,8 +47,8 @@ def _shortfall(cluster: Cluster, pod: PodInfo) -> Demand:
     is_counted = cluster.nominations.info_of(pod.uid) is not None
     leaving = [(each, queue) for each in leaving_pods(cluster) if (queue := quotas.queue_of(each.pod))]
     lack = Counter[str]()
-    for at in own.line if own else ():
+    for at in own.path if own else ():
         after = Counter(at.use.amounts) + Counter({} if is_counted else asked)
-        after -= Counter(quotas.demand_of(each for each, queue in leaving if at in queue.line))
+        after -= Counter(quotas.demand_of(each for each, queue in leaving if at in queue.path))
         lack |= Counter({name: after[name] - limit for name, limit in at.spec.limit.items() if name in asked})
     return lack

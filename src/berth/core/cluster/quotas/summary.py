@@ -45,7 +45,7 @@ def summarize(quotas: Quotas) -> list[QueueSummary]:
     waiting = dict.fromkeys(quotas, 0)
     for queue in waiting:
         count = len(quotas.waiting(queue))
-        for each in queue.line:
+        for each in queue.path:
             waiting[each] += count
     return [_summary(quotas, queue, count) for queue, count in waiting.items()]
 
@@ -59,7 +59,7 @@ def _summary(quotas: Quotas, queue: QuotaQueue, waiting_pods: int) -> QueueSumma
     return QueueSummary(
         name=queue.name,
         parent=queue.parent.name if queue.parent else "",
-        depth=len(queue.line) - 1,
+        depth=len(queue.path) - 1,
         source=spec.source,
         weight=spec.weight,
         resources=_resources(queue, guaranteed),

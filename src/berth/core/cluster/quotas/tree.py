@@ -19,7 +19,7 @@ class QuotaQueue:
     """One queue. It stays the same object as long as a queue of its name exists.
 
     Attributes:
-        line: the queue and its ancestors, without the root.
+        path: the queue and its ancestors, without the root.
         guarantee: that of the spec. For a resource that the spec does not name, the sum of the children.
         use: the pods in and below it that are placed or promised a node, and not terminating.
         placed: those that are bound or assumed, also if they are terminating.
@@ -34,7 +34,7 @@ class QuotaQueue:
         self.spec = spec
         self.parent: QuotaQueue | None = None
         self.children: dict[str, QuotaQueue] = {}
-        self.line: tuple[QuotaQueue, ...] = ()
+        self.path: tuple[QuotaQueue, ...] = ()
         self.guarantee: Demand = {}
         self.children_guarantee: dict[str, int] = {}
         self.use = self.placed = self.booked = Tally()
@@ -113,7 +113,7 @@ class QueueTree:
         for queue in queues:
             self._attach(queue)
         for queue in queues:
-            queue.line = tuple(self._upwards(queue))
+            queue.path = tuple(self._upwards(queue))
         self.touch_all()
 
     # -- the log ----------------------------------------------------------------------------------------------------
@@ -130,7 +130,7 @@ class QueueTree:
         numbers = None if mark is None or mark < self._all_changed_at else self._log.since(mark)
         if not numbers:
             return None if numbers is None else []
-        return [*{each: None for number in numbers for each in self._by_number[number].line}, self.root]
+        return [*{each: None for number in numbers for each in self._by_number[number].path}, self.root]
 
     # -- links ------------------------------------------------------------------------------------------------------
 

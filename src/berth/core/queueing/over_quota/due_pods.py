@@ -71,7 +71,7 @@ class DuePods:
         """Say whether a pod without a nomination is due at one of these queues, or at any if *among* is None."""
         quotas = self._cluster.quotas
         queue = quotas.queue_of(pod.pod) if pod.uid in self._cluster.preemptions.unserved else None
-        levels = [each for each in queue.line if among is None or each in among] if queue else []
+        levels = [each for each in queue.path if among is None or each in among] if queue else []
         if not levels or self._cluster.nominations.node_of(pod.uid):
             return False
         try:

@@ -117,7 +117,7 @@ class Marks:
         demand = self._quotas.demand_of(pods)
         counts = (
             (limit - queue.booked.amounts.get(resource, 0)) // demand[resource]
-            for queue in (leaf.line if leaf else ())
+            for queue in (leaf.path if leaf else ())
             for resource, limit in queue.spec.limit.items()
             if demand.get(resource)
         )
@@ -128,7 +128,7 @@ class Marks:
             del self._by_queue[queue][equals]
             if not self._by_queue[queue]:
                 del self._by_queue[queue]
-        equals.watched = [queue for queue in leaf.line if queue.spec.limit] if leaf else []
+        equals.watched = [queue for queue in leaf.path if queue.spec.limit] if leaf else []
         if leaf and self._quotas.strict:
             equals.watched.append(self._quotas.root)
         for queue in equals.watched:

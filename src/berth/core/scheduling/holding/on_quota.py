@@ -75,7 +75,7 @@ class QuotaHolding:
         if unit is None or is_gated or self._quotas.refusal(claim.pods[0].pod):
             return None
         if (own := self._place_of(entry)) is not None:
-            return own if own in unit.queue.line else None
+            return own if own in unit.queue.path else None
         excess = self._quotas.over_limit(unit)
         return excess.queue if excess and excess.rule is Rule.LIMIT else None
 
@@ -128,7 +128,7 @@ class QuotaHolding:
 
     def _runs_in(self, at: QuotaQueue, pod: PodInfo) -> bool:
         queue = self._quotas.queue_of(pod.pod)
-        return queue is not None and at in queue.line and pod.pod.metadata.deletion_timestamp is None
+        return queue is not None and at in queue.path and pod.pod.metadata.deletion_timestamp is None
 
     def _amounts(self, pods: MovablePods, resource: str) -> Amounts:
         def weigh(pod: PodInfo) -> int:
