@@ -22,7 +22,7 @@ from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.scheduling.binding_cycle import AssumedPod
-from berth.core.scheduling.find_nodes import NodeFinder
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.pod_cycle import run_cycle
 
 KINDS = ("equal", "mixed", "distinct")

@@ -10,7 +10,7 @@ from testkit.drivers.core_driver import parts_of
 from testkit.drivers.scheduler_core import DrivenCluster
 
 from berth.core.config.effective import EffectiveConfig
-from berth.core.scheduling.journal import Journal
+from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.scheduler import Scheduler
 from berth.tools.records.capture import capture
 from berth.tools.records.encoding import LineEncoder

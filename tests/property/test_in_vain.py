@@ -14,7 +14,7 @@ from testkit.drivers.scheduler_core import DEFAULT, DrivenCluster, a_world
 
 from berth.core.framework.cycle_state import CycleState
 from berth.core.scheduling.assembly import SchedulerSettings
-from berth.core.scheduling.find_nodes import Found, NodeFinder
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 
 STEPS: Final = 40
 

@@ -25,8 +25,8 @@ from berth.core.framework.preemption.pick_node import num_candidates
 from berth.core.framework.status import SUCCESS, Code, unresolvable, unschedulable
 from berth.core.plugins.default_preemption import DefaultPreemption
 from berth.core.plugins.node_resources.fit import NodeResourcesFit
-from berth.core.scheduling.diagnosis import FitError
-from berth.core.scheduling.find_nodes import NodeFinder
+from berth.core.scheduling.nodes.diagnosis import FitError
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.testing.builders import a_node, a_pod
 
 LOW = 0

@@ -33,7 +33,7 @@ from berth.core.framework.run import run_post_bind
 from berth.core.framework.status import unschedulable
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.find_nodes import NodeFinder
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.pod_cycle import run_cycle
 from berth.testing.builders import a_pod
 
@@ -134,7 +134,7 @@ class Rude(Exception):  # noqa: N818 - what it is called does not matter
 
 
 OWN_STEPS = {
-    "the search": "berth.core.scheduling.find_nodes.NodeFinder.schedule",
+    "the search": "berth.core.scheduling.nodes.find_nodes.NodeFinder.schedule",
     "the counting of a placement": "berth.core.cluster.nodes.NodeTable.add_pod",
     "the bookkeeping of bookings": "berth.core.scheduling.trial.run_reserve",
     "the handing over to the binding": "berth.core.scheduling.binding_cycle.Bindings.start",
@@ -166,7 +166,7 @@ def test_a_pod_that_cannot_be_requeued_affects_no_other(monkeypatch: pytest.Monk
 
     world = a_world(nodes=("n1",))
     with monkeypatch.context() as patched:
-        patched.setattr("berth.core.scheduling.find_nodes.NodeFinder.schedule", breaks_off)
+        patched.setattr("berth.core.scheduling.nodes.find_nodes.NodeFinder.schedule", breaks_off)
         patched.setattr("berth.core.scheduling.schedule_one.handle_failure", breaks_off)
         world.add(a_pod("unlucky"))
         assert world.next() == []

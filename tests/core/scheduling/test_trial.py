@@ -8,7 +8,7 @@ from testkit.fakes.plugins import Reserve
 
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import SUCCESS, unschedulable
-from berth.core.scheduling.find_nodes import Found
+from berth.core.scheduling.nodes.find_nodes import Found
 from berth.core.scheduling.trial import Trial
 from berth.testing.builders import a_node, a_pod
 

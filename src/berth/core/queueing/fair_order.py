@@ -21,7 +21,7 @@ from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
 from berth.core.cluster.quotas.quotas import Quotas, Unit
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import QueueSortOrder, SortKey, Standing
 

@@ -14,10 +14,10 @@ from berth.core.cluster.groups import Groups
 from berth.core.framework.interface import ListingPlugin
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import guarded
-from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
-from berth.core.queueing.pace import Pace
+from berth.core.queueing.groups.admission import GroupAdmission
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.groups.pace import Pace
 from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE, Places
 from berth.core.queueing.pre_enqueue import run_pre_enqueue
 from berth.core.queueing.queue_observer import QueueObserver

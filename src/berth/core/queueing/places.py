@@ -17,7 +17,7 @@ from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.backoff import BackoffQueue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.fair_order import FairOrder, PodsToPlace, Turn
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import Order, QueueSortOrder, SortKey
 from berth.core.queueing.queue_observer import QueueObserver

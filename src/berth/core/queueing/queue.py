@@ -36,13 +36,12 @@ from berth.core.framework.events import (
 from berth.core.framework.profile import Profile
 from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.log_lines import scheduling_queue
-from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.changes import detect_pod_changes
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.fair_order import Turn
-from berth.core.queueing.group_attempts import GroupAttempts
-from berth.core.queueing.group_entries import GroupEntry, Retry
-from berth.core.queueing.held_room import HeldRoom
+from berth.core.queueing.groups.admission import GroupAdmission
+from berth.core.queueing.groups.group_attempts import GroupAttempts
+from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.order import Order, Standing, sort_key_of
@@ -52,7 +51,8 @@ from berth.core.queueing.queue_observer import QueueObserver
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import QueueingHints, Strategy, collect_hints
 from berth.core.queueing.reports import Reports
-from berth.core.queueing.rooms import Rooms
+from berth.core.queueing.rooms.held_room import HeldRoom
+from berth.core.queueing.rooms.rooms import Rooms
 from berth.core.queueing.waking import Waking
 
 __all__ = ["ACTIVE", "BACKOFF", "UNSCHEDULABLE", "QueueError", "SchedulingQueue"]

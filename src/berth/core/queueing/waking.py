@@ -12,8 +12,8 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import FORCE_ACTIVATE, UNSCHEDULABLE_TIMEOUT, ClusterEvent, Resource
 from berth.core.log_lines import scheduling_queue
-from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE, Places

@@ -8,7 +8,7 @@ from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.extenders.consultation import Consultation
-from berth.core.scheduling.find_nodes import NodeFinder
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
 
 class Attempt(msgspec.Struct, eq=False):

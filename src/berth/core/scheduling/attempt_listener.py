@@ -1,14 +1,14 @@
 """`AttemptListener`: tells held room, quotas and the other schedulers' watch how each attempt goes."""
 
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt
 from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
 from berth.core.scheduling.holding.on_nodes import RoomHolding
-from berth.core.scheduling.ignored_groups import warn_of_ignored_groups
+from berth.core.scheduling.reports.ignored_groups import warn_of_ignored_groups
 
 
 class AttemptListener:

@@ -31,7 +31,7 @@ from berth.core.log_lines import eventhandlers
 from berth.core.queueing.changes import detect_node_changes, detect_pod_changes
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import POD_IS_GONE, Bindings
-from berth.core.scheduling.evictions import Evictions
+from berth.core.scheduling.evicting.evictions import Evictions
 from berth.core.scheduling.resizes import follow_resize
 from berth.core.scheduling.wakeups import wake_pods
 

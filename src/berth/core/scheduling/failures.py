@@ -20,8 +20,8 @@ from berth.core.log_lines import schedule_one
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.queue import QueueError
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.diagnosis import FitError, fit_error_of_one_node
 from berth.core.scheduling.instructions import PatchPodStatus, RecordEvent, Write
+from berth.core.scheduling.nodes.diagnosis import FitError, fit_error_of_one_node
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.wakeups import full_nodes
 

@@ -18,11 +18,11 @@ from berth.core.framework.status import Code, error, unresolvable, unschedulable
 from berth.core.framework.unfinished import Progress
 from berth.core.log_lines import schedule_one as log_lines
 from berth.core.scheduling.binding_cycle import AssumedPod, FittingResize
-from berth.core.scheduling.diagnosis import NO_NODES, FitError
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure, failure_of_one_node
-from berth.core.scheduling.filters import CycleError
-from berth.core.scheduling.find_nodes import Found, NodeFinder, NoNodes
+from berth.core.scheduling.nodes.diagnosis import NO_NODES, FitError
+from berth.core.scheduling.nodes.filters import CycleError
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder, NoNodes
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.trial import Trial
 

@@ -12,7 +12,7 @@ from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Lookups, Plugin
 from berth.core.framework.profile import PluginFactory, PluginRegistry, Profile, ProfileError, build_profile
-from berth.core.scheduling.find_nodes import NodeFinder
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.observer import Observer
 
 

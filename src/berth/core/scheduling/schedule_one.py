@@ -18,22 +18,22 @@ from berth.core.framework.status import error
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.log_lines import schedule_one as log_lines
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.attempt_listener import AttemptListener
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingResize
-from berth.core.scheduling.evictions import Evictions
+from berth.core.scheduling.evicting.evictions import Evictions
+from berth.core.scheduling.evicting.group_evictions import GroupEvictions
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
 from berth.core.scheduling.failures import Failure, failed_scheduling, handle_failure
 from berth.core.scheduling.groups.commit import GroupCommits
 from berth.core.scheduling.groups.group_cycle import GroupCycles
-from berth.core.scheduling.groups.group_evictions import GroupEvictions
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
 from berth.core.scheduling.resizes import waiting_version
-from berth.core.scheduling.time_budgets import TimeBudgets
-from berth.core.scheduling.waiting_attempts import WaitingAttempts
+from berth.core.scheduling.waiting.time_budgets import TimeBudgets
+from berth.core.scheduling.waiting.waiting_attempts import WaitingAttempts
 
 _LOG = logging.getLogger(__name__)
 

@@ -21,6 +21,7 @@ from berth.core.config.versions import VersionRow
 from berth.core.framework.profile import PluginRegistry, Profile
 from berth.core.framework.user_calls import PermitDecided, PluginChanged
 from berth.core.plugins.registry import IN_TREE
+from berth.core.scheduling.asking.questions import Questions
 from berth.core.scheduling.assembly import Parts, SchedulerSettings, assemble, request_rules
 from berth.core.scheduling.attempt_listener import AttemptListener
 from berth.core.scheduling.audit import SelfAudit, Store
@@ -40,7 +41,8 @@ from berth.core.scheduling.core_events import (
     Tick,
 )
 from berth.core.scheduling.event_handlers import EventHandlers
-from berth.core.scheduling.evictions import Evictions
+from berth.core.scheduling.evicting.evictions import Evictions
+from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import KINDS, DecisionLine, HistoryLine
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.history.repeater import NotRepeatableError, Repeater, Repetition
@@ -50,15 +52,13 @@ from berth.core.scheduling.holding.life_cycle import LifeCycle
 from berth.core.scheduling.holding.on_nodes import RoomHolding
 from berth.core.scheduling.holding.on_quota import QuotaHolding
 from berth.core.scheduling.instructions import Instruction
-from berth.core.scheduling.journal import Journal
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.questions import Questions
 from berth.core.scheduling.reconfiguration import Reconfiguration
 from berth.core.scheduling.reports.quota_status import QuotaStatus
 from berth.core.scheduling.reports.reporter import Reporter
 from berth.core.scheduling.schedule_one import Attempts
-from berth.core.scheduling.time_budgets import TimeBudgets
 from berth.core.scheduling.user_plugins import UserPlugins
+from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 from berth.core.scheduling.wakeups import wake_for_released
 
 __all__ = ["NotRepeatableError", "Repetition", "Scheduler", "SchedulerCounts", "SchedulerSettings", "request_rules"]

@@ -1,15 +1,15 @@
 """The constants and pure functions that tools and metrics take from the core, so that they agree with it."""
 
-from berth.core.queueing.kept_room import KEPT_S
 from berth.core.queueing.queue import BACKOFF, UNSCHEDULABLE
-from berth.core.queueing.room_texts import held_for_it_text, kept_room_text
+from berth.core.queueing.rooms.kept_room import KEPT_S
+from berth.core.queueing.rooms.room_texts import held_for_it_text, kept_room_text
 from berth.core.scheduling.audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.audit import OUTDATED as AUDIT_OUTDATED
-from berth.core.scheduling.diagnosis import left_out
 from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec, free_amounts, shape_of
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
-from berth.core.scheduling.score_cache import draw
+from berth.core.scheduling.nodes.diagnosis import left_out
+from berth.core.scheduling.nodes.score_cache import draw
 
 __all__ = [
     "AUDIT_LABELS",

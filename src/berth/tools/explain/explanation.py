@@ -15,7 +15,7 @@ from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.framework.preemption.eligibility import FUTILE
 from berth.core.framework.status import Status
 from berth.core.plugins.registry import IN_TREE
-from berth.core.scheduling.questions import Attempt, Cause, CycleError, Questions, Turn
+from berth.core.scheduling.asking.questions import Attempt, Cause, CycleError, Questions, Turn
 from berth.core.scheduling.shared_rules import held_for_it_text, kept_room_text
 from berth.tools.explain import claim_facts, last_attempt, pod_facts, quota_facts
 from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State

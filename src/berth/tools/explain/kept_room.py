@@ -18,8 +18,8 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
 from berth.core.plugins.registry import GANG_PLUGINS, IN_TREE
-from berth.core.scheduling.questions import Questions
-from berth.core.scheduling.verdicts import Verdicts
+from berth.core.scheduling.asking.questions import Questions
+from berth.core.scheduling.asking.verdicts import Verdicts
 from berth.tools.explain.document import Because
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import OTHER_TEAM, Viewer, listed

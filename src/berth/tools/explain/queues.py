@@ -10,7 +10,7 @@ from berth.api.meta import ObjectReference
 from berth.api.requests import PODS
 from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.cluster.quotas.summary import QueueSummary, summarize
-from berth.core.scheduling.questions import Questions, Turn
+from berth.core.scheduling.asking.questions import Questions, Turn
 from berth.tools.explain.document import Part
 from berth.tools.explain.words import amount_text, counted, duration_text, listed
 

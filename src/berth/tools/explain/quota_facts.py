@@ -12,7 +12,7 @@ from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.cluster.quotas.limits import Refusal, refusal_of
 from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
 from berth.core.cluster.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
-from berth.core.scheduling.questions import Attempt, Place, Questions, Turn
+from berth.core.scheduling.asking.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import Viewer, amount_text, counted, listed

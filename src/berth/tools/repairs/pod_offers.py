@@ -12,7 +12,7 @@ from berth.api.requests import quantity_text
 from berth.api.selectors import IN
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
-from berth.core.scheduling.questions import Questions
+from berth.core.scheduling.asking.questions import Questions
 from berth.tools.explain.kueue_refusals import has_kueue_gate
 from berth.tools.explain.words import amount_text, taint_text
 from berth.tools.repairs.changes import YOU, Change, Offer, costs_of_cut, lowered, pod_offer, units_in

@@ -17,7 +17,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
-from berth.core.scheduling.questions import Questions
+from berth.core.scheduling.asking.questions import Questions
 from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_api_server import key_in_store

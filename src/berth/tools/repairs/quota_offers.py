@@ -12,7 +12,7 @@ from berth.api.pod import Pod
 from berth.api.quotas import quota_resource
 from berth.core.cluster.quotas.limits import refusal_of
 from berth.core.cluster.quotas.quotas import QuotaQueue, Quotas
-from berth.core.scheduling.questions import Questions
+from berth.core.scheduling.asking.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.queues import object_title
 from berth.tools.explain.quota_facts import waiting_unit

@@ -16,8 +16,8 @@ from berth.api.pod import Pod
 from berth.api.selectors import Requirement
 from berth.core.cluster.pods import PodInfo
 from berth.core.plugins.node_resources.shortages import checked_requests
-from berth.core.scheduling.questions import Questions
-from berth.core.scheduling.verdicts import NOT_ASKED, Verdicts
+from berth.core.scheduling.asking.questions import Questions
+from berth.core.scheduling.asking.verdicts import NOT_ASKED, Verdicts
 
 _NODES_PER_KIND: Final = 8  # nodes with equal verdicts still have different pods to resize or to evict
 _MOST_NODES: Final = 48  # taken from the kinds in turns; each brings offers, and each offer costs trials

@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from berth.api.meta import PodKey
-from berth.core.scheduling.journal import Journal
+from berth.core.scheduling.history.journal import Journal
 from berth.tools.simulate.results import NodeChoice, RunResult
 
 

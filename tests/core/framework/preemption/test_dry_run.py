@@ -24,9 +24,9 @@ from berth.core.framework.preemption.ranking import started_us
 from berth.core.framework.run import run_post_filter, run_pre_filter
 from berth.core.framework.status import Status, error
 from berth.core.plugins.default_preemption import DefaultPreemption
-from berth.core.scheduling.diagnosis import FitError
-from berth.core.scheduling.filters import CycleError, numbered_filters, run_filters, status_of
-from berth.core.scheduling.find_nodes import Found, NodeFinder
+from berth.core.scheduling.nodes.diagnosis import FitError
+from berth.core.scheduling.nodes.filters import CycleError, numbered_filters, run_filters, status_of
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 
 EXAMPLES = settings(max_examples=80, deadline=None)
 seeds = st.integers(0, 2**32 - 1)

@@ -13,7 +13,7 @@ from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 from testkit.live.kept_room import a_placeholder
 from testkit.worlds import ended
 
-from berth.core.scheduling.questions import Questions
+from berth.core.scheduling.asking.questions import Questions
 from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.recent_decisions import RecentDecisions
 from berth.process.runtime.serving.messages import Request

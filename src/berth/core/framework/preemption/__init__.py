@@ -1,7 +1,7 @@
 """The search for victims, which all preempting plugins share.
 
 A plugin gives an `Evaluator` its `PreemptionPolicy`. The policy says which pods may go, and ranks them. The evaluator
-does a dry run on all nodes and picks the node with the smallest loss. `berth.core.scheduling.evictions` then evicts.
+does a dry run on all nodes and picks the node with the smallest loss. `berth.core.scheduling.evicting` then evicts.
 
     evaluator        a single pod: eligibility, dry_run, pick_node
     group_evaluator  a group of pods: eligibility, group_victims, group_reprieve

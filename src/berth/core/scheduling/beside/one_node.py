@@ -17,8 +17,8 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.run import run_pre_filter
 from berth.core.framework.status import SUCCESS, Status, error
 from berth.core.framework.unfinished import Progress
-from berth.core.scheduling.diagnosis import left_out
-from berth.core.scheduling.filters import FEASIBLE, CycleError, numbered_filters, run_filters, status_of
+from berth.core.scheduling.nodes.diagnosis import left_out
+from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, run_filters, status_of
 
 
 def amounts_of(requests: Mapping[str, int]) -> dict[str, int]:

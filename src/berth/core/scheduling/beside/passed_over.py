@@ -24,14 +24,14 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Code
 from berth.core.framework.unfinished import MustWait, Progress
-from berth.core.queueing.held_room import Hold
+from berth.core.queueing.rooms.held_room import Hold
+from berth.core.scheduling.asking.verdicts import QuestionFinders
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests
 from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks
-from berth.core.scheduling.diagnosis import FitError
-from berth.core.scheduling.filters import CycleError
-from berth.core.scheduling.find_nodes import Found, Outcome
-from berth.core.scheduling.verdicts import QuestionFinders
+from berth.core.scheduling.nodes.diagnosis import FitError
+from berth.core.scheduling.nodes.filters import CycleError
+from berth.core.scheduling.nodes.find_nodes import Found, Outcome
 
 _MOST_PODS: Final = 128  # with a placeholder, of single pods and of held room each; so many are refreshed in 13 s
 _MOST_OF_NAMESPACE: Final = 32  # of the single pods, so that one tenant cannot take all

@@ -34,7 +34,7 @@ from berth.core.scheduling.extenders.extender_calls import (
     Verb,
     path_of,
 )
-from berth.core.scheduling.filters import CycleError
+from berth.core.scheduling.nodes.filters import CycleError
 from berth.core.scheduling.observer import Steps
 
 Question = tuple[Verb, int, str]

@@ -27,7 +27,7 @@ from berth.core.framework.status import PluginError
 from berth.core.framework.traits import SPEC_CHECKS, Checks
 from berth.core.framework.unfinished import Progress
 from berth.core.plugins.node_resources.fit import NodeResourcesFit
-from berth.core.scheduling.filters import FEASIBLE, CycleError, numbered_filters, position_of, run_filters
+from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, position_of, run_filters
 
 MAX_SHAPES: Final = 16  # each costs a run of the filters; the members of rarer shapes count as fitting
 MAX_TERMS: Final = 4  # per list of a pod's affinity terms; a pod may have thousands

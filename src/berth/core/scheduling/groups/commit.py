@@ -14,7 +14,7 @@ from berth.core.framework.group_interface import as_one_reason, scheduled_in, wi
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.status import Code, Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
-from berth.core.queueing.group_entries import GroupEntry, Retry
+from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.failures import Failure

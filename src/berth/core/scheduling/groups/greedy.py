@@ -21,15 +21,15 @@ from berth.core.framework.run import guarded
 from berth.core.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
 from berth.core.framework.traits import SPEC_CHECKS
 from berth.core.framework.unfinished import Progress
-from berth.core.scheduling.diagnosis import NO_NODES, FitError
-from berth.core.scheduling.equal_pods import CACHED_SIGNATURES
 from berth.core.scheduling.failures import Failure, failure_of_one_node
-from berth.core.scheduling.filters import CycleError
-from berth.core.scheduling.find_nodes import Found, NodeFinder
 from berth.core.scheduling.groups.causes import cause_of_member, lack_of_member
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.shortlist import Shortlist, needs_shortlist
+from berth.core.scheduling.nodes.diagnosis import NO_NODES, FitError
+from berth.core.scheduling.nodes.equal_pods import CACHED_SIGNATURES
+from berth.core.scheduling.nodes.filters import CycleError
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.trial import Trial
 
 Pick = Callable[[PodInfo, Found], int]

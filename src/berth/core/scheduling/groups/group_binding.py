@@ -17,7 +17,7 @@ from berth.core.framework.run import run_permit
 from berth.core.framework.status import Code, Status, error
 from berth.core.log_lines import schedule_one
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import POD_IS_GONE, AssumedPod, Bindings, node_is_gone, unexpected
 from berth.core.scheduling.core_events import WriteResult

@@ -20,11 +20,10 @@ from berth.core.framework.group_interface import GroupPostFilterResult, Preempti
 from berth.core.framework.status import Code, Status, error, unresolvable, unschedulable
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
-from berth.core.scheduling.filters import CycleError
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
@@ -35,6 +34,7 @@ from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
 from berth.core.scheduling.groups.root_search import place_root
 from berth.core.scheduling.history.recorder import Recorder
+from berth.core.scheduling.nodes.filters import CycleError
 
 _LOG = logging.getLogger(__name__)
 

@@ -25,10 +25,10 @@ from berth.core.cluster.groups import Form, Group, GroupKey, Groups, GroupWait
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
-from berth.core.queueing.admission import GroupAdmission
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.reports import ReportKind
-from berth.core.queueing.room_texts import kept_room_text
+from berth.core.queueing.rooms.room_texts import kept_room_text
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.failures import WAITING_FOR_QUOTA, Failure, failed_scheduling

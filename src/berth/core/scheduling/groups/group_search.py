@@ -22,7 +22,6 @@ from berth.core.framework.status import Code, unschedulable
 from berth.core.framework.traits import ROOM_CHECKS
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.groups.bounds import Bounds, by_spec
 from berth.core.scheduling.groups.causes import cause_of_bounds, unproven
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
@@ -30,6 +29,7 @@ from berth.core.scheduling.groups.greedy import Greedy, is_rejected_by
 from berth.core.scheduling.groups.look_ahead import LookAhead
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.pod_rule_bounds import count_pod_rules
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.trial import Trial
 
 # Other pods wait during a search, so optional work may cost only as much as a few hundred ordinary pods.

@@ -25,11 +25,11 @@ from berth.core.cluster.columns import ABSENT, Mask
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.traits import SPEC_CHECKS, Checks
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.find_nodes import Found
 from berth.core.scheduling.groups.bounds import MAX_TERMS, Bounds, Shape, free_amounts, short_terms
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import Assignment, Decision
 from berth.core.scheduling.groups.greedy import Greedy, is_rejected_by
+from berth.core.scheduling.nodes.find_nodes import Found
 
 _SMALL: Final = 32  # members; in a larger group, backtracking would never get back to the first choices
 _REORDERINGS: Final = 3  # runs that start with the members that failed before; each costs a whole greedy run

@@ -25,8 +25,6 @@ from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.status import Code, PluginError, error, unschedulable
 from berth.core.framework.timing import timed
 from berth.core.framework.traits import ROOM_CHECKS
-from berth.core.scheduling.diagnosis import fit_error_of_nodes
-from berth.core.scheduling.find_nodes import Found
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import (
     GROUP_UNSCHEDULABLE,
@@ -37,6 +35,8 @@ from berth.core.scheduling.groups.decision import (
 )
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import Subtree, overruled
+from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
+from berth.core.scheduling.nodes.find_nodes import Found
 
 _LAST_STEP_WITHOUT_FIT: Final = 4000  # about a second; until then, the search goes beyond its budget to find any fit
 _ROWS_PER_STEP: Final = 1000  # sorting this many nodes into placements costs about as much as one pod

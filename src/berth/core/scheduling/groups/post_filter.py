@@ -30,10 +30,7 @@ from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.status import Code, PluginError, Status, error, unschedulable
 from berth.core.framework.traits import ROOM_CHECKS, Checks
 from berth.core.framework.unfinished import Progress
-from berth.core.scheduling.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.filters import FEASIBLE, numbered_filters, run_filters
-from berth.core.scheduling.find_nodes import Found
 from berth.core.scheduling.groups.bounds import (
     MAX_TERMS,
     Bounds,
@@ -46,6 +43,9 @@ from berth.core.scheduling.groups.bounds import (
 from berth.core.scheduling.groups.decision import Cause, RootDecision
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.root_search import place_root
+from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
+from berth.core.scheduling.nodes.filters import FEASIBLE, numbered_filters, run_filters
+from berth.core.scheduling.nodes.find_nodes import Found
 
 _MOST_SHAPES: Final = 8  # each costs a dry run on all nodes
 _STEPS_PER_S_OF_OVERTIME: Final = 100_000  # so a search that is out of time soon is out of steps too

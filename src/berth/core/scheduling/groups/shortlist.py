@@ -18,8 +18,8 @@ from berth.core.cluster.columns import Rows, distinct
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import Scope
-from berth.core.scheduling.equal_pods import CACHED_SIGNATURES
-from berth.core.scheduling.find_nodes import Found, NodeFinder
+from berth.core.scheduling.nodes.equal_pods import CACHED_SIGNATURES
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 
 _MIN_MEMBERS: Final = 100  # a group up to this size is cheap enough to evaluate on all nodes
 _MIN_ROWS: Final = 500  # so is any group on up to this many nodes

@@ -17,14 +17,14 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod, FittingResize
 from berth.core.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.core.scheduling.extenders.consultation import Consultation
-from berth.core.scheduling.find_nodes import Found, NodeFinder
 from berth.core.scheduling.groups.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.history.assumptions import Assumptions
+from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import KINDS, DecisionLine, ExtenderAnswers, GroupInputs, ObjectLine
-from berth.core.scheduling.journal import Journal
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.pod_cycle import CycleOutcome
 
 _OBJECT_EVENTS = frozenset((ObjectUpdated, ObjectDeleted, Difference))

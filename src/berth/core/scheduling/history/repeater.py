@@ -26,11 +26,11 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.extenders.consultation import Consultation, Unanswered, interested
 from berth.core.scheduling.extenders.extender_calls import FilterReply, PreemptReply, PrioritizeReply
-from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.groups.decision import Leaf
 from berth.core.scheduling.groups.group_cycle import GroupCycle
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
+from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import (
     DecisionLine,
     ExtenderAnswers,
@@ -38,7 +38,7 @@ from berth.core.scheduling.history.lines import (
     HistoryLine,
 )
 from berth.core.scheduling.history.recorder import Recorder
-from berth.core.scheduling.journal import Journal
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.pod_cycle import run_cycle
 from berth.core.scheduling.trial import unreserve
 

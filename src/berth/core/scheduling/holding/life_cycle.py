@@ -23,13 +23,13 @@ from berth.core.framework.status import PluginError
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.queueing.entries import HoldWait, QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
-from berth.core.queueing.held_room import Hold
-from berth.core.queueing.room_texts import given_up_text
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.rooms.held_room import Hold
+from berth.core.queueing.rooms.room_texts import given_up_text
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.filters import CycleError
 from berth.core.scheduling.groups.group_reports import name_of, record_room_event
-from berth.core.scheduling.time_budgets import QUICK_S, SLICE_S, TimeBudgets
+from berth.core.scheduling.nodes.filters import CycleError
+from berth.core.scheduling.waiting.time_budgets import QUICK_S, SLICE_S, TimeBudgets
 
 _LOG = logging.getLogger(__name__)
 

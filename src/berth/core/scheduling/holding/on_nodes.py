@@ -14,9 +14,9 @@ from berth.core.cluster.quotas.limits import refusal_of
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.status import Code, Status
 from berth.core.queueing.entries import HoldWait, QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
-from berth.core.queueing.held_room import Hold
-from berth.core.queueing.room_texts import held_for_it_text, kept_out_remark
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.rooms.held_room import Hold
+from berth.core.queueing.rooms.room_texts import held_for_it_text, kept_out_remark
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision

@@ -22,9 +22,9 @@ from berth.core.cluster.preemption_policy import VictimRanks
 from berth.core.cluster.quotas.held_quota import HeldQuota
 from berth.core.cluster.quotas.quotas import QuotaQueue, Rule
 from berth.core.queueing.entries import HoldWait, QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
-from berth.core.queueing.held_room import Hold
+from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.places import GATED
+from berth.core.queueing.rooms.held_room import Hold
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.holding.life_cycle import Claim, LifeCycle, Plan
 

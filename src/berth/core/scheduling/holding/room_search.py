@@ -27,17 +27,17 @@ from berth.core.framework.preemption.pick_node import pick_candidate
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.framework.preemption.victim_units import dry_run_by_node, victim_units
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.asking.verdicts import QuestionFinders
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.diagnosis import FitError
-from berth.core.scheduling.find_nodes import NodeFinder
 from berth.core.scheduling.groups.decision import Leaf
 from berth.core.scheduling.groups.group_cycle import leaves_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import subtree_of
 from berth.core.scheduling.groups.post_filter import GroupWhatIf
 from berth.core.scheduling.holding.life_cycle import Plan
-from berth.core.scheduling.verdicts import QuestionFinders
+from berth.core.scheduling.nodes.diagnosis import FitError
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
 # Other pods wait, so a search has a time limit. It is three times that of an attempt, because searches are rare, and
 # one for a gang of the cluster's size takes all pods off their nodes.

@@ -1,0 +1,1 @@
+"""Pod groups in the queue: their entries, when they get in, and what follows their attempts."""

@@ -1,0 +1,98 @@
+"""`KeptOut`: finds the pods and groups that may be waiting for room that is kept or held for others."""
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from berth.api.quantity import QuantityError
+from berth.api.tolerations import NO_EXECUTE, NO_SCHEDULE
+from berth.core.cluster.columns import Indices, Rows
+from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.pods import PodInfo
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.reports import ReportKind, Reports
+from berth.core.queueing.rooms.rooms import Room, Rooms
+
+_TELL_AFTER_S: Final = 1.0  # the room of a gang that just ends, pod by pod, is free by then
+
+
+class _Index(NamedTuple):
+    """All stand-ins on existing nodes, with their rooms and rows. Each failed attempt reads it, and few change it."""
+
+    key: object
+    rows: Rows
+    stand_ins: Sequence[tuple[Room, PodInfo]]
+
+
+class KeptOut:
+    """The entries that were rejected while room was kept. They are reported at the time *report_at_s*."""
+
+    def __init__(self, kept: Rooms, reports: Reports, clock: Callable[[], float]) -> None:
+        self._kept = kept
+        self._reports = reports
+        self._clock = clock
+        self._index = _Index(None, np.zeros(0, dtype=np.intp), ())
+        self._noted: dict[str, QueueEntry] = {}
+        self.report_at_s = math.inf
+
+    def note(self, entry: QueueEntry) -> None:
+        if self._kept:
+            self._noted[entry.key] = entry
+            self.report_at_s = min(self.report_at_s, self._clock() + _TELL_AFTER_S)
+
+    def fire_timer(self) -> None:
+        if self.report_at_s <= self._clock():
+            for key, entry in self._noted.items() if self._kept else ():
+                self._reports.add(ReportKind.KEPT_OUT, key, entry)
+            self._noted = {}
+            self.report_at_s = math.inf
+
+    def in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:
+        """Return a room of others that one of *pods* could use, judged by requests, node affinity and taints.
+
+        Of several, the one that ends first is returned.
+        """
+        if self._index.key != (key := (self._kept.version, table.membership)):
+            self._index = _index_of(key, self._kept, table)
+        for pod in {pod.spec_template: pod for pod in pods}.values():
+            for index in map(int, _with_room(table, self._index.rows, pod)):
+                room, stand_in = self._index.stand_ins[index]
+                is_kept_out = not room.is_for(pod) and self._kept.counts(stand_in.pod, against=pod.pod)
+                if is_kept_out and _suits(table, self._index.rows.item(index), pod):
+                    return room
+        return None
+
+
+def _index_of(key: object, rooms: Rooms, table: NodeTable) -> _Index:
+    rows = []
+    stand_ins = []
+    for room in sorted(rooms, key=lambda room: room.next_end_s):
+        for name, stand_in in zip(room.node_names, room.stand_ins, strict=True):
+            if (row := table.row_of(name)) is not None:
+                rows.append(row)
+                stand_ins.append((room, stand_in))
+    return _Index(key, np.array(rows, dtype=np.intp), stand_ins)
+
+
+def _with_room(table: NodeTable, rows: Rows, pod: PodInfo) -> Indices:
+    """Return the indices of those *rows* that have the pod's requests free."""
+    has_room = np.ones(len(rows), dtype=np.bool_)
+    try:
+        requests = {name: asked for name, asked in pod.asked.items() if asked}
+    except QuantityError:  # its attempt has reported that
+        return rows[:0]
+    for name, asked in requests.items():
+        if (index := table.resource_index(name)) is None:
+            return rows[:0]
+        has_room &= table.allocatable[index, rows] - table.requested[index, rows] >= asked
+    return np.flatnonzero(has_room)
+
+
+def _suits(table: NodeTable, row: int, pod: PodInfo) -> bool:
+    node = table.node(row)
+    taints = (each for each in node.spec.taints if each.effect in (NO_SCHEDULE, NO_EXECUTE))
+    if node.spec.unschedulable or not all(pod.tolerations.cover(it, comparison_operators=True) for it in taints):
+        return False
+    return pod.required_node_affinity.matches(node)

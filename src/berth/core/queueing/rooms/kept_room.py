@@ -1,0 +1,123 @@
+"""`KeptRoom`: keeps the room of a lost member for its replacement, while a running gang is below its minimum.
+
+A scale-down looks like a loss, but no replacement follows. So room without a waiting replacement is kept only briefly.
+
+Room is kept only on the lost member's node. Any other would need a search for a pod that may never come.
+"""
+
+import math
+from itertools import islice
+from typing import Final
+
+from berth.api.pod import Pod
+from berth.core.cluster.groups import Group, GroupKey, is_of_job
+from berth.core.cluster.pods import PlacedPod, PodInfo
+from berth.core.cluster.quotas.held_quota import Precedence
+from berth.core.cluster.stand_ins import Purpose, stand_in_for
+from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.rooms.rooms import Room, Rooms
+
+KEPT_S: Final = 300.0  # from the last loss; a Job backs off for minutes before it replaces a failed pod
+_REPLACED_WITHIN_S: Final = 10.0  # most controllers create a replacement at once
+_REPLACED_BY_JOB_WITHIN_S: Final = 25.0  # a Job waits 10 s after one lost pod, and 20 s after two
+
+
+class Vacancy(Room, eq=False, kw_only=True):
+    """The room of the members that one group has lost.
+
+    Attributes:
+        awaits_until_s: until then, it is also kept for replacements that do not exist. None after that.
+        size: the most members that the group had at a loss. Members and stand-ins together stay within it.
+    """
+
+    group: Group
+    awaits_until_s: float | None = None
+    size: int = 0
+
+    @property
+    def next_end_s(self) -> float:
+        return self.until_s if self.awaits_until_s is None else self.awaits_until_s
+
+    def is_for(self, pod: PodInfo) -> bool:
+        return pod.uid in self.group.pending
+
+
+class KeptRoom:
+    """The vacancies of all groups."""
+
+    def __init__(self, rooms: Rooms) -> None:
+        self._rooms = rooms
+        self._vacancies: KeyedHeap[GroupKey, Vacancy] = KeyedHeap()  # by `next_end_s`
+
+    @property
+    def next_end_s(self) -> float:
+        first = self._vacancies.peek()
+        return math.inf if first is None else first.next_end_s
+
+    def keeps_for(self, key: GroupKey) -> bool:
+        return key in self._vacancies
+
+    def keep(self, group: Group, lost: PlacedPod, now_s: float) -> bool:
+        """Keep the room of a lost member. Returns False if the group has no claim to the room."""
+        pod = lost.info.pod
+        if not _wanted(group) or any(each.reason == "PreemptionByScheduler" for each in pod.status.conditions):
+            return False
+        room = self._vacancies.remove(group.key)
+        if room is None:
+            name = f"{group.namespace}/{group.name}"
+            room = Vacancy(
+                owner=group.key, owner_name=name, precedence=precedence_of(group), until_s=now_s, group=group
+            )
+        room.until_s = now_s + KEPT_S
+        room.awaits_until_s = max(now_s + _replaced_within_s(pod), room.awaits_until_s or now_s)
+        room.size = max(len(group.placed) + 1, room.size)
+        room.told.clear()
+        self._vacancies.put(group.key, room, room.next_end_s)
+        self._rooms.add(room, stand_in_for(lost.info, lost.node_name, Purpose.KEPT))
+        return True
+
+    def used(self, key: GroupKey, node_name: str) -> None:
+        """Remove one stand-in from the node of a new member."""
+        if (room := self._vacancies.get(key)) and node_name in (names := room.node_names):
+            self._rooms.free(room, names.index(node_name))
+
+    def group_changed(self, key: GroupKey) -> None:
+        if room := self._vacancies.get(key):
+            count = min(_wanted(room.group), max(0, room.size - room.group.scheduled))
+            if room.awaits_until_s is None:
+                count = len(list(islice(room.group.waiting(), count)))
+            self._shrink(room, count)
+
+    def expire(self, now_s: float) -> None:
+        while (room := self._vacancies.peek()) is not None and room.next_end_s <= now_s:
+            if room.until_s <= now_s:
+                self._shrink(room, 0)
+            else:
+                room.awaits_until_s = None
+                self._vacancies.put(room.group.key, room, room.next_end_s)
+                self.group_changed(room.group.key)
+
+    def _shrink(self, room: Vacancy, count: int) -> None:
+        self._rooms.shrink(room, count)
+        if not room.stand_ins:
+            self._vacancies.remove(room.group.key)
+
+
+def precedence_of(incumbent: Group) -> Precedence:
+    """Return the precedence of a partly bound group. It wastes the room that it has, so it goes first; then by age."""
+    return 0, *incumbent.age
+
+
+def _replaced_within_s(lost: Pod) -> float:
+    """Return the time within which a replacement for a lost pod is expected.
+
+    A Job replaces a failed or evicted pod after minutes at worst, but a deleted pod may be a scale-down.
+    """
+    if not is_of_job(lost):
+        return _REPLACED_WITHIN_S
+    is_disrupted = any(each.type == "DisruptionTarget" and each.status == "True" for each in lost.status.conditions)
+    return KEPT_S if is_disrupted or lost.metadata.deletion_timestamp is None else _REPLACED_BY_JOB_WITHIN_S
+
+
+def _wanted(group: Group) -> int:
+    return group.missing if group.spec.is_elastic and group.runs and group.is_incumbent else 0

@@ -1,0 +1,1 @@
+"""Questions: scheduling cycles whose results are only reported."""

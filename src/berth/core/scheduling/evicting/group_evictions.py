@@ -1,0 +1,156 @@
+"""`GroupEvictions`: evicts the victims of groups, and keeps their nominations until the victims are gone.
+
+A group has at most one round. It is not gated meanwhile, because it may find room elsewhere.
+
+Its nominations end after the longest grace period plus the patience. A multiple of the grace period would be 0 for many
+batch jobs.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from berth.api.pod import Pod
+from berth.core.cluster.groups import GroupKey
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
+from berth.core.framework.interface import Eviction
+from berth.core.log_lines import preemption
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.evicting.evictions import Evictions, grace_s
+from berth.core.scheduling.instructions import PatchPodStatus
+
+_ALL_NODES: Final = "cluster"
+_CHECK_S: Final = 1.0  # between two checks of a round; grace periods are whole seconds too
+_FIRST_BACKOFF_S: Final = 0.25  # after a failed deletion; short, because most such failures pass at once
+_LONGEST_BACKOFF_S: Final = 10.0  # short, because the nominations take room meanwhile
+
+
+class GroupEvictions:
+    """The preemptions of groups.
+
+    Attributes:
+        rounds: by root.
+    """
+
+    def __init__(self, parts: Parts, evictions: Evictions) -> None:
+        self._parts = parts
+        self._evictions = evictions
+        self._cluster = parts.cluster
+        self._tasks = parts.tasks
+        self.rounds: dict[GroupKey, PreemptionRound] = {}
+
+    def start(self, entry: GroupEntry, result: GroupPostFilterResult) -> None:
+        """Carry out a successful result. The caller sets the nominations in the same event."""
+        root = entry.root
+        cluster = self._cluster
+        nodes = {uid: node for uid, name in result.nominations.items() if (node := cluster.node(name))}
+        members = tuple(member for member in entry.members if member.uid in nodes)
+        if result.is_ongoing and (known := self.rounds.get(root.key)):
+            known.nodes.update(nodes)
+            return
+        if result.is_ongoing and not result.victims:  # it waits for devices, and their release wakes it
+            return
+        patience_s = self._parts.settings.victim_patience_s + max(map(grace_s, result.victims), default=0)
+        new = self.rounds[root.key] = PreemptionRound(result.victims, members, nodes, self._tasks.now_s + patience_s)
+        own = [] if root.object is None else self._evictions.tell_to_go(result.victims, members)
+        self._tasks.start(self._watch(root.key, new))
+        if root.object is None or not own:
+            self._tasks.start(self._keep_others_away(new))
+            return
+        eviction = Eviction(
+            preemptor=members[0],
+            node_name=_ALL_NODES,
+            victims=result.victims,
+            plugin=result.status.plugin,
+            preemptor_type=root.entity,
+            group_uid=root.object.metadata.uid,
+        )
+        observer = self._parts.observer
+        observer.victims_chosen(eviction.preemptor_type, len(result.victims), result.violations, result.disruptions)
+        preemptor = Preemptor.of_group(members).pod
+        displaced = []
+        for member in members:
+            cluster.preemption_backoff.evicted_for(member.pod)
+            displaced += self._evictions.displace(result.nominations[member.uid], preemptor.pod)
+        self._tasks.start(self._preempt(root.key, new, eviction, own, displaced))
+
+    async def _preempt(
+        self, key: GroupKey, plan: PreemptionRound, eviction: Eviction, own: Sequence[PodInfo], displaced: Sequence[Pod]
+    ) -> None:
+        tasks = self._tasks
+        evictions = self._evictions
+        evictions.running += 1
+        is_done = False
+        try:
+            pairs = ((member.pod, plan.nodes[member.uid].metadata.name) for member in plan.members)
+            for write in [tasks.write(PatchPodStatus(pod, None, name, urgent=True)) for pod, name in pairs]:
+                await write
+            await self._keep_others_away(plan)
+            await evictions.clear_nominations(displaced)
+            backoff_s = _FIRST_BACKOFF_S
+            while self._is_wanted(key, plan) and not (is_done := await self._evict(plan, eviction, own)):
+                await tasks.sleep_until(tasks.now_s + backoff_s)
+                backoff_s = min(2 * backoff_s, _LONGEST_BACKOFF_S)
+        finally:
+            evictions.running -= 1
+            if not is_done:
+                evictions.let_stay(own)
+
+    async def _keep_others_away(self, plan: PreemptionRound) -> None:
+        nominated = [(member, plan.nodes[member.uid].metadata.name) for member in plan.members]
+        await self._evictions.others.keep_away(nominated, plan.victims)
+
+    def _is_wanted(self, key: GroupKey, plan: PreemptionRound) -> bool:
+        """Say whether the plan is still worth its evictions. If it is not, end it, so that the group is tried again."""
+        if self.rounds.get(key) is not plan:
+            return False
+        cluster = self._cluster
+        waiting = [member for member in plan.members if cluster.placed(member.uid) is None]
+        pods = (cluster.pending(member.pod) for member in waiting)
+        are_nominated = all(pod is not None and cluster.nominations.node_of(pod.uid) for pod in pods)
+        group = cluster.groups.get(key)
+        if waiting and are_nominated and group and group.object:
+            return True
+        self._end(key)
+        return False
+
+    async def _evict(self, plan: PreemptionRound, eviction: Eviction, own: Sequence[PodInfo]) -> bool:
+        """Evict the victims that are left. Those that are not the group's *own* are left to other preemptors."""
+        start_s = self._tasks.now_s
+        uids = {each.uid for each in own}
+        left = {each.uid: each for each in plan.victims_left(self._cluster) if each.uid in uids}
+        self._evictions.let_stay([each for each in own if each.uid not in left])
+        victims = [each for each in left.values() if each.pod.metadata.deletion_timestamp is None]
+        preemption.begins(eviction.preemptor, _ALL_NODES, len(plan.victims), len(victims))
+        ok = await self._evictions.evict_all(eviction, victims, stop_early=False) is None
+        preemption.ended(eviction.preemptor, _ALL_NODES, ok=ok)
+        self._parts.observer.preemption_executed(ok, self._tasks.now_s - start_s, eviction.preemptor_type)
+        return ok
+
+    async def _watch(self, key: GroupKey, plan: PreemptionRound) -> None:
+        """Check the plan each second for a stuck victim or a changed node, because no queueing hint reports these."""
+        cluster = self._cluster
+        tasks = self._tasks
+        while self.rounds.get(key) is plan:
+            left = plan.victims_left(cluster)
+            waiting = [each for each in plan.members if cluster.pending(each.pod)]
+            if not (left and waiting) or self._evictions.was_let_stay(left):
+                self._end(key)
+            elif tasks.now_s >= plan.deadline_s:
+                cluster.preemptions.mark_stuck(victim.uid for victim in left)
+                for member in waiting:
+                    if name := cluster.nominations.node_of(member.uid):
+                        self._evictions.give_up(member, name, f"pod {left[0].key} does not go")
+                self._end(key)
+            else:
+                nominated = (
+                    each for each in waiting if not cluster.placed(each.uid) and cluster.nominations.node_of(each.uid)
+                )
+                self._parts.queue.activate([each.pod for each in nominated if plan.has_changed(cluster, each.uid)])
+                await tasks.sleep_until(tasks.now_s + _CHECK_S)
+
+    def _end(self, key: GroupKey) -> None:
+        members = self.rounds.pop(key).members
+        self._parts.queue.activate([each.pod for each in members if self._cluster.placed(each.uid) is None])

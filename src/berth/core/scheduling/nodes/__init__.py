@@ -1,0 +1,1 @@
+"""The search for the node of one pod: filters, scores, their caches, and the diagnosis of a failure."""

@@ -1,0 +1,64 @@
+"""Warns of groups, and of their fields, that have no effect. A gang could start in part, and nothing would say why."""
+
+from typing import Final
+
+from berth.api.groups import GROUP_LABEL
+from berth.api.pod import Pod
+from berth.core.cluster.group_forms import CUSTOM_FORMS, custom_names
+from berth.core.log_lines.schedule_one_podgroup import group_ignored
+from berth.core.plugins.registry import GANG_PLUGINS
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.groups.group_reports import record_event
+from berth.core.scheduling.instructions import RecordEvent
+
+_ADVICE: Final = f"use the label {GROUP_LABEL} (in the chart: podGroups.coscheduling)"
+
+
+def warn_of_ignored_groups(parts: Parts, entry: QueueEntry) -> None:
+    """Warn about each pod of an entry that names a group without effect. Only the entry's first attempt does so."""
+    if entry.attempts != 1:
+        return
+    if isinstance(entry, GroupEntry) and entry.root.spec.dropped and not entry.root.reached_count:
+        note = f"These fields have no effect: {', '.join(entry.root.spec.dropped)}"
+        record_event(parts.tasks, entry.root, entry.profile, "Warning", "FieldsIgnored", note)
+    for member in entry.members:
+        pod = member.pod
+        names_group = pod.spec.scheduling_group or pod.spec.workload_ref or custom_names(pod.metadata)
+        if names_group and not pod.spec.node_name:  # a pod with a node is queued only for its resize
+            _check(parts, pod)
+
+
+def _check(parts: Parts, pod: Pod) -> None:
+    field = pod.spec.scheduling_group
+    profile = parts.profiles.by_name.get(pod.spec.scheduler_name)
+    if workload := pod.spec.workload_ref:
+        reason = f"Berth lacks the Workload API of scheduling.k8s.io/v1alpha1, so a gang may start in part; {_ADVICE}"
+        _warn(parts, pod, f"The Workload {workload.name} in spec.workloadRef has no effect: {reason}")
+    if field and not parts.cluster.groups.kinds:
+        reason = "the scheduler lacks the feature gate GenericWorkload (in the chart: podGroups.builtIn)"
+        if not parts.features.behaviours.has_pod_group_api:
+            reason = f"the scheduler follows a version of Kubernetes without built-in PodGroups; {_ADVICE}"
+        _warn(parts, pod, f"The PodGroup {field.pod_group_name} in spec.schedulingGroup has no effect: {reason}")
+    if profile is None:
+        return
+    for form, name in custom_names(pod.metadata):
+        row = CUSTOM_FORMS[form]
+        if not row.asks_for_gang:
+            continue
+        key = next(each for each in row.keys if getattr(pod.metadata, row.section).get(each))
+        if form not in profile.gang_plugins:
+            reason = f"the profile lacks the plugin {GANG_PLUGINS[form]} (in the chart: {row.chart_value})"
+        elif (group := parts.cluster.groups.of(pod)) and group.form is not form:
+            place = f"of {group.kind.group_version}" if group.form.is_custom else "in spec.schedulingGroup"
+            reason = f"the pod is a member of the PodGroup {group.name} {place}"
+        else:
+            continue
+        _warn(parts, pod, f"The {row.noun} {key}={name} has no effect: {reason}")
+
+
+def _warn(parts: Parts, pod: Pod, note: str) -> None:
+    group_ignored(pod, note)
+    profile = pod.spec.scheduler_name
+    parts.tasks.emit(RecordEvent(pod, "Warning", "PodGroupIgnored", "Scheduling", note, profile, may_repeat=False))
