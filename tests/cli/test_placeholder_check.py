@@ -6,7 +6,7 @@ import json
 import pytest
 from testkit.live.manifests import a_pod
 
-from berth.cli.placeholder_check import fault_of_placeholder
+from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.kube.errors import error_from_response
 
 
@@ -51,6 +51,10 @@ CHANGES = {
 @pytest.mark.parametrize(("change", "wanted"), CHANGES.values(), ids=CHANGES)
 def test_a_change_by_admission_is_named(change, wanted):
     assert fault(change) == wanted
+
+
+def test_a_large_placeholder_is_compared_with_its_own_requests():
+    assert asyncio.run(fault_of_placeholder(Admission({}), "kept", "berth", requests=LARGE)) == ""
 
 
 def test_a_port_must_survive_admission():

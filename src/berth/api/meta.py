@@ -58,6 +58,10 @@ class ObjectMeta(ApiStruct, frozen=True):
     def controller_uid(self) -> str | None:
         return next((owner.uid for owner in self.owner_references if owner.controller), None)
 
+    @property
+    def is_of_daemon_set(self) -> bool:
+        return any(owner.kind == "DaemonSet" for owner in self.owner_references)
+
 
 class Condition(ApiStruct, frozen=True):
     type: str = ""

@@ -16,7 +16,7 @@ from berth.api.holds import HOLD_KEY
 from berth.cli.checked_config import CheckedConfig, check_config, counted
 from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.flags import EarlyExit, parse_flags
-from berth.cli.placeholder_check import fault_of_placeholder
+from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.cli.rights import Right, readers_by_kind, rights_to_hold, rights_to_schedule, rights_to_serve, roles
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.config.faults import ConfigError
@@ -210,6 +210,8 @@ async def _holds(session: Api, options: RunOptions, scheduler: Scheduler) -> Fin
             yield _WRONG, f"holds are off: the account may create placeholders, but may not {verb} {_target(right)}"
             return
     yield _OK, f"holds are on: beside another scheduler, placeholders in {namespace} keep room for Berth's pods"
+    if fault := await fault_of_placeholder(session, namespace, name, requests=LARGE):
+        yield _NOTE, safe(f"large pods get no placeholder; remove the limits and quotas of {namespace}: {fault}")
     if fault := await fault_of_placeholder(session, namespace, name, has_port=True):
         yield _NOTE, safe(f"placeholders keep no host ports; see the chart's placeholders.hostPorts: {fault}")
     else:

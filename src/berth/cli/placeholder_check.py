@@ -3,7 +3,7 @@
 A review of rights cannot tell, because admission may refuse or change what RBAC allows.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 from uuid import uuid4
 
@@ -19,6 +19,7 @@ from berth.kube.session import Api
 _OTHER_SCHEDULER: Final = "default-scheduler"
 _ANY_IMAGE: Final = "registry.k8s.io/pause:3.10"  # a placeholder's image is never pulled
 _REQUESTS: Final = {CPU: 100, MEMORY: 128 * 2**20}  # a small pod, which ordinary limits of a namespace admit
+LARGE: Final = {CPU: 64_000, MEMORY: 512 * 2**30}  # a pod that fills a large node
 _HOST_PORT: Final = ("", "TCP", 8080)  # any port, since a dry run takes none
 
 
@@ -26,18 +27,25 @@ class _PodList(msgspec.Struct):
     items: list[Pod] | None = None
 
 
-async def fault_of_placeholder(session: Api, namespace: str, scheduler_name: str, *, has_port: bool = False) -> str:
+async def fault_of_placeholder(
+    session: Api,
+    namespace: str,
+    scheduler_name: str,
+    *,
+    has_port: bool = False,
+    requests: Mapping[str, int] = _REQUESTS,
+) -> str:
     """Create a placeholder as a dry run. Returns the refusal, or what admission has changed, or an empty string."""
     spec = PodSpec(scheduler_name=scheduler_name, containers=(Container(image=await _admitted_image(session)),))
     pod = Pod(metadata=ObjectMeta(namespace="berth", name="doctor", uid=str(uuid4())), spec=spec)
     ports = [_HOST_PORT] if has_port else []
-    body = placeholder_for(pod, "node", _REQUESTS, ports, namespace=namespace, scheduler_name=_OTHER_SCHEDULER)
+    body = placeholder_for(pod, "node", requests, ports, namespace=namespace, scheduler_name=_OTHER_SCHEDULER)
     path = f"/api/v1/namespaces/{namespace}/pods?dryRun=All"
     try:
         answer = await session.request("POST", path, msgspec.json.encode(body))
     except ApiError as refusal:
         return str(refusal)
-    changes = " and ".join(_changes(msgspec.json.decode(answer, type=Pod), has_port))
+    changes = " and ".join(_changes(msgspec.json.decode(answer, type=Pod), has_port, requests))
     return changes and f"admission {changes}"
 
 
@@ -50,17 +58,17 @@ async def _admitted_image(session: Api) -> str:
     return pods[0].spec.containers[0].image if pods else _ANY_IMAGE
 
 
-def _changes(admitted: Pod, has_port: bool) -> Iterator[str]:
+def _changes(admitted: Pod, has_port: bool, wanted: Mapping[str, int]) -> Iterator[str]:
     if not is_placeholder(admitted):
         yield f"removes the scheduling gate {PLACEHOLDER}"
     if admitted.spec.scheduler_name != _OTHER_SCHEDULER:
         yield f"changes the scheduler name from {_OTHER_SCHEDULER} to {admitted.spec.scheduler_name}"
     requests = {name: amount(name, nano) for name, nano in pod_requests(admitted).items() if nano}
-    if requests != _REQUESTS:
-        yield f"changes the requests from {_shown(_REQUESTS)} to {_shown(requests) or 'none'}"
+    if requests != wanted:
+        yield f"changes the requests from {_shown(wanted)} to {_shown(requests) or 'none'}"
     if has_port and not any(port.host_port for each in admitted.spec.containers for port in each.ports):
         yield "removes the host port"
 
 
-def _shown(requests: dict[str, int]) -> str:
+def _shown(requests: Mapping[str, int]) -> str:
     return ",".join(f"{name}={quantity_text(name, number)}" for name, number in sorted(requests.items()))

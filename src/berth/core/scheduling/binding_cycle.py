@@ -230,6 +230,7 @@ class Bindings:
             placement.steps.ran("Bind", status.code.label, start_s)
         if not status.ok:
             schedule_one.binding_failed(pod)
+            self.others.binding_failed(pod.uid)
         if status.rejected:
             schedule_one.rejected_in_binding("Bind", pod, placement.node_name, status.plugin, status.message)
         return status

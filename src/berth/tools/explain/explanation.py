@@ -315,7 +315,8 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
         obstacle = _of_gate(questions, pod, attempt, viewer)
     elif attempt.victims and FUTILE in last_message(pod):
         clause = "it has stopped evicting, because another scheduler has twice taken the freed room"
-        obstacle = Obstacle(Because("preemption"), clause, "let Berth keep room with placeholders; see berth doctor")
+        remedy = "see berth doctor for what placeholders do not keep; then create the pod again, or wait 30 minutes"
+        obstacle = Obstacle(Because("preemption"), clause, remedy)
     elif attempt.victims and preemption:
         clause = f"it fits after a preemption: {preemption.text}"
         more = tuple(filter(None, [quota_facts.reclaim_success(questions, pod, attempt)]))

@@ -160,5 +160,4 @@ def _origins(pod: Pod, resource: str) -> Iterator[str]:
 
 
 def _is_daemon(pod: PodInfo) -> bool:
-    owners = pod.pod.metadata.owner_references
-    return bool(owners) and owners[0].kind == "DaemonSet" and pod.pod.metadata.deletion_timestamp is None
+    return pod.pod.metadata.is_of_daemon_set and pod.pod.metadata.deletion_timestamp is None

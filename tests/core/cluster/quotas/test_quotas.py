@@ -5,6 +5,7 @@ from testkit.builders.queues import GPU, Teams, a_queued_pod, terminating
 
 from berth.core.cluster.quotas.quotas import Rule
 from berth.core.cluster.quotas.summary import summarize
+from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.testing.builders import a_node
 
 
@@ -57,7 +58,7 @@ def test_a_promise_counts_against_others_and_once_for_its_own_pod(teams):
 
 def test_a_stand_in_does_not_count(teams):
     queue = teams.queue("a", 4)
-    teams.promise(a_queued_pod("a", "kept", spec={"scheduler_name": ""}))
+    teams.promise(stand_in_for(teams.cluster.info(a_queued_pod("a", "kept")), "n", Purpose.KEPT).pod)
     assert queue.booked.amounts == {}
 
 

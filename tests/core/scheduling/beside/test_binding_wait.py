@@ -174,6 +174,16 @@ def repelling(label):
     return {"affinity": Affinity(pod_anti_affinity=anti)}
 
 
+@pytest.mark.parametrize("repeller", ["own", "rival"])
+def test_pods_that_repel_each_other_are_not_both_bound_on_a_roomy_node(repeller):
+    specs = {"own": {}, "rival": {}} | {repeller: repelling("rival" if repeller == "own" else "own")}
+    world = SharedNodes()
+    world.set_node(a_node("n1", cpu="8", labels={"zone": "a"}))
+    world.add(theirs("rival", labels={"app": "rival"}, spec=specs["rival"]), theirs("alike", spec=specs["rival"]))
+    world.add(a_pod("own", cpu="1", labels={"app": "own"}, spec=specs["own"])).run(0.1)
+    assert world.they_bind("rival", "n1").run(5).node_of("own") == ""
+
+
 DRAINED = Taint(key="ToBeDeletedByClusterAutoscaler", effect="NoSchedule")
 MEANWHILE = {
     "the node is cordoned": lambda world: world.change_node("n1", unschedulable=True),

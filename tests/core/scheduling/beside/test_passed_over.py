@@ -1,13 +1,17 @@
 import random
 
 import pytest
+from msgspec.structs import replace
 from testkit.builders.devices import a_pod_with
 from testkit.builders.groups import a_group, members_of
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
+from berth.api.meta import OwnerReference
 from berth.api.selectors import LabelSelector
 from berth.core.cluster.group_kinds import built_in_kinds
+from berth.core.scheduling.core_events import Answered, WriteResult
+from berth.core.scheduling.instructions import BindPod
 from berth.testing.builders import a_pod
 
 NODES = [f"n{number}" for number in range(1, 11)]
@@ -127,6 +131,34 @@ def test_nothing_stays_kept_on_a_node_that_the_pod_can_use_no_more():
     world.change_node(name, unschedulable=True)
     assert free(world, next(each for each in NODES if each != name), "second")
     assert name not in world.kept()
+
+
+def test_a_placeholder_gives_way_to_the_pod_of_a_daemon_set_that_fits():
+    world = SharedNodes(3).add(theirs("daemon", on="n1"), theirs("old", "2", on="n1"))
+    world.add(a_pod("own", cpu="2"), theirs("first", "2"), theirs("second", "2")).run(1)
+    assert world.end("old").they_bind("first", "n1").run(5).kept() == ["n1"]
+    new = theirs("new-daemon")
+    owners = (OwnerReference(kind="DaemonSet", uid="daemons", controller=True),)
+    world.end("daemon").add(replace(new, metadata=replace(new.metadata, owner_references=owners))).run(1)
+    assert world.they_bind("new-daemon", "n1").run(1).kept() == ["n1"]
+
+
+def test_a_placeholder_stays_on_a_node_on_which_room_has_begun_to_gather():
+    world = SharedNodes(2, 2).add(theirs("a", on="n1"), theirs("b", on="n1"), theirs("old", "2", on="n2"))
+    world.add(a_pod("own", cpu="2"), *(theirs(f"new-{i}") for i in range(5))).run(1)
+    assert world.end("a").they_bind("new-0", "n1").run(1).end("b", "new-0").they_bind("new-1", "n1").run(5).kept()
+    (name,) = world.kept()
+    assert name == "n1"
+    assert world.end("old").they_bind("new-2", "n2").run(5).kept() == [name]
+
+
+def test_no_room_is_kept_for_a_pod_whose_binding_is_refused():
+    world = SharedNodes(1).add(theirs("old", on="n1"), a_pod("own", cpu="1"))
+    world.add(*(theirs(f"new-{i}") for i in range(4))).run(1)
+    apply = world.apply
+    world.apply = lambda it: Answered(it.id, WriteResult.REFUSED) if isinstance(it.request, BindPod) else apply(it)
+    assert [free(world, "n1", "new-0"), free(world, "n1", "new-1")] == [True, False]
+    assert world.run(0.5).they_bind("new-1", "n1").run(15).kept() == []
 
 
 def test_one_namespace_gets_a_limited_number_of_placeholders():

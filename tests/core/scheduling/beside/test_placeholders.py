@@ -217,11 +217,11 @@ def test_a_refusal_that_one_tenant_causes_costs_no_other_tenant_its_placeholder(
     assert world.kept() == [world.pod("large").status.nominated_node_name]
 
 
-def refill(world):
+def refill(world, **fields):
     """The other scheduler puts a replacement in the place of each victim."""
     for name in [each for each in world.evicted() if f"default/{each}" in world.listed]:
         node_name = world.node_of(name)
-        world.add(theirs(f"{name}r")).end(name).run().they_bind(f"{name}r", node_name).run()
+        world.add(theirs(f"{name}r", **fields)).end(name).run().they_bind(f"{name}r", node_name).run()
     world.run(15)
 
 
@@ -235,6 +235,21 @@ def test_without_placeholders_a_pod_stops_evicting_after_two_futile_rounds_and_s
     assert caplog.text.count("was refused; see berth doctor") == 1
     world.now_s += 1800
     assert len(world.run(2).evicted()) == 4 + 3 + 4, "one more round after half an hour"
+
+
+def test_a_pod_stops_evicting_for_a_host_port_that_its_placeholder_does_not_keep():
+    world = SharedNodes(8).add(theirs("v", on="n1", ports=[a_port(80)]))
+    world.admit = lambda it: WriteResult.REFUSED if it.spec.containers[0].ports else it
+    world.add(a_pod("own", cpu="1", priority=9, ports=[a_port(80)])).run(1)
+    for _ in range(5):
+        refill(world, ports=[a_port(80)])
+    assert len(world.evicted()) == 2
+    assert world.notes[-1].endswith(FUTILE)
+
+
+def test_a_pod_says_that_it_evicts_without_a_placeholder_if_the_server_does_not_answer():
+    world = preempting(lambda _pod: WriteResult.FAILED).run(6)
+    assert (len(world.evicted()), world.reasons("Placeholder")) == (4, ["PlaceholderRefused"])
 
 
 def with_gang(admit):

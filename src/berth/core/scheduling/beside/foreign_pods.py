@@ -14,7 +14,9 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.requests import is_extended
+from berth.api.selectors import INDEX_LABELS
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.kinds import NAMESPACE
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import StandIn
 from berth.core.framework.profile import Profile
@@ -33,7 +35,7 @@ _FILTERING_S: Final = 0.02  # the same limit as a time, because a search for dev
 
 
 class Template(msgspec.Struct, eq=False):
-    """Waiting pods with equal specs.
+    """Waiting pods with equal specs and labels.
 
     Attributes:
         verdict: the message with which their scheduler has found no node for them. None if it has not tried them yet.
@@ -91,7 +93,8 @@ class ForeignPods:
             it.message for it in pod.status.conditions if (it.type, it.reason) == ("PodScheduled", "Unschedulable")
         )
         verdict = next(verdicts, None)
-        key = pod.metadata.namespace, info.spec_template, info.volumes, verdict is None
+        labels = frozenset(each for each in pod.metadata.labels.items() if each[0] not in INDEX_LABELS)
+        key = pod.metadata.namespace, labels, info.spec_template, info.volumes, verdict is None
         template = self._templates.setdefault(key, Template(key, info, verdict))
         template.verdict = verdict
         if pod.uid not in template.uids:
@@ -153,6 +156,16 @@ class ForeignPods:
             for each in self._templates.values()
             if self.is_foreign(each.sample.pod) and (each.verdict is not None or each.scheduler_name in at_work)
         ]
+
+    def awaited_by_daemon(self, node_name: str) -> bool:
+        """Say whether the pod of a DaemonSet waits for a node that has room for it."""
+        row = self._table.row_of(node_name)
+        return row is not None and any(
+            each.sample.pod.metadata.is_of_daemon_set
+            and each.sample.required_node_affinity.matches(self._table.node(row))
+            and self._has_room(free_on(self._table, row), each)
+            for each in self._templates.values()
+        )
 
     def rivals(
         self, pod: PodInfo, row: int, profile: Profile, fitting: dict[Template, bool], *, was_open: bool
@@ -234,10 +247,20 @@ def needs_devices(cluster: Cluster, pod: PodInfo) -> bool:
 
 
 def exclude_each_other(cluster: Cluster, one: PodInfo, other: PodInfo) -> bool:
-    """True if two pods want the same host port, or may be given the same device."""
+    """True if two pods repel each other, want the same host port, or may be given the same device."""
     if needs_devices(cluster, one) and needs_devices(cluster, other):
         return True
+    if _repels(cluster, one, other) or _repels(cluster, other, one):
+        return True
     return bool(one.host_ports and other.host_ports and WantedPorts(one.host_ports).conflicts(other.host_ports))
+
+
+def _repels(cluster: Cluster, pod: PodInfo, other: PodInfo) -> bool:
+    if not (terms := pod.affinity_terms.required_anti):
+        return False
+    meta = other.pod.metadata
+    namespace = cluster.objects.get(NAMESPACE, meta.namespace)
+    return any(it.matches(meta.namespace, meta.labels, namespace.metadata.labels if namespace else {}) for it in terms)
 
 
 def has_valid_requests(pod: PodInfo) -> bool:

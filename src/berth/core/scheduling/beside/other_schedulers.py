@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
@@ -9,7 +10,7 @@ from berth.core.framework.status import SUCCESS, Status
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.binding_wait import BindingWait
-from berth.core.scheduling.beside.foreign_pods import ForeignPods
+from berth.core.scheduling.beside.foreign_pods import ForeignPods, exclude_each_other
 from berth.core.scheduling.beside.passed_over import PassedOver
 from berth.core.scheduling.beside.placeholders import Placeholders
 
@@ -78,7 +79,8 @@ class OtherSchedulers:
             self.placeholders.check_soon()
         if not (waiting := (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name))):
             return
-        safe = {each.uid for each in self.placeholders.keeping_off(pod, name, self._tasks.now_s)}
+        keeping = self.placeholders.keeping_off(pod, name, self._tasks.now_s)
+        safe = {each.uid for each in keeping if not exclude_each_other(self._cluster, each, placed.info)}
         for own in (each for each in waiting if each.uid not in safe):
             group = self._cluster.group_of(own.pod)
             for uid in group.pending if group else (own.uid,):
@@ -90,6 +92,10 @@ class OtherSchedulers:
             since_s = entry.initial_attempt_timestamp_s or self._tasks.now_s
             if self._passed_over.attempt_failed(entry.info, since_s):
                 self.placeholders.review()
+
+    def binding_failed(self, uid: PodUid) -> None:
+        if self._is_live:
+            self._passed_over.binding_failed(uid)
 
     def judge_again(self, pod: PodInfo, profile: Profile) -> Status:
         """Run the filters again for an assumed pod that has waited, if another scheduler uses the nodes."""

@@ -78,6 +78,7 @@ class PassedOver:
         self._losers: dict[PodUid, _Loser] = {}
         self._holds: list[Hold] = []
         self._recent: deque[_Binding] = deque(maxlen=_MOST_RECENT)
+        self._unbindable: deque[PodUid] = deque(maxlen=_MOST_PODS)
         self._last_owner: str | None = None  # the controller of the pod that has ended last
 
     def __bool__(self) -> bool:
@@ -91,7 +92,10 @@ class PassedOver:
         is_contested = bool(self and self._foreign.waiting())
         singles = [it for it in self._losers.values() if is_contested or now_s < it.lost_s + _MORE_TO_COME_S]
         members = islice((pod for hold in self._holds for pod in hold.members), _MOST_PODS if is_contested else 0)
-        return [*((it.pod, it.node_name) for it in singles), *((it, it.pod.spec.node_name) for it in members)]
+        wanted = [*((it.pod, it.node_name) for it in singles), *((it, it.pod.spec.node_name) for it in members)]
+        # A daemon can run on no other node, and after a rollout the room was its own.
+        for_daemons = set(filter(self._foreign.awaited_by_daemon, {name for _, name in wanted}))
+        return [(pod, name) for pod, name in wanted if name not in for_daemons]
 
     def pod_ended(self, pod: PodInfo) -> None:
         self._last_owner = pod.pod.metadata.controller_uid
@@ -109,15 +113,21 @@ class PassedOver:
         there = (each for each, loser in self._losers.items() if loser.node_name == node_name)
         self._losers.pop(uid if uid in self._losers else next(there, uid), None)
 
+    def binding_failed(self, uid: PodUid) -> None:
+        """Keep no more room for a pod that got room and was not bound, since admission may refuse it for ever."""
+        if self._losers.pop(uid, None):
+            self._unbindable.append(uid)
+
     def attempt_failed(self, pod: PodInfo, waits_since_s: float) -> bool:
         """Find out whether a pod that found no node was passed over. Returns True if it has got a node to wait on.
 
-        Each binding gives one more pod a node. The first of these pods also chooses its node again after each loss.
+        Each binding gives one more pod a node. The first of these pods also chooses its node again after each loss,
+        unless room has begun to gather there.
         """
         if (loser := self._losers.get(pod.uid)) and not self._lacks_only_room(pod, loser.node_name):
             del self._losers[pod.uid]
             loser = None
-        if not self._recent or (loser and pod.uid != next(iter(self._losers))):
+        if not self._recent or (loser and (pod.uid != next(iter(self._losers)) or self._gathers_room(loser))):
             return False
         now_s = self._parts.tasks.now_s
         since_s = max(waits_since_s, now_s - _RECENT_S, loser.lost_s + 1e-6 if loser else 0.0)
@@ -157,22 +167,36 @@ class PassedOver:
             return False
         return not (pending.metadata.deletion_timestamp or self._foreign.is_foreign(pending))
 
+    def _gathers_room(self, loser: _Loser) -> bool:
+        """Say whether a part of what the pod lacks is free on its node already."""
+        row = self._table.row_of(loser.node_name)
+        lacking = {} if row is None else lacks(self._cluster, free_on(self._table, row), loser.pod)
+        return any(amount < loser.pod.asked.get(name, 1) for name, amount in lacking.items())
+
     def _may_wait(self, pod: PodInfo) -> bool:
+        if pod.uid in self._unbindable:
+            return False
         namespaces = [each.pod.pod.metadata.namespace for uid, each in self._losers.items() if uid != pod.uid]
         return len(namespaces) < _MOST_PODS and namespaces.count(pod.pod.metadata.namespace) < _MOST_OF_NAMESPACE
 
     def _took_room(self, foreign: PodInfo, pod: PodInfo) -> bool:
         """Say whether *pod* has no lower priority than a *foreign* pod, and lacks no more than that pod has taken."""
         row = self._table.row_of(foreign.pod.spec.node_name)
-        if row is None or pod.priority < foreign.priority or not has_valid_requests(pod):
+        if row is None or foreign.uid not in self._table.pods(row):
+            return False
+        if pod.priority < foreign.priority or not has_valid_requests(pod):
             return False
         return _frees(foreign, lacks(self._cluster, free_on(self._table, row), pod))
 
     def _lacks_only_room(self, pod: PodInfo, node_name: str) -> bool:
-        """Say whether the end of some pod would still let *pod* onto a node."""
-        row = self._table.row_of(node_name)
-        candidates = () if row is None else self._next_to_end(pod, np.array([row]))
-        return any(self._fits_without(pod, each) for _, each in candidates)
+        """Say whether the end of one pod, or of all that end by themselves, would still let *pod* onto a node."""
+        if (row := self._table.row_of(node_name)) is None:
+            return False
+        rows = np.array([row], dtype=np.intp)
+        if any(self._fits_without(pod, each) for _, each in self._next_to_end(pod, rows)):
+            return True
+        ending = [each for each in self._table.pods(row).values() if may_end(each.pod)]
+        return bool(ending) and isinstance(self._search(pod, ending, rows), Found)
 
     def _next_to_end(self, pod: PodInfo, rows: Rows) -> Iterator[tuple[tuple[object, ...], PodInfo]]:
         """Yield for each node a pod whose end would make room for *pod*, with a key that is least for the likeliest.

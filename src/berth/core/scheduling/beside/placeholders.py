@@ -140,6 +140,9 @@ class Placeholders:
         for pod, _ in nominated:
             while self._is_coming(pod) and self._tasks.now_s < until_s:
                 await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
+        if late := next((pod for pod, _ in nominated if self._is_coming(pod)), None):
+            note = f"Evicts without a placeholder, which the API server has not taken within {_BEFORE_EVICTING_S:g} s"
+            self._tell(self._kept[late.uid], "Warning", "PlaceholderRefused", f"{note}; see berth doctor")
 
     def pod_bound(self, uid: PodUid) -> None:
         """Delete a pod's placeholder at once, because other schedulers count its room twice until then."""
