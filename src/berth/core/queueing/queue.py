@@ -217,10 +217,6 @@ class SchedulingQueue:
         self.in_flight.start(entry.uid)
         return True
 
-    def refresh_group(self, entry: GroupEntry) -> bool:
-        """Give a group in flight its present members. If they are too few, end the attempt and return False."""
-        return self.group_attempts.refresh(entry)
-
     def pause(self, uid: PodUid) -> None:
         """Record no events for an entry whose attempt will start anew. Until `resume`, the entry counts as active."""
         self.in_flight.done(uid)
@@ -355,7 +351,7 @@ class SchedulingQueue:
         self.hints = QueueingHints(hints, self._observer)
         self.groups.profiles = profiles
         self._moves.use(profiles)
-        self._waking.use(self.hints, settings)
+        self._waking.use(self.hints)
 
     # -- questions ------------------------------------------------------------------------------------------------
 

@@ -18,7 +18,6 @@ from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE, Places
 from berth.core.queueing.queue_observer import QueueObserver
-from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import EventHints, QueueingHints, Strategy
 
 _LOG = logging.getLogger(__name__)
@@ -42,11 +41,9 @@ class Waking:
         self._in_flight = in_flight
         self._behaviours = behaviours
         self._hints = QueueingHints({}, QueueObserver())
-        self._settings = QueueSettings()
 
-    def use(self, hints: QueueingHints, settings: QueueSettings) -> None:
+    def use(self, hints: QueueingHints) -> None:
         self._hints = hints
-        self._settings = settings
         self._unschedulable.use(hints.topics)
 
     def wake_for(self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None) -> None:
@@ -77,7 +74,7 @@ class Waking:
 
     def wake_leftovers(self, now_s: float) -> None:
         """Wake the entries that have waited too long for an event."""
-        longest_s = self._settings.max_in_unschedulable_s
+        longest_s = self._places.settings.max_in_unschedulable_s
         stale = [it for it in self._unschedulable if now_s - max(it.timestamp_s, it.flushed_at_s or 0) > longest_s]
         if not stale:
             return
@@ -100,7 +97,7 @@ class Waking:
             place = self._moves.requeue(entry, strategy, event.label)
             if place == ACTIVE:
                 return event.label
-            if place == BACKOFF and self._settings.pop_from_backoff_q:
+            if place == BACKOFF and self._places.settings.pop_from_backoff_q:
                 break
         return ""
 

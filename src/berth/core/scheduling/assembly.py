@@ -82,8 +82,8 @@ def assemble(
         stopwatch=observer.stopwatch,
     )
     profiles = Profiles(config, version, handle, registry, settings.seed, observer)
-    _switch_groups(cluster, profiles, features)
-    _switch_quotas(cluster, profiles)
+    switch_groups(cluster, profiles, features)
+    switch_quotas(cluster, profiles)
     queue = SchedulingQueue(
         profiles.by_name,
         clock=tasks.clock,
@@ -96,12 +96,8 @@ def assemble(
     return Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer)
 
 
-def switch_groups(parts: Parts) -> None:
+def switch_groups(cluster: Cluster, profiles: Profiles, features: Features) -> None:
     """Switch on the forms of pod groups that the gates and the profiles in force ask for."""
-    _switch_groups(parts.cluster, parts.profiles, parts.features)
-
-
-def _switch_groups(cluster: Cluster, profiles: Profiles, features: Features) -> None:
     forms = {name: profile.gang_plugins.keys() for name, profile in profiles.by_name.items()}
     behaviours = features.behaviours
     kinds = built_in_kinds(
@@ -113,12 +109,8 @@ def _switch_groups(cluster: Cluster, profiles: Profiles, features: Features) -> 
     cluster.groups.switch_on(kinds if is_on else (), forms, behaviours.group_tree_max_depth)
 
 
-def switch_quotas(parts: Parts) -> None:
+def switch_quotas(cluster: Cluster, profiles: Profiles) -> None:
     """Switch quotas on or off, as the profiles in force ask."""
-    _switch_quotas(parts.cluster, parts.profiles)
-
-
-def _switch_quotas(cluster: Cluster, profiles: Profiles) -> None:
     given = (traits.quotas for profile in profiles.by_name.values() for traits in profile.traits.values())
     args = next(filter(None, given), None)  # a valid configuration has the same in all profiles
     cluster.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))

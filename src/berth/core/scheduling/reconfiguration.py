@@ -64,9 +64,9 @@ class Reconfiguration:
         parts = self._parts
         profiles = self._parts.profiles
         profiles.accept()
-        switch_quotas(parts)
+        switch_quotas(parts.cluster, profiles)
         parts.queue.reconfigure(profiles.by_name, queue_settings(profiles.config, parts.features, parts.settings))
-        switch_groups(parts)
+        switch_groups(parts.cluster, profiles, parts.features)
         self.steps = self._present_pods()
 
     def _present_pods(self) -> Generator[None, None, None]:

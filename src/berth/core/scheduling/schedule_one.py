@@ -108,7 +108,7 @@ class Attempts:
         """Return True if the pod or group still needs a cycle. Otherwise, end the attempt."""
         entry = attempt.entry
         if entry.is_group:
-            return not attempt.has_waited or self._queue.refresh_group(cast("GroupEntry", entry))
+            return not attempt.has_waited or self._queue.group_attempts.refresh(cast("GroupEntry", entry))
         if (attempt.has_waited and not self._refresh(entry)) or self._must_skip(entry):
             self._queue.done(entry.uid)
             return False
