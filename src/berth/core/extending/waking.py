@@ -34,7 +34,7 @@ from berth.core.framework.events import (
 )
 from berth.core.framework.status import Code
 from berth.core.framework.user_calls import PluginChanged
-from berth.core.plugins.helpers.event_objects import own_pod
+from berth.core.plugins.helpers.hints import own_pod
 
 _ACTIONS: Final = {label: action for action, label in ACTION_LABELS.items()}
 _KINDS: Final = {each.event_resource: each for each in vars(kinds).values() if isinstance(each, Kind)}

@@ -18,7 +18,7 @@ from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.plugins.gang_scheduling import GangScheduling
-from berth.core.plugins.helpers.event_objects import before_and_after
+from berth.core.plugins.helpers.hints import before_and_after
 from berth.core.plugins.node_resources.device_resources import with_device_class
 
 _MOST_RESOURCES: Final = 100  # the CRD sets no limit, and each attempt reads them all

@@ -25,8 +25,7 @@ from berth.core.framework.interface import NodeStatuses, PostFilterResult
 from berth.core.framework.preemption.evaluator import Evaluator
 from berth.core.framework.status import Status
 from berth.core.framework.traits import Traits
-from berth.core.plugins.helpers.event_objects import assigned_pod, required
-from berth.core.plugins.helpers.topics import OWN_CHANGES
+from berth.core.plugins.helpers.hints import OWN_CHANGES, assigned_pod, required
 
 
 class DefaultPreemption:

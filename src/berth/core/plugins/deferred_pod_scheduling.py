@@ -21,7 +21,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import PreFilterResult, Rejections, Scope
 from berth.core.framework.status import SKIP, SUCCESS, Status, error, unresolvable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.event_objects import before_and_after, queue_if
+from berth.core.plugins.helpers.hints import before_and_after, queue_if
 
 _FITS, _OTHER_NODE, _FORBIDDEN = range(3)
 _STATUSES: Final = (

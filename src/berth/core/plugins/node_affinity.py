@@ -34,9 +34,8 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores, scale
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.event_objects import before_and_after
+from berth.core.plugins.helpers.hints import before_and_after, changed_node_labels
 from berth.core.plugins.helpers.node_selection import allowed_rows, preferred_weights, selector_mask
-from berth.core.plugins.helpers.topics import changed_node_labels
 
 REASON_POD: Final = "node(s) didn't match Pod's node affinity/selector"
 REASON_ENFORCED: Final = "node(s) didn't match scheduler-enforced node affinity"

@@ -21,8 +21,7 @@ from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable
-from berth.core.plugins.helpers.event_objects import before_and_after, own_pod, required
-from berth.core.plugins.helpers.topics import OWN_CHANGES, for_all_pods
+from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, for_all_pods, own_pod, required
 
 REASON: Final = "node(s) didn't match Pod's required features"
 RESTART_ALL: Final = "RestartAllContainersOnContainerExits"

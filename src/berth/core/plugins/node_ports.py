@@ -20,7 +20,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unschedulable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.event_objects import assigned_pod, is_placed, required
+from berth.core.plugins.helpers.hints import assigned_pod, is_placed, required
 
 REASON: Final = "node(s) didn't have free ports for the requested pod ports"
 

@@ -19,8 +19,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.event_objects import before_and_after, own_pod
-from berth.core.plugins.helpers.topics import OWN_CHANGES, for_all_pods
+from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, for_all_pods, own_pod
 
 REASON: Final = "node(s) were unschedulable"
 CORDON: Final = Taint(key="node.kubernetes.io/unschedulable", effect=NO_SCHEDULE)

@@ -4,15 +4,12 @@ Source: k8s pkg/scheduler/framework/plugins/schedulinggates/scheduling_gates.go;
 """
 
 from collections.abc import Sequence
-from typing import Any
 
-from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
-from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
+from berth.core.framework.events import Action, ClusterEvent, Registration
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import SUCCESS, Status, unresolvable
-from berth.core.plugins.helpers.event_objects import before_and_after, own_pod
-from berth.core.plugins.helpers.topics import OWN_CHANGES
+from berth.core.plugins.helpers.hints import OWN_CHANGES, hint_for_own_change, own_pod
 
 
 class SchedulingGates:
@@ -25,7 +22,7 @@ class SchedulingGates:
 
     def events_to_register(self) -> Sequence[Registration]:
         event = ClusterEvent(self._own_pod, Action.UPDATE_POD_SCHEDULING_GATES_ELIMINATED)
-        return (Registration(event, _hint_for_gates, OWN_CHANGES),)
+        return (Registration(event, hint_for_own_change, OWN_CHANGES),)
 
     def pre_enqueue(self, pod: PodInfo) -> Status:
         gates = pod.pod.spec.scheduling_gates
@@ -33,8 +30,3 @@ class SchedulingGates:
             return SUCCESS
         names = " ".join(gate.name for gate in gates)
         return unresolvable(f"waiting for scheduling gates: [{names}]")
-
-
-def _hint_for_gates(pod: PodInfo, old: Any, new: Any) -> Hint:
-    _, changed = before_and_after(Pod, old, new)
-    return Hint.QUEUE if changed.uid == pod.uid else Hint.SKIP

@@ -11,7 +11,6 @@ from typing import Any, Final
 import numpy as np
 
 from berth.api.node import Node, Taint
-from berth.api.pod import Pod
 from berth.api.tolerations import DO_NOT_SCHEDULE, PREFER_NO_SCHEDULE, Tolerations
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.node_view import NodeView
@@ -22,8 +21,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, PreFilterResult, Rejections, Scope, Scores, scale
 from berth.core.framework.status import SUCCESS, Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.event_objects import before_and_after, own_pod
-from berth.core.plugins.helpers.topics import OWN_CHANGES
+from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, hint_for_own_change, own_pod
 
 REASON: Final = "node(s) had untolerated taint(s)"
 _TOLERATIONS: Final = StateKey[Tolerations]("PreScoreTaintToleration")
@@ -55,7 +53,7 @@ class TaintToleration:
         own = ClusterEvent(self._own_pod, Action.UPDATE_POD_TOLERATION)
         return (
             Registration(node, self._hint_for_node, Topic(_all_if_a_taint_is_gone), by_spec=True),
-            Registration(own, self._hint_for_toleration, OWN_CHANGES),
+            Registration(own, hint_for_own_change, OWN_CHANGES),
         )
 
     def sign(self, pod: PodInfo) -> Hashable:
@@ -101,10 +99,6 @@ class TaintToleration:
         tolerations = pod.tolerations
         was_rejected = before is None or self._rejects(tolerations, before.spec.taints)
         return Hint.QUEUE if was_rejected and not self._rejects(tolerations, after.spec.taints) else Hint.SKIP
-
-    def _hint_for_toleration(self, pod: PodInfo, old: Any, new: Any) -> Hint:
-        _, changed = before_and_after(Pod, old, new)
-        return Hint.QUEUE if changed.uid == pod.uid else Hint.SKIP
 
 
 def _all_if_a_taint_is_gone(old: Any, new: Any) -> Keys:

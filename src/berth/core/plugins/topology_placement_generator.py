@@ -18,7 +18,7 @@ from berth.core.framework.group_interface import Placement, PodGroupInfo
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import PluginError
 from berth.core.framework.traits import Traits
-from berth.core.plugins.helpers.event_objects import before_and_after, queue_if
+from berth.core.plugins.helpers.hints import before_and_after, queue_if
 
 
 class TopologyPlacementGenerator:

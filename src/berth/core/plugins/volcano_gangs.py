@@ -24,7 +24,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.status import SUCCESS, Status, unresolvable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
-from berth.core.plugins.helpers.event_objects import before_and_after
+from berth.core.plugins.helpers.hints import before_and_after
 
 _QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
 

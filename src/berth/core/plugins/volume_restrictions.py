@@ -27,7 +27,7 @@ from berth.core.framework.events import NODE_ADD, Action, ClusterEvent, Hint, Ke
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable, unschedulable
-from berth.core.plugins.helpers.event_objects import assigned_pod, required
+from berth.core.plugins.helpers.hints import assigned_pod, required
 from berth.core.plugins.helpers.storage import CLAIMS, claim_keys, claim_not_found, hint_for_named_claim
 
 REASON_DISK: Final = "node(s) had no available disk"

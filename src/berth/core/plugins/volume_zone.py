@@ -31,7 +31,7 @@ from berth.core.framework.events import Action, ClusterEvent, Registration, Reso
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable
-from berth.core.plugins.helpers.event_objects import before_and_after
+from berth.core.plugins.helpers.hints import before_and_after, for_all_pods
 from berth.core.plugins.helpers.storage import (
     CLAIMS,
     claim_not_found,
@@ -40,7 +40,6 @@ from berth.core.plugins.helpers.storage import (
     signature,
     volume_not_found,
 )
-from berth.core.plugins.helpers.topics import for_all_pods
 
 REASON: Final = "node(s) had no available volume zone"
 _NEW_NAME: Final = {OLD_ZONE: ZONE, OLD_REGION: REGION}

@@ -42,8 +42,7 @@ from berth.core.framework.interface import (
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.default_preemption import DefaultPreemption
-from berth.core.plugins.helpers.event_objects import before_and_after, queue_if
-from berth.core.plugins.helpers.topics import OWN_CHANGES
+from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, queue_if
 
 _LACK: Final = StateKey[Demand]("PreFilterCapacityScheduling")
 _STILL_OVER: Final = unschedulable("node(s) had too few less important pods of its queue to get below the limit")

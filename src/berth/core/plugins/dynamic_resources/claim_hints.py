@@ -15,15 +15,16 @@ from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Regist
 from berth.core.framework.handle import Handle
 from berth.core.plugins.dynamic_resources.claims import OPTIONAL_OPERATIONS, find_claims, generated_names
 from berth.core.plugins.dynamic_resources.moved_devices import promises_devices
-from berth.core.plugins.helpers.event_objects import (
+from berth.core.plugins.helpers.hints import (
+    OWN_CHANGES,
     assigned_pod,
     before_and_after,
+    for_all_pods,
     optional,
     own_pod,
     queue_if,
     required,
 )
-from berth.core.plugins.helpers.topics import OWN_CHANGES, for_all_pods
 
 
 class ClaimHints:

@@ -11,7 +11,7 @@ from berth.api.storage import PersistentVolumeClaim
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
 from berth.core.framework.events import Hint, Keys, Topic
-from berth.core.plugins.helpers.event_objects import before_and_after, queue_if
+from berth.core.plugins.helpers.hints import before_and_after, queue_if
 
 _NO_VOLUMES: Final = "no volumes"
 

@@ -16,8 +16,18 @@ from berth.api.pod_affinity import AffinityTerm, PodAffinityTerms, TermKind, pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintError, Keys, Registration, Resource, Topic
-from berth.core.plugins.helpers.event_objects import before_and_after, is_bound, is_placed, optional, queue_if, required
-from berth.core.plugins.helpers.topics import changed_node_labels, label_keys, pod_labels, selector_keys
+from berth.core.plugins.helpers.hints import (
+    before_and_after,
+    changed_node_labels,
+    is_bound,
+    is_placed,
+    label_keys,
+    optional,
+    pod_labels,
+    queue_if,
+    required,
+    selector_keys,
+)
 from berth.core.plugins.inter_pod_affinity.term_namespaces import Namespaces
 
 

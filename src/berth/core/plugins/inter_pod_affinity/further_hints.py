@@ -13,8 +13,7 @@ from berth.api.pod_affinity import AffinityTerm, pod_affinity_terms
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Resource, Topic
-from berth.core.plugins.helpers.event_objects import before_and_after, optional
-from berth.core.plugins.helpers.topics import changed_node_labels
+from berth.core.plugins.helpers.hints import before_and_after, changed_node_labels, optional
 from berth.core.plugins.inter_pod_affinity.affinity_hints import POD_LABELS
 from berth.core.plugins.inter_pod_affinity.term_namespaces import Namespaces
 

@@ -23,7 +23,8 @@ from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintError, KeyTest, Registration, Resource, Topic
 from berth.core.framework.handle import Handle
-from berth.core.plugins.helpers.event_objects import (
+from berth.core.plugins.helpers.hints import (
+    OWN_CHANGES,
     assigned_pod,
     before_and_after,
     is_placed,
@@ -32,7 +33,6 @@ from berth.core.plugins.helpers.event_objects import (
     queue_if,
     required,
 )
-from berth.core.plugins.helpers.topics import OWN_CHANGES
 from berth.core.plugins.node_resources.device_resources import with_device_class
 from berth.core.plugins.node_resources.shortages import NATIVE, EmptyNode, checked_requests, grouped, shortages
 

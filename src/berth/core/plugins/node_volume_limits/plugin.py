@@ -31,9 +31,8 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import PluginError, Status, unresolvable, unschedulable
 from berth.core.plugins.helpers.csi_migration import TranslationError, in_tree_driver, translate_volume
-from berth.core.plugins.helpers.event_objects import assigned_pod, is_placed, required
+from berth.core.plugins.helpers.hints import assigned_pod, for_all_pods, is_placed, required
 from berth.core.plugins.helpers.storage import CLAIMS, hint_for_claim, signature
-from berth.core.plugins.helpers.topics import for_all_pods
 from berth.core.plugins.node_volume_limits.attached_volumes import NOT_INSTALLED, AttachedVolumes
 from berth.core.plugins.node_volume_limits.counted_volumes import (
     CountedVolume,

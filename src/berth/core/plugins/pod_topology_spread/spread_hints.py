@@ -15,8 +15,16 @@ from berth.api.selectors import SelectorError
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintError, Keys, Registration, Resource, Topic
-from berth.core.plugins.helpers.event_objects import is_bound, is_placed, optional, queue_if, required
-from berth.core.plugins.helpers.topics import changed_node_labels, pod_labels, selector_keys
+from berth.core.plugins.helpers.hints import (
+    changed_node_labels,
+    is_bound,
+    is_placed,
+    optional,
+    pod_labels,
+    queue_if,
+    required,
+    selector_keys,
+)
 from berth.core.plugins.pod_topology_spread.constraints import HARD, Constraint, Constraints
 
 

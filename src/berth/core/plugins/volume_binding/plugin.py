@@ -41,9 +41,8 @@ from berth.core.framework.events import Action, ClusterEvent, Hint, HintError, R
 from berth.core.framework.handle import Handle, WriteError
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, error, unresolvable
-from berth.core.plugins.helpers.event_objects import before_and_after, queue_if, required
+from berth.core.plugins.helpers.hints import before_and_after, for_all_pods, queue_if, required
 from berth.core.plugins.helpers.storage import CLAIMS, claim_not_found, hint_for_claim, not_owner, owns, signature
-from berth.core.plugins.helpers.topics import for_all_pods
 from berth.core.plugins.volume_binding.pod_volumes import PodVolumes
 from berth.core.plugins.volume_binding.storage_scorer import DEFAULT_SHAPE, UtilizationScorer
 from berth.core.plugins.volume_binding.volume_search import (
