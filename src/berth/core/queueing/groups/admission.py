@@ -8,8 +8,9 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import chain, count
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -22,9 +23,9 @@ from berth.core.framework.group_interface import GangPlugin
 from berth.core.framework.profile import Profile
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
-from berth.core.queueing.groups.group_members import GroupMembers
 from berth.core.queueing.groups.quorum import PATIENCE_S, Quorum, count_quorum, explain_wait
 from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.order import member_order, member_priority_order
 from berth.core.queueing.reports import ReportKind, Reports
 from berth.core.queueing.rooms.held_room import HeldRoom
 from berth.core.queueing.rooms.kept_out import KeptOut
@@ -34,6 +35,50 @@ from berth.core.queueing.rooms.rooms import Rooms
 REPORT_AFTER_S: Final = 0.5  # most groups are complete by then, and need no report
 _LARGE_TREE: Final = 64  # groups; counting a larger tree at each event would take quadratic time
 _RECOUNT_AFTER_S: Final = 0.26  # the changes of a large tree within this time share one count
+
+
+class GroupMembers:
+    """The queued pods that have passed PreEnqueue, and now wait with their group.
+
+    Each member keeps its own entry, which has the counts for its backoff.
+    """
+
+    def __init__(self) -> None:
+        self._by_group: dict[GroupKey, KeyedHeap[PodKey, QueueEntry]] = {}
+        self._changes = count(1)
+        self.group_of: dict[PodKey, GroupKey] = {}
+        self.versions: dict[GroupKey, int] = {}  # changes if a member comes or goes
+
+    def __iter__(self) -> Iterator[QueueEntry]:
+        return chain.from_iterable(self._by_group.values())
+
+    def get(self, key: PodKey) -> QueueEntry | None:
+        group = self.group_of.get(key)
+        return None if group is None else self._by_group[group].get(key)
+
+    def add(self, group: GroupKey, member: QueueEntry) -> None:
+        self.group_of[member.key] = group
+        self.versions[group] = next(self._changes)
+        self._by_group.setdefault(group, KeyedHeap()).put(member.key, member, member_priority_order(member))
+
+    def remove(self, key: PodKey) -> QueueEntry | None:
+        group = self.group_of.pop(key)
+        member = self._by_group[group].remove(key)
+        self.versions[group] = next(self._changes)
+        if not self._by_group[group]:
+            del self._by_group[group], self.versions[group]
+        return member
+
+    def counts(self, tree: Iterable[Group]) -> dict[GroupKey, int]:
+        return {group.key: len(self._by_group[group.key]) for group in tree if group.key in self._by_group}
+
+    def first(self, tree: Iterable[Group]) -> QueueEntry | None:
+        """Return a member of the tree that has the highest priority."""
+        heads = (self._by_group[group.key].peek() for group in tree if group.key in self._by_group)
+        return min(filter(None, heads), key=member_order, default=None)
+
+    def in_order(self, tree: Iterable[Group]) -> list[QueueEntry]:
+        return sorted((each for group in tree for each in self._by_group.get(group.key, ())), key=member_order)
 
 
 class GroupAdmission:
