@@ -19,9 +19,9 @@ from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintFn, Registration, Resource
+from berth.core.framework.handle import QuotaChecks
 from berth.core.framework.interface import PreEnqueuePlugin
 from berth.core.framework.profile import Profile
-from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.framework.status import SUCCESS, Code, Status, unresolvable
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.in_flight import InFlight, RecordedEvent

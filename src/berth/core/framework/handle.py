@@ -13,11 +13,31 @@ from berth.api.meta import Condition, PodUid
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.quotas.limits import Refusal
 from berth.core.config.features import Behaviours, FeatureGates
 from berth.core.framework.interface import WaitingPod
-from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.framework.status import Status
 from berth.core.framework.user_calls import UserCalls
+
+
+class QuotaChecks(msgspec.Struct):
+    """The results of the checks of quotas in the present event. Plugins add them, and the queue takes them at its end.
+
+    Attributes:
+        gated: the refusals in PreEnqueue, by pod.
+        refused: the refusals in a cycle, by their first pod. Other pods may have been placed on trial at that time.
+        passed: the pods that are within their limits, each with the mark of the quotas at that time.
+    """
+
+    gated: dict[PodUid, Refusal] = {}
+    refused: dict[PodUid, Refusal] = {}
+    passed: dict[PodUid, Mark] = {}
+
+    def clear(self) -> None:
+        self.gated.clear()
+        self.refused.clear()
+        self.passed.clear()
 
 
 class BindingRefusedError(Exception):

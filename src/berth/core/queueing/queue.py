@@ -33,8 +33,8 @@ from berth.core.framework.events import (
     ClusterEvent,
     Resource,
 )
+from berth.core.framework.handle import QuotaChecks
 from berth.core.framework.profile import Profile
-from berth.core.framework.quota_checks import QuotaChecks
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.changes import detect_pod_changes
 from berth.core.queueing.entries import QueueEntry

@@ -16,7 +16,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal
 from berth.core.cluster.quotas.shortfall import awaits_only_victims, to_preempt
 from berth.core.framework.events import Action, ClusterEvent, Resource
-from berth.core.framework.quota_checks import QuotaChecks
+from berth.core.framework.handle import QuotaChecks
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.over_quota.due_pods import DuePods
 from berth.core.queueing.over_quota.marks import Marks
