@@ -11,7 +11,7 @@ from types import MappingProxyType
 
 from msgspec.structs import replace
 
-from berth.core.config.faults import ConfigError, Fault, closest, other
+from berth.core.config.faults import Fault, closest, other, refuse
 from berth.core.config.features import FeatureGates, GateSpec, Stage
 from berth.core.config.releases import MINORS, numbers_of
 from berth.core.config.versions import ROWS, VersionRow
@@ -68,8 +68,7 @@ def parse_settings(text: str) -> dict[str, bool]:
             faults.append(other(FLAG, str(error)))
         else:
             settings[name] = value
-    if faults:
-        raise ConfigError(faults)
+    refuse(faults)
     return settings
 
 
@@ -116,8 +115,7 @@ def resolve_gates(
     no_rollback = min_compatibility is not None and numbers_of(min_compatibility) >= numbers_of(row.minor)
     own = {name: _value(spec, chosen, no_rollback=no_rollback) for name, spec in row.gates.items()}
     faults += _unmet_needs(row.gates.values(), own)
-    if faults:
-        raise ConfigError(faults)
+    refuse(faults)
     notices += [
         f"feature gate {name} is on, but Berth lacks this feature and may decide otherwise than kube-scheduler"
         for name in _lacking(row)
