@@ -20,8 +20,11 @@ TRANSIENT = re.compile(
     r"Unhealthy: (Startup|Readiness) probe failed|FailedMount: .* failed to sync configmap cache"
     # Like kube-scheduler, Berth waits for the claim's annotation. The kubelet reads the phase, which is written later.
     r"|FailedMount: .*: PVC is not bound"
+    # The API server's node authorizer learns of a binding from a watch, as the kubelet does.
+    r"|FailedMount: .*: no relationship found between node"
+    r"|will retry: .*storage is \(re\)initializing"  # the first request for the objects of a new CRD
 )
-"""Warnings of a kubelet about a pod that starts or stops. They depend on timing, so they are only listed."""
+"""Warnings about a pod that starts or stops. They depend on timing, so they are only listed."""
 LISTED = pytest.StashKey[list[str]]()
 
 
