@@ -49,13 +49,6 @@ def test_warnings_do_not_fail_the_check(run: Run) -> None:
     assert lines[1].endswith('its arguments have no effect; did you mean "NodeResourcesFit"?')
 
 
-def test_a_profile_that_ignores_the_quotas_of_another_gets_a_warning(run: Run) -> None:
-    limited = {"schedulerName": "a", "plugins": {"multiPoint": {"enabled": names("CapacityScheduling")}}}
-    code, lines = run("check", a_document(profiles=[limited, {"schedulerName": "b"}]))
-    assert (code, lines[1:]) == (0, ["0 faults, 1 warning"])
-    assert "profiles[1]: warning: without CapacityScheduling, this profile's pods count for quotas" in lines[0]
-
-
 LACKED = {
     "DRAPreemption=true --emulated-version=1.38": ["DRAPreemption"],
     "DRANodeAllocatableResources=true --emulated-version=1.36": ["DRANodeAllocatableResources"],

@@ -18,7 +18,11 @@ QUEUE_ANNOTATION: Final = "scheduling.volcano.sh/queue-name"
 TASK_KEY: Final = "volcano.sh/task-spec"  # an annotation or a label
 NAMESPACES_ANNOTATION: Final = "berth.dev/namespaces"  # on a Queue, as is the next one
 MIN_RUN_TIME_ANNOTATION: Final = "berth.dev/min-run-time"
+PREEMPTABLE_KEY: Final = "volcano.sh/preemptable"  # an annotation or a label
+ADMITTED_ANNOTATION: Final = "berth.dev/queue"  # on a pod; its binding sets it
 READ_ANNOTATIONS: Final = (
+    ADMITTED_ANNOTATION,
+    PREEMPTABLE_KEY,
     *GROUP_ANNOTATIONS,
     QUEUE_ANNOTATION,
     TASK_KEY,
@@ -82,6 +86,12 @@ class VolcanoQueue(ApiStruct, frozen=True):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: VolcanoQueueSpec = VolcanoQueueSpec()
     status: VolcanoQueueStatus = msgspec.field(default_factory=VolcanoQueueStatus)
+
+
+def is_unpreemptable(meta: ObjectMeta) -> bool:
+    """Say whether a pod asks not to be evicted. Volcano reads the value with Go's ``ParseBool``."""
+    value = meta.annotations.get(PREEMPTABLE_KEY, meta.labels.get(PREEMPTABLE_KEY))
+    return value in ("0", "f", "F", "false", "FALSE", "False")
 
 
 def task_of(meta: ObjectMeta) -> str:

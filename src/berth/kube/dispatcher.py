@@ -138,6 +138,7 @@ class Dispatcher:
         node: str,
         may_bind: Callable[[], bool] = lambda: True,
         step_aside: Callable[[], None] = do_nothing,
+        annotations: dict[str, str] | None = None,
     ) -> BindOutcome:
         """Bind a pod. A running status patch of the pod ends first; a waiting one is dropped.
 
@@ -158,7 +159,7 @@ class Dispatcher:
                     step_aside()
                     await asyncio.wait(slow)
             path = f"/api/v1/namespaces/{namespace}/pods/{name}"
-            pod = BindingMeta(name, namespace, uid)
+            pod = BindingMeta(name, namespace, uid, annotations or None)
             async with self._binding_gate.call(path + "/binding", self._binding_slots, step_aside) as call:
                 return await PostBinding(self._session, self._pace, self._clock, call, path, pod, node, may_bind).run()
         finally:

@@ -64,12 +64,13 @@ class _Target(msgspec.Struct):
     name: str
 
 
-class BindingMeta(msgspec.Struct):
-    """The pod that a Binding names."""
+class BindingMeta(msgspec.Struct, omit_defaults=True):
+    """The pod that a Binding names, and the annotations that it gets."""
 
     name: str
     namespace: str
     uid: str
+    annotations: dict[str, str] | None = None
 
 
 class _Binding(msgspec.Struct, rename="camel"):

@@ -127,7 +127,7 @@ class ObjectStore:
     def _write(self, write: Write) -> Any:
         match request := write.request:
             case BindPod():
-                self.bind(key_of(request.pod), request.node_name)
+                self.bind(key_of(request.pod), request.node_name, request.annotations)
             case DeletePod():
                 self.delete(key_of(request.pod))
             case PatchPodStatus():
@@ -142,11 +142,12 @@ class ObjectStore:
                 self.delete(key)
         return None
 
-    def bind(self, key: ObjectKey, node_name: str) -> JsonObject:
+    def bind(self, key: ObjectKey, node_name: str, annotations: dict[str, str] | None = None) -> JsonObject:
         old = items(section(self.get(key), "status"), "conditions")
         conditions = with_condition(old, {"type": "PodScheduled", "status": "True"}, self._now())
         status = {"nominatedNodeName": None, "conditions": conditions}
-        return self.patch(key, {"spec": {"nodeName": node_name}, "status": status})
+        metadata = {"annotations": annotations} if annotations else {}
+        return self.patch(key, {"metadata": metadata, "spec": {"nodeName": node_name}, "status": status})
 
     def _patch_status(self, request: PatchPodStatus) -> None:
         pod = self.get(key := key_of(request.pod))

@@ -92,8 +92,8 @@ def test_a_spark_driver_waits_for_the_room_of_its_executors_and_they_do_not(help
     assert set(simulation.bound("g")) == {"g-0", "g-1"}
 
 
-@pytest.mark.parametrize(("cpu", "victims"), [("4", 1), ("8", 0)])
-def test_a_group_preempts_only_for_the_resources_of_its_members(cpu: str, victims: int) -> None:
+@pytest.mark.parametrize(("cpu", "victims"), [("4", 1), ("8", 2), ("9", 0)])
+def test_a_group_preempts_for_all_its_min_resources(cpu: str, victims: int) -> None:
     fillers = (a_pod(f"filler-{node}", cpu="4", nodeName=node) for node in "ab")
     group = FORM.group("g", 1, minResources={"cpu": cpu})
     assert len(settled(*fillers, group, *members(FORM, "g", 1, cpu="4", priority=9)).evicted) == victims

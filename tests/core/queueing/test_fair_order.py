@@ -47,7 +47,7 @@ def test_inside_a_queue_the_profile_decides():
 
 def test_a_system_critical_pod_goes_before_due_pods_and_a_pod_without_a_queue_before_borrowers():
     world = teams(a=0, b=1)
-    critical = Job("critical", "a", ONE, priority=2_000_000_000)
+    critical = Job("critical", NO_QUEUE, ONE, priority=2_000_000_000)
     world.take(Job("borrower", "b", {GPU: 2}, priority=-1), Job("due", "b", ONE), Job("free", NO_QUEUE, ONE), critical)
     assert world.take(Wait(0)).attempts == ["critical", "due", "free", "borrower"]
 

@@ -109,6 +109,18 @@ class Allowance(NamedTuple):
             yield pool is None or taken[pool] <= self.most[pool]
 
 
+class Shortfall(NamedTuple):
+    """The amounts that the victims must free together, on whatever nodes, to get the preemptor below its limits.
+
+    Attributes:
+        amounts: by limit.
+        freed_by: returns what the eviction of one pod frees.
+    """
+
+    amounts: Counter[Hashable]
+    freed_by: Callable[[PodInfo], Counter[Hashable]]
+
+
 class VictimRanks(NamedTuple):
     """A policy's judgement of `PlacedPods`, in arrays of the same shape.
 
@@ -117,6 +129,7 @@ class VictimRanks(NamedTuple):
         ranks: preemption prefers victims of low rank. Ranks have the range of priorities, or `LEAVING_RANK`.
         takes_gangs: True if a gang must go whole rather than fall below its minimum.
         allowance: a bound on the victims of a group. For a single pod, ``may_evict`` keeps to it on each node.
+        shortfall: set if the preemptor needs victims also where a node has room.
         last_resort: returns a judgement with more victims, if there is one. It is used if this one helps nowhere.
     """
 
@@ -124,6 +137,7 @@ class VictimRanks(NamedTuple):
     ranks: Amounts
     takes_gangs: bool = False
     allowance: Allowance | None = None
+    shortfall: Shortfall | None = None
     last_resort: "Callable[[], VictimRanks | None] | None" = None
 
     def and_last_resort(self) -> "Iterator[VictimRanks]":

@@ -170,6 +170,8 @@ def build_profile(
     quota_plugin = next((each for each in at["preEnqueue"] if traits[each.name].quotas), None)
     if quota_plugin in at["postFilter"] and quota_plugin not in at["podGroupPostFilter"]:
         at["podGroupPostFilter"] += (quota_plugin,)  # profiles written for scheduler-plugins do not list this point
+    # The quota plugin goes first, because quota is held only for a gang that it has refused.
+    pre_place = (p for p in plugins.values() if isinstance(p, PrePlacePlugin))
     return Profile(
         scheduler_name=config.scheduler_name,
         percentage_of_nodes_to_score=config.percentage_of_nodes_to_score,
@@ -196,7 +198,7 @@ def build_profile(
         placement_feasible=at["placementFeasible"],
         placement_score=at["placementScore"],
         pod_group_post_filter=at["podGroupPostFilter"],
-        pre_place=tuple(p for p in plugins.values() if isinstance(p, PrePlacePlugin)),
+        pre_place=tuple(sorted(pre_place, key=lambda p: p is not quota_plugin)),
         slot_counters=tuple(p for p in at["filter"] if isinstance(p, SlotCountingPlugin)),
         background=tuple(p for p in plugins.values() if isinstance(p, BackgroundPlugin)),
         filter_for={traits[p.name].checks: p.name for p in at["filter"]},

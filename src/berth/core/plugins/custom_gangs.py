@@ -12,6 +12,7 @@ from berth.api.requests import PODS, amount, quantity_text
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.group_kinds import SUCCEEDED_POD
 from berth.core.cluster.groups import Group, GroupWait, WaitReason
+from berth.core.cluster.min_resources import MOST_RESOURCES, needs_min_resources
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
@@ -21,7 +22,6 @@ from berth.core.plugins.gang_scheduling import GangScheduling
 from berth.core.plugins.helpers.hints import before_and_after
 from berth.core.plugins.node_resources.device_resources import with_device_class
 
-_MOST_RESOURCES: Final = 100  # the CRD sets no limit, and each attempt reads them all
 _MOST_NAMED: Final = 4  # resources in a message, so that it stays readable
 _MORE_ROOM: Final = {
     Pod: ClusterEvent(Resource.ASSIGNED_POD, Action.DELETE | Action.UPDATE_POD_SCALE_DOWN),
@@ -65,10 +65,10 @@ class CustomGangs(GangScheduling):
         """Check `minResources` of a group that has not started."""
         del needed
         texts = group.spec.min_resources
-        if not texts or group.scheduled or group.runs or group.form not in self.traits.gang_forms:
+        if group.form not in self.traits.gang_forms or not needs_min_resources(group, members):
             return SUCCESS
-        if len(texts) > _MOST_RESOURCES:
-            return unresolvable(f"spec.minResources: must have at most {_MOST_RESOURCES} items, got {len(texts)}")
+        if len(texts) > MOST_RESOURCES:
+            return unresolvable(f"spec.minResources: must have at most {MOST_RESOURCES} items, got {len(texts)}")
         try:
             wanted = self.min_resources(group)
         except ValueError as error:
@@ -79,7 +79,7 @@ class CustomGangs(GangScheduling):
         """Return the amounts of those `minResources` that nodes offer. A `ValueError` names the field."""
         texts = group.spec.min_resources
         wanted = {}
-        for name in sorted(texts.keys() - {PODS} - self._with_device_class(texts))[:_MOST_RESOURCES]:
+        for name in sorted(texts.keys() - {PODS} - self._with_device_class(texts))[:MOST_RESOURCES]:
             try:
                 wanted[name] = amount(name, nano_value(texts[name]))
             except QuantityError as error:
@@ -88,17 +88,12 @@ class CustomGangs(GangScheduling):
 
     def check_resources(self, group: Group, members: Sequence[PodInfo], wanted: Mapping[str, int]) -> Status:
         """Return success if all nodes together have the *wanted* amounts free."""
+        del group, members
         gaps = []
-        is_for_members = True
         for name, each in wanted.items():
             if each > (free := self.free(name)):
                 gaps.append(f"{quantity_text(name, each)} {name:.100} ({quantity_text(name, free)} free)")
-                is_for_members &= each <= least_requests(group, members, name)
-        if not gaps:
-            return SUCCESS
-        # Preemption makes room only for members. If the group asks for more, the victims would be evicted in vain.
-        refuse = unschedulable if is_for_members else unresolvable
-        return refuse(gap_message(gaps))
+        return unschedulable(gap_message(gaps)) if gaps else SUCCESS
 
     def free(self, resource: str) -> int:
         table = self._cluster.table

@@ -2,7 +2,8 @@
 
 Spark's driver comes alone, and its group's `minResources` include the executors that it will create. If every driver
 that fits were started, the drivers could fill the room and all wait for executors. So the part of `minResources` that
-a running group does not use yet counts as taken when the next such group is checked.
+a running group does not use yet counts as taken when the next such group is checked. A tenant can raise that field at
+any time, so it counts only up to the limit of its queue.
 """
 
 from collections import Counter
@@ -21,7 +22,7 @@ from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
-from berth.core.framework.status import SUCCESS, Status, unresolvable
+from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
 from berth.core.plugins.helpers.hints import before_and_after
@@ -52,22 +53,30 @@ class VolcanoGangs(CustomGangs):
         if not members or all(each <= least_requests(group, members, name) for name, each in wanted.items()):
             return SUCCESS  # to place the members is proof enough, and may reclaim or preempt
         queue = self._cluster.quotas.queue_of(members[0].pod)
-        # Most waiting groups fail without the sum over all running groups, which is slow.
-        gaps = self._gaps(members, wanted, queue, {}) or self._gaps(members, wanted, queue, self._unused())
-        return unresolvable(gap_message(gaps)) if gaps else SUCCESS
+        if gaps := self._gaps_on_nodes(wanted, queue, {}):  # most fail here, without the slow sum over all groups
+            return unschedulable(gap_message(gaps))
+        unused = self._unused()
+        if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
+            return unresolvable(gap_message(gaps))
+        gaps = self._gaps_on_nodes(wanted, queue, unused)
+        return unschedulable(gap_message(gaps)) if gaps else SUCCESS
 
-    def _gaps(
-        self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
+    def _gaps_in_queues(
+        self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
     ) -> list[str]:
-        for each in queue.path if queue else ():
+        """Check the limits with the amounts that running groups have yet to use. The quota plugin checks the rest."""
+        for each in queue.path if queue and self._cluster.quotas.has_limits else ():
             taken = Counter(each.booked.amounts) + unused.get(each, Counter())
             left = {name: limit - taken[name] for name, limit in each.spec.limit.items()}
             if gaps := _described(wanted, left, f"left in queue {each.name}", unused.get(each)):
                 if not self._cluster.in_question:  # so the group waits for quota, and no node is bought for it
                     name = next(it for it in wanted if wanted[it] > max(0, left.get(it, wanted[it])))
                     excess = Excess(each, name, taken[name], wanted[name], each.spec.limit[name])
-                    self._checks.refused[members[0].uid] = Refusal(members[:1], gap_message(gaps), excess)
+                    self._checks.refused[member.uid] = Refusal((member,), gap_message(gaps), excess)
                 return gaps
+        return []
+
+    def _gaps_on_nodes(self, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused) -> list[str]:
         if queue is not None:
             used = Counter(queue.use.amounts) + unused.get(queue, Counter())
             if is_covered(wanted, queue.guarantee, used, wanted, self._cluster.quotas.root.guarantee):
@@ -85,11 +94,18 @@ class VolcanoGangs(CustomGangs):
                 unused = Counter(self.min_resources(group))
             except ValueError:
                 continue  # it was changed after the start, and Volcano's CRD and ours refuse such a value
+            if any(each > self._cluster.quotas.total(name) for name, each in unused.items()):
+                continue  # it could not have started with these
             members = list(group.scheduled_members())
             for member in members:
                 unused.subtract(member.taken)
             queue = self._cluster.quotas.queue_of(members[0].pod)
-            for key in (None, *(queue.path if queue else ())):
+            path = queue.path if queue else ()
+            for each in path:
+                for name in unused.keys() & each.spec.limit.keys():
+                    taken = each.booked.amounts.get(name, 0) + found.get(each, Counter())[name]
+                    unused[name] = min(unused[name], each.spec.limit[name] - taken)
+            for key in (None, *path):
                 found.setdefault(key, Counter()).update(+unused)
         return found
 

@@ -17,8 +17,7 @@ from typing import Final, NamedTuple, Self
 from berth.api.meta import PodKey
 from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
-from berth.core.cluster.quotas.quotas import Quotas, Unit
+from berth.core.cluster.quotas.quotas import SYSTEM_CRITICAL, Quotas, Unit
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -162,7 +161,7 @@ class FairOrder:
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
         claims = (self._claim(unit, at) for at in (reversed(unit.queue.path) if unit else (None,)))
-        return _urgency(entry), *((not is_due, share) for is_due, share in claims)
+        return _urgency(entry, unit), *((not is_due, share) for is_due, share in claims)
 
     def _line_with_turn(self) -> _Line | None:
         if self._has_placed or self._best_line() is None:
@@ -247,7 +246,7 @@ class FairOrder:
             self._children[parent].remove(line)
         else:
             line.unit = self._unit_of(head)
-            line.urgency = _urgency(head)
+            line.urgency = _urgency(head, line.unit)
             line.is_mixed = bool(line.untried) and any(spec != _spec_of(head) for spec in line.untried)
             line.tie_break = -head.sort_info.priority, head.initial_attempt_timestamp_s or head.timestamp_s
             self._children[parent].put(line, line, self._standing(line, line.queue))
@@ -288,9 +287,9 @@ class FairOrder:
             return None
 
 
-def _urgency(entry: QueueEntry) -> int:
-    """Return 0 for a system-critical unit, 1 for a partly bound gang, whose room is idle meanwhile, and else 2."""
-    if entry.info.priority >= SYSTEM_CRITICAL:
+def _urgency(entry: QueueEntry, unit: Unit | None) -> int:
+    """Return 0 for a system-critical pod without a queue, 1 for a partly bound gang, whose room idles, and else 2."""
+    if unit is None and entry.info.priority >= SYSTEM_CRITICAL:
         return 0
     return 1 if isinstance(entry, GroupEntry) and entry.incumbent_age else 2
 

@@ -12,10 +12,14 @@ from berth.core.scheduling.extenders.extender_calls import ExtenderCall
 
 
 class BindPod(msgspec.Struct, frozen=True):
-    """Post the pod's binding. While leadership is in doubt, the request waits."""
+    """Post the pod's binding. While leadership is in doubt, the request waits.
+
+    The API server copies the *annotations* to the pod.
+    """
 
     pod: Pod
     node_name: str
+    annotations: dict[str, str] = {}
 
 
 class PatchPodStatus(msgspec.Struct, frozen=True):

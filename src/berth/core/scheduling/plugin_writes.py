@@ -51,7 +51,7 @@ class PluginWrites:
         self._cluster = cluster
 
     async def bind(self, pod: Pod, node_name: str) -> Status:
-        answer = await self._tasks.write(BindPod(pod, node_name))
+        answer = await self._tasks.write(BindPod(pod, node_name, self._cluster.quotas.annotations_for(pod)))
         if answer.result is WriteResult.OK:
             return SUCCESS
         if answer.result is WriteResult.REFUSED:

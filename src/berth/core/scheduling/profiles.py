@@ -3,11 +3,14 @@
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
+from msgspec.structs import replace
+
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.feeds import Change, Feed
 from berth.core.cluster.objects import Follow, Kind
 from berth.core.config.faults import ConfigError, Fault, other, refuse
-from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerProfile
+from berth.core.config.plugin_args import CapacitySchedulingArgs
+from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerProfile, PluginEntry
 from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Lookups, Plugin
@@ -166,13 +169,24 @@ def build_profiles(
 def _build(
     config: KubeSchedulerConfiguration, index: int, row: VersionRow, handle: Handle, registry: PluginRegistry
 ) -> Profile:
-    spec = config.profiles[index]
+    spec = _with_quotas(config, config.profiles[index])
     known = frozenset(plugin.name for plugin in row.multi_point)  # a plugin may be named while its gate is off
     try:
         return build_profile(spec, registry, handle, upstream_plugins=known)
     except ProfileError as fault:
         text = f"creating profile for scheduler name {spec.scheduler_name}: {fault}"
         raise ConfigError([other(f"profiles[{index}]", text)]) from fault
+
+
+def _with_quotas(config: KubeSchedulerConfiguration, spec: KubeSchedulerProfile) -> KubeSchedulerProfile:
+    """Add the check of limits to a profile if another one has it, because any tenant may name any profile."""
+    enabled = (it for each in config.profiles for it in each.plugin_config if it.name in each.enabled_names())
+    quotas = next((each for each in enabled if isinstance(each.args, CapacitySchedulingArgs)), None)
+    if quotas is None or quotas.name in spec.enabled_names():
+        return spec
+    own = spec.plugins["preFilter"]
+    plugins = {**spec.plugins, "preFilter": replace(own, enabled=(*own.enabled, PluginEntry(name=quotas.name)))}
+    return replace(spec, plugins=plugins, plugin_config=(*spec.plugin_config, quotas))
 
 
 @runtime_checkable

@@ -116,7 +116,7 @@ class ApiWrites:
     async def _bind_pod(self, write_id: int, request: BindPod, on_slow: Callable[[], None]) -> Answered:
         meta = request.pod.metadata
         outcome = await self._dispatcher.bind_pod(
-            meta.namespace, meta.name, meta.uid, request.node_name, self._is_leader, on_slow
+            meta.namespace, meta.name, meta.uid, request.node_name, self._is_leader, on_slow, request.annotations
         )
         if outcome.result is BindResult.BOUND:
             return Answered(write_id)

@@ -25,16 +25,15 @@ def config_warnings(
 
     *profiles* were built from *config*.
     """
-    quota_plugin = next((each.quota_plugin.name for each in profiles.values() if each.quota_plugin), "")
     found = ConfigError(
         warning
         for index, spec in enumerate(config.profiles)
-        for warning in _warnings(f"profiles[{index}]", spec, profiles[spec.scheduler_name], quota_plugin)
+        for warning in _warnings(f"profiles[{index}]", spec, profiles[spec.scheduler_name])
     )
     return list(map(str, loader.locate(found).faults))
 
 
-def _warnings(path: str, spec: KubeSchedulerProfile, profile: Profile, quota_plugin: str) -> Iterator[Fault]:
+def _warnings(path: str, spec: KubeSchedulerProfile, profile: Profile) -> Iterator[Fault]:
     filters = {plugin.name for plugin in profile.filter}
     for name, nodes in _WITHOUT_FILTER.items():
         if name not in filters:
@@ -43,8 +42,6 @@ def _warnings(path: str, spec: KubeSchedulerProfile, profile: Profile, quota_plu
         if entry.name not in spec.enabled_names():
             text = f"{entry.name} is not enabled, so its arguments have no effect"
             yield _warning(f"{path}.pluginConfig[{index}].name", text, closest(entry.name, profile.plugins))
-    if quota_plugin and profile.quota_plugin is None:
-        yield _warning(path, f"without {quota_plugin}, this profile's pods count for quotas, but may exceed limits")
     for name in profile.absent:
         yield _warning(path, f"Berth has no plugin {name}, and places pods without it")
 

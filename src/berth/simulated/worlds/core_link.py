@@ -89,7 +89,7 @@ def _perform(server: SimulatedApiServer, request: WriteRequest) -> Any:
     pods = server.resources["Pod"]
     key = meta.namespace, meta.name
     if isinstance(request, BindPod):
-        server.pod_writes.bind(key, request.node_name, {"uid": meta.uid})
+        server.pod_writes.bind(key, request.node_name, {"uid": meta.uid, "annotations": request.annotations})
     elif isinstance(request, PatchPodStatus):
         pod = server.registry.get(pods, key).obj
         if (patched := with_status_patch(pod, request, server.registry.now())) is not pod:

@@ -10,7 +10,6 @@ from berth.api.quantity import QuantityError
 from berth.api.requests import quantity_text
 from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.cluster.quotas.limits import Refusal, refusal_of
-from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
 from berth.core.cluster.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
 from berth.core.scheduling.asking.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
@@ -57,13 +56,14 @@ def of_refusal(questions: Questions, pod: Pod, refusal: Refusal) -> Obstacle:
     clause = f"{holder} would exceed {bound}: {used} in use, and {asker} asks for {asked}"
     waiting = "wait for other pods to end, " * (excess.asked <= excess.limit)
     raised = "the limit" if excess.rule is Rule.LIMIT else "its queue's guarantee"
+    adding = "add a node, " * excess.is_for_lack_of_nodes
     free = max(0, excess.limit - excess.used)
     because = Because("quota-limit", resource, excess.asked, excess.limit, free, excess.queue.name)
-    return Obstacle(because, clause, f"{waiting}ask for less, or have {raised} raised")
+    return Obstacle(because, clause, f"{waiting}{adding}ask for less, or have {raised} raised")
 
 
 def _holder(quotas: Quotas, pod: Pod, excess: Excess) -> str:
-    if excess.rule is not Rule.LIMIT:
+    if not excess.queue.path:
         return "all queues together"
     is_own = quotas.queue_of(pod) is excess.queue
     return f"its queue {excess.queue.name}" if is_own else f"the queue {excess.queue.name}, above its own,"
@@ -82,7 +82,7 @@ def reclaim_success(questions: Questions, pod: Pod, attempt: Attempt) -> str:
     """Return a clause if some victims of an *attempt* belong to other queues, or else an empty string."""
     quotas = questions.cluster.quotas
     own = quotas.queue_of(pod)
-    if own is None or pod.priority >= SYSTEM_CRITICAL or all(quotas.queue_of(it.pod) is own for it in attempt.victims):
+    if own is None or all(quotas.queue_of(it.pod) is own for it in attempt.victims):
         return ""
     return f"its queue {own.name} is within its guarantee, and asks borrowed room back"
 

@@ -41,7 +41,7 @@ _NAMES: Final = frozenset(
 # Keys of maps, CEL expressions and Berth's own code refer to these names.
 _KEPT_FIELDS: Final = frozenset({"schedulerName", "resourceName", "extendedResourceName", "deviceClassName"})
 _KEPT_KINDS: Final = ("csidriver", "deviceclass")
-_QUEUE_FIELDS: Final = ("queue", "parent", volcano.QUEUE_ANNOTATION)
+_QUEUE_FIELDS: Final = ("queue", "parent", volcano.QUEUE_ANNOTATION, volcano.ADMITTED_ANNOTATION)
 _KEPT_QUEUES: Final = (volcano.ROOT_QUEUE, volcano.DEFAULT_QUEUE)
 _NODE_GROUPS: Final = ("nodeGroupAffinity", "nodeGroupAntiAffinity")
 

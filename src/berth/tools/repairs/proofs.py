@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, section
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.scheduling.asking.questions import Questions
 from berth.simulated.controllers.disruption_budget import covers
@@ -116,7 +115,7 @@ class Prover:
         for each in (*replicas, *(it for it in self._others() if not counts(it, pod))):
             self._hide(each)
         world.schedule()
-        self._queue_name = "" if pod.priority >= SYSTEM_CRITICAL else self._queue_of(pod)  # it evicts by priority
+        self._queue_name = self._queue_of(pod)
         near = (each for each in self._others() if self._queue_name and self._queue_of(each) == self._queue_name)
         self.wanting = [*members, *(decoded(each, Pod) for each in self.workload.replicas), *near]
         self.rivals = list(map(self._hide, self._others()))

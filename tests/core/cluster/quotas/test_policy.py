@@ -145,7 +145,7 @@ def test_quotas_that_name_only_the_device_reclaim_from_pods_that_also_ask_for_cp
         pytest.param(("free", 0), ("b", 9), False, id="a pod without a queue is not reclaimed"),
         pytest.param(("a", 0), ("free", 9), False, id="a pod without a queue evicts no pod of a queue"),
         pytest.param(("free", 0), ("other", 9), True, id="pods without a queue evict each other by priority"),
-        pytest.param(("a", CRITICAL), ("b", 0), False, id="a system-critical pod is not reclaimed"),
+        pytest.param(("b", 0), ("a", CRITICAL), False, id="a system-critical pod of a queue evicts no owned one"),
         pytest.param(("b", 0), ("free", CRITICAL), True, id="a system-critical pod evicts an owned one"),
     ],
 )

@@ -22,7 +22,7 @@ from berth.core.cluster.objects import Objects
 from berth.core.cluster.quotas.demand import Loads
 from berth.core.cluster.quotas.ledger import Ledger, Pods
 from berth.core.cluster.quotas.ownership import Ownership
-from berth.core.cluster.quotas.routes import PodIndex, Routes, link_key
+from berth.core.cluster.quotas.routes import PodIndex, Routes, link_key, namespace_key
 from berth.core.cluster.quotas.specs import Fault, QueueSpec, Reader
 from berth.core.cluster.quotas.tally import Demand, add
 from berth.core.cluster.quotas.tree import QueueTree, QuotaQueue
@@ -123,7 +123,9 @@ class Accounts:
         self._ledger.clear()
         self._ownership.forget()
         self._pending = PodIndex()
-        if self.is_on:
+        if not self.is_on:
+            self._routes.release_all()
+        else:
             for uid in self._ledger.all_uids():
                 self._ledger.count(uid)
             for pod in self._cache.unscheduled.values():
@@ -191,7 +193,7 @@ class Accounts:
         moved = []
         if old is None or new is None or _place(old) != _place(new):
             names = self._tree.dependents(name)
-            moved = self._rebuild(names, new)
+            moved = [*self._rebuild(names, new), *self._follow_homes()]
         elif old != new:
             self._tree.update(new)
         if old != new:
@@ -218,11 +220,24 @@ class Accounts:
         else:
             for uid in uids:
                 self._ledger.count(uid)
-        pending = [pod for name in names for pod in self._pending.under(name).values()]
+        pending = list({uid: pod for name in names for uid, pod in self._pending.under(name).items()}.values())
+        for pod in pending:
+            self.pending_changed(pod, pod)
         if not self._tree.by_name:
             self.is_on = False
             self._count_all()
         return [pod for pod in pending if self._routes.queue_of(pod) is not before.get(pod.uid)]
+
+    def _follow_homes(self) -> list[Pod]:
+        """Count the pods again whose namespace has got another queue for pods that name none. Returns pending ones."""
+        pending: list[Pod] = []
+        for key in map(namespace_key, self._routes.follow_tree()):
+            for uid in list(self._ledger.index.under(key)):
+                self._ledger.count(uid)
+            pending += self._pending.under(key).values()
+        for pod in pending:
+            self.pending_changed(pod, pod)
+        return pending
 
     def _publish_moves(self, moved: list[Pod]) -> None:
         for pod in sorted(moved, key=lambda pod: pod.key):
@@ -269,14 +284,14 @@ class Reserves:
         if (queue := self._tree.by_name.get(name)) and any(queue.spec.reserved.values()):
             self._with_reserve.add(name)
 
-    def idle_with(self, leaf: QuotaQueue, resource: str, added: int) -> int:
-        """Return how much of a resource all reserves would leave idle, if the use of *leaf* grew by *added*."""
+    def idle_with(self, leaf: QuotaQueue, resource: str, added: int, at: QuotaQueue) -> int:
+        """Return how much of a resource the reserves below *at* would leave idle, if *leaf* used *added* more."""
         self._catch_up()
         change = 0
-        for queue in leaf.path:
+        for queue in leaf.path[: len(leaf.path) - len(at.path)]:
             below = self._idle_below.get(queue, {}).get(resource, 0) + change
             change = max(below, _unused(queue, resource) - added) - self._idle.get(queue, {}).get(resource, 0)
-        return self._idle_below.get(self._tree.root, {}).get(resource, 0) + change
+        return self._idle_below.get(at, {}).get(resource, 0) + change
 
     def _catch_up(self) -> None:
         changed = self._tree.changed_since(self._mark)

@@ -33,6 +33,8 @@ class Pods(Protocol):
 
     def placed(self, uid: PodUid) -> PlacedPod | None: ...
 
+    def is_assumed(self, uid: PodUid) -> bool: ...
+
     def placed_pods(self) -> list[PlacedPod]: ...
 
 
@@ -60,7 +62,7 @@ class Ledger:
 
     def charges_in(self, queue: QuotaQueue) -> Iterator[Charge]:
         """Yield the pods of a queue, without those of its children."""
-        return self._charges_under(queue.name)
+        return (each for each in self._charges_under(queue.name) if each.queue is queue)
 
     def pod_changed(self, uid: PodUid) -> None:
         """Follow a change of a pod. Most are a new status, or the confirmation of a binding, and change no sum."""
@@ -78,6 +80,10 @@ class Ledger:
 
     def _count(self, uid: PodUid, info: PodInfo | None, stage: Stage) -> None:
         new = None
+        if info is None or stage is Stage.PROMISED:
+            self._routes.release(uid)
+        else:
+            self._routes.admit(info.pod, is_assumed=self._pods.is_assumed(uid))
         if info is None:
             self.index.drop(uid)
         else:

@@ -27,6 +27,10 @@ class Refusal(NamedTuple):
     held: int = 0
 
     @property
+    def is_for_lack_of_nodes(self) -> bool:
+        return self.excess is not None and self.excess.is_for_lack_of_nodes
+
+    @property
     def explanation(self) -> str:
         """The reason with its numbers."""
         if self.excess is None:
@@ -66,5 +70,6 @@ def _reason(excess: Excess) -> str:
     if excess.rule is Rule.TOTAL:
         return "total ElasticQuota used is more than min"
     if excess.rule is Rule.RESERVED:
-        return "the rest of the cluster is reserved for other queues"
+        whole = f"{excess.queue.spec.source.kind} {excess.queue.name}" if excess.queue.path else "the cluster"
+        return f"the rest of {whole} is reserved for other queues"
     return f"{excess.queue.spec.source.kind} {excess.queue.name} is more than Max"

@@ -15,22 +15,22 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.core.cluster.columns import Amounts, Mask
-from berth.core.cluster.groups import Groups
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.quotas.demand import is_device
 from berth.core.cluster.quotas.ownership import PlacedUnit
 from berth.core.cluster.quotas.quotas import Quotas, Unit
 from berth.core.cluster.quotas.tree import QuotaQueue
 
-SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
+_ALL_PRIORITIES: Final = 2**32  # the width of their range
 
 
 class Loans:
-    """Running units, and their pods. System-critical units are left out.
+    """Running units, and their pods.
 
     Attributes:
         queues: the queues of the units.
-        queue_of, priorities: by unit, the index in ``queues`` and the priority.
+        queue_of: by unit, the index in ``queues``.
+        priorities: by unit. Those that ask not to be evicted stand above all others.
         is_current: by unit, False once it is no longer among the borrowed units.
         uids, unit_of: by pod, the uid and the index of its unit.
     """
@@ -39,13 +39,13 @@ class Loans:
         self._source = units
         self._table = table
         self._membership = table.membership
-        self.units = [each for each in units if each.priority < SYSTEM_CRITICAL]
+        self.units = list(units)
         self._given = frozenset(units)
         self.is_current: Mask = np.ones(len(self.units), dtype=np.bool_)
         numbers: dict[QuotaQueue, int] = {}
         self.queue_of = np.array([numbers.setdefault(each.queue, len(numbers)) for each in self.units], dtype=np.intp)
         self.queues = list(numbers)
-        self.priorities: Amounts = np.array([each.priority for each in self.units], dtype=np.int64)
+        self.priorities: Amounts = np.array(list(map(_priority, self.units)), dtype=np.int64)
         pods = [pod for each in self.units for pod in each.pods]
         self.uids = [pod.uid for pod in pods]
         self.unit_of = np.repeat(np.arange(len(self.units)), [len(each.pods) for each in self.units])
@@ -89,6 +89,10 @@ class Loans:
         return float(np.where(np.isinf(ends_s), now_s + min_runs_s, ends_s).min(initial=math.inf))
 
 
+def _priority(unit: PlacedUnit) -> int:
+    return unit.priority + unit.is_unpreemptable * _ALL_PRIORITIES
+
+
 def _protected_until_s(unit: PlacedUnit) -> float:
     """Return the end of a unit's minimum run time. A gang's begins with its first member, so it ends some day."""
     min_run_s = unit.queue.spec.min_run_s
@@ -103,11 +107,11 @@ def exceeded_by(unit: Unit, queue: QuotaQueue) -> set[str]:
 
 
 def substitutes(
-    quotas: Quotas, groups: Groups, loans: Loans, now_s: float, leaving: Collection[PodUid]
+    quotas: Quotas, loans: Loans, now_s: float, leaving: Collection[PodUid]
 ) -> Iterator[tuple[list[PlacedUnit], int]]:
-    """Yield lists of equal pods of which some are owned, each with the number of them that may go.
+    """Yield lists of equal units of which some are owned, each with the number of them that may go.
 
-    The least important pod comes first. A pod that is *leaving* has used up one place already.
+    The least important unit comes first. A unit that is *leaving* has used up one place already.
     """
     borrowed = dict(compress(zip(loans.units, loans.old_enough(now_s).tolist(), strict=True), loans.is_current))
     for queue in loans.queues:
@@ -115,12 +119,11 @@ def substitutes(
         pools: dict[Hashable, list[PlacedUnit]] = {}
         demands: dict[int, Hashable] = {}  # by identity, since equal pods mostly share one object
         for unit in quotas.placed_units(queue) if named else ():
-            group = groups.of(unit.pods[0].pod) if groups.is_on else None
-            if group is None or group.spec.is_plain:
+            if not unit.further:  # these would end with it
                 if (demand := demands.get(id(unit.demand))) is None:
                     counted = (each for each in unit.demand.items() if each[0] in named or is_device(each[0]))
                     demand = demands[id(unit.demand)] = frozenset(counted)
-                pools.setdefault((unit.priority, demand), []).append(unit)
+                pools.setdefault((_priority(unit), demand), []).append(unit)
         for units in pools.values():
             staying = [each for each in units if each.pods[0].uid not in leaving]
             most = sum(borrowed.get(each, False) for each in units) - (len(units) - len(staying))

@@ -5,16 +5,21 @@ A queue hands out its guarantee to its units, the most important first. A parent
 Example: a parent is guaranteed 8 GPUs, and its child A 4. A runs units of 3, 2, 1 and 4 GPUs, in this order. In A, the
 units of 3 and 1 are owned. The parent has 4 left, and covers the unit of 2. So a sibling of A may ask back the units
 of 2 and 4, and a queue of another branch only that of 4.
+
+A job is one unit for its minimum, and one for each further member. A minimum that exceeds the guarantee makes the whole
+job borrow. A minimum that the guarantee does not concern, such as a head without a GPU, is owned as long as a further
+member is, because that member would end with it.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from operator import attrgetter
 from typing import NamedTuple
 
 import msgspec
 
 from berth.api.meta import PodUid
+from berth.api.volcano import is_unpreemptable, task_of
 from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.demand import is_device
@@ -22,16 +27,19 @@ from berth.core.cluster.quotas.ledger import Charge, Ledger
 from berth.core.cluster.quotas.tally import Demand, Load, Stage, Tally, demand_of
 from berth.core.cluster.quotas.tree import QueueTree, QuotaQueue
 
-Importance = tuple[int, float, str, str]
-"""The sort key of a pod. The most important has the least: the highest priority, then the longest run."""
+Importance = tuple[bool, int, float, str, str]
+"""The sort key of a pod. The most important has the least: it asks not to be evicted, has the highest priority, and has
+run longest."""
 
 
 class PlacedUnit(msgspec.Struct, eq=False):
     """A pod, or the members that a gang needs for its minimum.
 
     Attributes:
-        core: for a further member of a gang, the unit of its minimum. It is owned only if that one is.
-        is_core: True for the unit of a gang's minimum.
+        minimum: for a further member of a gang, the unit of its minimum.
+        is_minimum: True for the unit of a gang's minimum.
+        further: for a minimum, the number of its gang's further members in each role.
+        irreplaceable: the pods of such a minimum that no further member equals, like a driver beside its executors.
     """
 
     queue: QuotaQueue
@@ -39,12 +47,18 @@ class PlacedUnit(msgspec.Struct, eq=False):
     loads: list[Load]
     demand: Demand
     importance: Importance
-    core: "PlacedUnit | None" = None
-    is_core: bool = False
+    minimum: "PlacedUnit | None" = None
+    is_minimum: bool = False
+    further: Counter[Hashable] | None = None
+    irreplaceable: tuple[PodUid, ...] = ()
 
     @property
     def priority(self) -> int:
-        return -self.importance[0]
+        return -self.importance[1]
+
+    @property
+    def is_unpreemptable(self) -> bool:
+        return not self.importance[0]
 
 
 class _Division(NamedTuple):
@@ -54,12 +68,14 @@ class _Division(NamedTuple):
         epoch: that of the groups when it was made. None if no pod in it has a group.
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
+        irreplaceable: the pods that their jobs cannot lose, without those of the children.
     """
 
     epoch: int | None
     units: dict[PodUid, PlacedUnit]
     owned: list[Load]
     borrowed: dict[PodUid, PlacedUnit]
+    irreplaceable: dict[PodUid, None]
 
 
 def fits(demand: Demand, guarantee: Demand, used: Demand, added: Demand) -> bool:
@@ -81,6 +97,11 @@ def is_covered(demand: Demand, guarantee: Demand, used: Demand, added: Demand, c
     return any(map(is_device, named)) or (bool(named) and not any(map(is_device, demand.keys() & contested.keys())))
 
 
+def _is_outside(demand: Demand, guarantee: Demand, contested: Demand) -> bool:
+    """Say whether a demand has nothing that a guarantee names, and no contested device."""
+    return demand.keys().isdisjoint(guarantee) and not any(map(is_device, demand.keys() & contested.keys()))
+
+
 class Ownership:
     """Divides a queue when it is asked, and keeps the result until a running pod changes it.
 
@@ -100,7 +121,16 @@ class Ownership:
         return list(dict.fromkeys(self._division(queue).borrowed.values()))
 
     def units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
-        return sorted(dict.fromkeys(self._division(queue).units.values()), key=attrgetter("importance"))
+        return sorted(dict.fromkeys(self._division(queue).units.values()), key=_order)
+
+    def irreplaceable(self, queue: QuotaQueue) -> Collection[PodUid]:
+        return self._division(queue).irreplaceable
+
+    def has_excess_minimum(self, queue: QuotaQueue, group: Group) -> bool:
+        """Say whether the running minimum of a group exceeds a queue's guarantee, so that all its members borrow."""
+        borrowed = self._division(queue).borrowed
+        unit = next((it for uid in group.placed if (it := borrowed.get(uid)) and it.is_minimum), None)
+        return unit is not None and not _is_outside(unit.demand, queue.guarantee, self._tree.root.guarantee)
 
     def charge_changed(self, old: Charge | None, new: Charge | None) -> None:
         if not self._divisions:
@@ -138,9 +168,13 @@ class Ownership:
         """
         uid = charge.info.uid
         unit = self._unit_of(charge)
+        if unit and unit.minimum and (roles := unit.minimum.further):
+            roles[role := _role(charge)] -= 1
+            if roles[role] <= 1:  # the gang may need other members for its minimum
+                unit = None
         for queue in charge.queue.path:
             division = self._divisions.get(queue)
-            if unit is None or unit.is_core or division is None or division.borrowed.pop(uid, None) is None:
+            if unit is None or unit.is_minimum or division is None or division.borrowed.pop(uid, None) is None:
                 self._divisions.pop(queue, None)
             else:
                 division.units.pop(uid, None)
@@ -161,16 +195,25 @@ class Ownership:
         given = Tally(owned)
         contested = self._tree.root.guarantee
         borrowed: dict[PlacedUnit, None] = {}
-        for unit in sorted(chain(units, left_over), key=attrgetter("importance")):
-            added = given.growth(unit.loads)
-            if unit.core in borrowed or not is_covered(unit.demand, queue.guarantee, given.amounts, added, contested):
-                borrowed[unit] = None
-                continue
-            owned += unit.loads
+
+        def own(unit: PlacedUnit) -> None:
+            owned.extend(unit.loads)
             for load in unit.loads:
                 given.count(load, 1)
-        has_groups = grouped or any(each.epoch is not None for each in below)
-        return _Division(self._groups.epoch if has_groups else None, _by_uid(units), owned, _by_uid(borrowed))
+
+        for unit in sorted(chain(units, left_over), key=_order):
+            minimum = unit.minimum if unit.minimum in borrowed else None
+            is_open = minimum is None or _is_outside(minimum.demand, queue.guarantee, contested)
+            if is_open and is_covered(unit.demand, queue.guarantee, given.amounts, given.growth(unit.loads), contested):
+                own(unit)
+                if minimum is not None:
+                    del borrowed[minimum]
+                    own(minimum)
+            else:
+                borrowed[unit] = None
+        epoch = self._groups.epoch if grouped or any(each.epoch is not None for each in below) else None
+        irreplaceable = dict.fromkeys(uid for unit in units for uid in unit.irreplaceable)
+        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), irreplaceable)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
         """Return a queue's running pods without a group, and the others by the root of their group and by group."""
@@ -195,25 +238,53 @@ class Ownership:
         needed = []
         further = []
         for group, charges in members.items():
-            charges.sort(key=_importance)
             if any(each.spec.disrupts_all for each in self._groups.ancestry(group)):
                 count = len(charges)
             else:
                 count = group.spec.min_count if group.spec.is_gang or group is not whole else 0
-            needed += charges[:count]
-            further += charges[count:]
-        core = _unit(sorted(needed, key=_importance)) if needed else None
-        if core is not None:
-            core.is_core = True
-            yield core
-        yield from (_unit([each], core) for each in further)
+            charges.sort(key=_importance)
+            ordered = _minimum_first(charges, group.spec.task_minimums) if 0 < count < len(charges) else charges
+            needed += ordered[:count]
+            further += ordered[count:]
+        minimum = _unit(sorted(needed, key=_importance)) if needed else None
+        if minimum is not None:
+            minimum.is_minimum = True
+            roles = minimum.further = Counter(map(_role, further))
+            minimum.irreplaceable = tuple(each.info.uid for each in needed if further and _role(each) not in roles)
+            yield minimum
+        yield from (_unit([each], minimum) for each in further)
 
 
-def _unit(charges: list[Charge], core: PlacedUnit | None = None) -> PlacedUnit:
+def _minimum_first(charges: list[Charge], task_minimums: Mapping[str, int]) -> list[Charge]:
+    """Sort the members of a gang: first those that its tasks need, then those that have no equal, then the others."""
+    counts = Counter(map(_role, charges))
+    lacking = Counter(task_minimums)
+    positions = {}
+    for each in charges:
+        task = task_of(each.info.pod.metadata)
+        lacking[task] -= 1
+        positions[each.info.uid] = lacking[task] < 0, counts[_role(each)] > 1
+    return sorted(charges, key=lambda each: positions[each.info.uid])
+
+
+def _role(charge: Charge) -> Hashable:
+    """Return a key that is equal for the members of a job that can stand in for each other."""
+    meta = charge.info.pod.metadata
+    return task_of(meta), meta.controller_uid, frozenset(charge.load.own.items())
+
+
+def _order(unit: PlacedUnit) -> tuple[Importance, bool, Importance]:
+    """Return the sort key of a unit. A further member never comes before the minimum of its gang."""
+    if unit.minimum is None:
+        return unit.importance, False, unit.importance
+    return max(unit.importance, unit.minimum.importance), True, unit.importance
+
+
+def _unit(charges: list[Charge], minimum: PlacedUnit | None = None) -> PlacedUnit:
     """Make a unit of pods that are sorted by importance. The first gives the unit its own."""
     loads = [each.load for each in charges]
     pods = tuple(each.info for each in charges)
-    return PlacedUnit(charges[0].queue, pods, loads, demand_of(loads), _importance(charges[0]), core)
+    return PlacedUnit(charges[0].queue, pods, loads, demand_of(loads), _importance(charges[0]), minimum)
 
 
 def _by_uid(units: Iterable[PlacedUnit]) -> dict[PodUid, PlacedUnit]:
@@ -222,4 +293,5 @@ def _by_uid(units: Iterable[PlacedUnit]) -> dict[PodUid, PlacedUnit]:
 
 def _importance(charge: Charge) -> Importance:
     info = charge.info
-    return -info.priority, info.scheduled_at_s, info.pod.metadata.creation_timestamp or "", info.key
+    meta = info.pod.metadata
+    return not is_unpreemptable(meta), -info.priority, info.scheduled_at_s, meta.creation_timestamp or "", info.key

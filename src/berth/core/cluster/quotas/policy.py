@@ -7,11 +7,12 @@ queues run on borrowed room, whatever their priority. It prefers victims in this
 2. Borrowed units that use a resource which it lacks on their node: the queue with the highest share first, and there
    the lowest priority.
 3. The pods of its own queue, by priority.
-4. As a last resort, owned pods in place of equal borrowed ones; see `loans`.
+4. As a last resort, owned units in place of equal borrowed ones (see `loans`), and then the pods that their jobs cannot
+   lose, such as a driver.
 
-A gang that would fall below its minimum goes whole, since its rest would use the quota for nothing.
+A gang that would fall below its minimum or lose such a pod goes whole, since its rest would use the quota for nothing.
 
-Pods without a queue evict only each other, and are not reclaimed. System-critical pods go by priority alone.
+Pods without a queue evict only each other, and are not reclaimed. If they are system-critical, they go by priority.
 
 A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
 the victims would take it first. This follows from the objects alone, so a new leader keeps the promise.
@@ -33,9 +34,7 @@ from berth.api.quantity import QuantityError
 from berth.api.requests import PODS
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Indices, Mask
-from berth.core.cluster.groups import Groups
 from berth.core.cluster.nodes import NodeTable
-from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
     LEAVING_RANK,
@@ -46,26 +45,24 @@ from berth.core.cluster.preemption_policy import (
     PriorityPolicy,
     VictimRanks,
 )
-from berth.core.cluster.preemptions import Preemptions
 from berth.core.cluster.quotas import reclaim_texts
-from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL, Loans, exceeded_by, substitutes
-from berth.core.cluster.quotas.quotas import QuotaQueue, Quotas, Unit
+from berth.core.cluster.quotas.loans import Loans, exceeded_by, substitutes
+from berth.core.cluster.quotas.ownership import PlacedUnit
+from berth.core.cluster.quotas.quotas import QuotaQueue, Unit
+from berth.core.cluster.quotas.shortfall import Cache, shortfall_of
 from berth.core.cluster.stand_ins import gives_way
 
 # Borrowed units have the ranks below this one, and the pods of the own queue those from it on. It is far above the
 # least rank, so that the sum of ranks still prefers fewer victims.
 _LEAST_OWN_RANK: Final = -(2**30)
+_ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
 _OTHER, _OWN, _TERMINATING = range(3)
 
 
-class _Cluster(Protocol):
+class _Cluster(Cache, Protocol):
     """The part of the cache that the policy reads."""
 
     table: NodeTable
-    groups: Groups
-    quotas: Quotas
-    nominations: Nominations
-    preemptions: Preemptions
 
     def info(self, pod: Pod) -> PodInfo: ...
 
@@ -94,34 +91,40 @@ class QuotaPolicy(PriorityPolicy):
 
     def rank_victims(self, preemptor: Preemptor, pods: PlacedPods) -> VictimRanks:
         by_priority = super().rank_victims(preemptor, pods)
-        if not self._quotas.is_on or preemptor.priority >= SYSTEM_CRITICAL:
+        if self._quotas.goes_by_priority(preemptor.pod.pod):
             return by_priority
         unit = self._quotas.unit_of(preemptor.members)
         may_evict = by_priority.may_evict
-        if unit is None or not self._uses_freed_room(unit):
-            queue = None if unit is None else unit.queue
-            may_evict[may_evict] = pods.cells.ask_families(partial(self._is_in, queue), may_evict) != 0
-            if unit is not None:
-                self._spare_owned(unit, pods, may_evict)
-            return by_priority._replace(takes_gangs=unit is not None)
-
-        is_ordinary = pods.priorities < SYSTEM_CRITICAL
+        if unit is None:
+            may_evict[may_evict] = pods.cells.ask_families(partial(self._is_in, None), may_evict) != 0
+            return by_priority
+        uses_freed_room = self._uses_freed_room(unit)
+        is_asked = pods.priorities < _ABOVE_PRIORITIES if uses_freed_room else may_evict
         kinds = np.full(may_evict.shape, _OTHER, dtype=np.int8)
-        kinds[is_ordinary] = pods.cells.ask_families(partial(self._kind, unit.queue), is_ordinary)
+        kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
         may_evict &= kinds == _OWN
         self._spare_owned(unit, pods, may_evict)
-        answer = VictimRanks(may_evict, np.maximum(pods.priorities, _LEAST_OWN_RANK), takes_gangs=True)
-        lacks = self._lacks(unit)
-        lenders = self._lenders(unit)
+        answer = by_priority._replace(takes_gangs=True, shortfall=shortfall_of(self._cluster, unit))
+        lenders: list[_Lender] = []
+        lacks: Mapping[str, Mask] = {}
+        if uses_freed_room:
+            answer = answer._replace(ranks=np.maximum(pods.priorities, _LEAST_OWN_RANK))
+            lacks = self._lacks(unit, is_over_limit=answer.shortfall is not None)
+            lenders = self._lenders(unit)
         for loans, ranks in lenders:
             chosen = np.flatnonzero((loans.helping(lacks) & loans.old_enough(preemptor.now_s))[loans.unit_of])
             _offer(answer, pods.cells.cells_of(loans.uids)[chosen], ranks[loans.unit_of[chosen]])
-        _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
-        _offer(answer, pods.cells.cells_of(list(self._cluster.preemptions.leaving)), LEAVING_RANK)
-        return answer._replace(last_resort=partial(self._with_substitutes, preemptor, pods, answer, lenders, lacks))
+        queues = [unit.queue] * bool(may_evict.any()) + [queue for each in lenders for queue in each.loans.queues]
+        vital = pods.cells.cells_of([uid for queue in queues for uid in self._quotas.irreplaceable(queue)])
+        vital = vital[(vital >= 0) & may_evict.take(vital)] if len(vital) else vital
+        _withdraw(may_evict, vital)
+        if uses_freed_room:
+            _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
+            _offer(answer, pods.cells.cells_of(list(self._cluster.preemptions.leaving)), LEAVING_RANK)
+        return answer._replace(last_resort=partial(self._last_resort, preemptor, pods, answer, lenders, lacks, vital))
 
     def victims_key(self, pod: PodInfo) -> Hashable | None:
-        if not self._quotas.is_on or pod.priority >= SYSTEM_CRITICAL:
+        if self._quotas.goes_by_priority(pod.pod):
             return pod.priority
         unit = self._quotas.unit_of([pod])
         if unit is not None and self._uses_freed_room(unit):
@@ -130,24 +133,30 @@ class QuotaPolicy(PriorityPolicy):
         return pod.priority, self._quotas.queue_of(pod.pod), self._tree_version
 
     def num_served(self, members: Sequence[PodInfo], needed: int) -> int:
-        """Serve only the members that the guarantee covers, if it covers the minimum."""
+        """Serve only the members that the guarantee covers, if it covers the minimum. Over a limit, the minimum."""
 
         def due_at(count: int) -> tuple[QuotaQueue, ...]:
             return self._due_at(self._quotas.unit_of(members[:count]))
 
-        if not self._quotas.is_on or members[0].priority >= SYSTEM_CRITICAL or not (levels := due_at(needed)):
+        def is_over(count: int) -> bool:
+            unit = self._quotas.unit_of(members[:count])
+            return unit is not None and self._quotas.over_limit(unit) is not None
+
+        if self._quotas.goes_by_priority(members[0].pod):
             return len(members)
-        return needed + bisect_left(range(needed + 1, len(members) + 1), True, key=lambda n: due_at(n) != levels)
+        levels = due_at(needed)
+        more = range(needed + 1, len(members) + 1)
+        return needed + bisect_left(more, True, key=lambda n: is_over(n) or (bool(levels) and due_at(n) != levels))
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
-        if not self._quotas.is_on or preemptor.priority >= SYSTEM_CRITICAL:
+        if self._quotas.goes_by_priority(preemptor.pod.pod):
             return Obstacle()
         unit = self._quotas.unit_of(preemptor.members)
         if unit is None:
             return Obstacle(reclaim_texts.WITHOUT_QUEUE)
         if not self._due_at(unit):
             return Obstacle(reclaim_texts.not_due(unit))
-        lacks = self._lacks(unit)
+        lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
         helping = [(loans, mask) for loans, _ in self._lenders(unit) if (mask := loans.helping(lacks)).any()]
         until_s = min((loans.next_old_enough_s(mask, preemptor.now_s) for loans, mask in helping), default=math.inf)
         return Obstacle(reclaim_texts.due(unit, has_lenders=bool(helping), until_s=until_s), until_s)
@@ -171,8 +180,8 @@ class QuotaPolicy(PriorityPolicy):
     def _is_in(self, queue: QuotaQueue | None, pod: PodInfo) -> bool:
         return self._quotas.queue_of(pod.pod) is queue
 
-    def _kind(self, queue: QuotaQueue, pod: PodInfo) -> int:
-        if pod.pod.metadata.deletion_timestamp is not None:
+    def _kind(self, queue: QuotaQueue, uses_freed_room: bool, pod: PodInfo) -> int:
+        if uses_freed_room and pod.pod.metadata.deletion_timestamp is not None:
             return _TERMINATING
         return _OWN if self._is_in(queue, pod) else _OTHER
 
@@ -186,10 +195,10 @@ class QuotaPolicy(PriorityPolicy):
     def _due_at(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
         return () if unit is None else tuple(each for each in unit.queue.path if self._quotas.is_due(unit, each))
 
-    def _lacks(self, unit: Unit) -> dict[str, Mask]:
+    def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it."""
         table = self._cluster.table
-        is_unsure = np.full(len(table.live), self._quotas.strict)  # `strict` bounds a sum over all nodes
+        is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
         is_unsure[[row for row in map(table.row_of, self._cluster.nominations.nodes()) if row is not None]] = True
         lacks = {}
         for resource, amount in unit.demand.items():
@@ -231,37 +240,40 @@ class QuotaPolicy(PriorityPolicy):
             lenders.append(_Lender(loans, np.maximum(ranks, LEAVING_RANK + 1)))
         return lenders
 
-    def _with_substitutes(
+    def _last_resort(
         self,
         preemptor: Preemptor,
         pods: PlacedPods,
         first: VictimRanks,
         lenders: Sequence[_Lender],
         lacks: Mapping[str, Mask],
+        vital: Indices,
     ) -> VictimRanks | None:
-        """Return the *first* answer, with owned pods that may go in place of equal borrowed ones."""
+        """Return the *first* answer, with substitutes for borrowed units, and with the pods in the cells *vital*."""
         cluster = self._cluster
         answer = first._replace(may_evict=first.may_evict.copy(), ranks=first.ranks.copy(), last_resort=None)
+        _offer(answer, vital, np.maximum(answer.ranks.take(vital), _LEAST_OWN_RANK - 1))
         now_s = preemptor.now_s
         pool_of: dict[PodUid, int] = {}
         most: list[int] = []
         for loans, ranks in lenders:
             rank_of = dict(zip(loans.units, ranks.tolist(), strict=True))
-            for units, count in substitutes(self._quotas, cluster.groups, loans, now_s, cluster.preemptions.leaving):
+            for units, count in substitutes(self._quotas, loans, now_s, cluster.preemptions.leaving):
                 pool = Loans(units, cluster.table)
-                offered = [it.pods[0] for it in compress(pool.units, pool.helping(lacks) & pool.old_enough(now_s))]
-                uids = [it.uid for it in (offered if len(preemptor.members) > 1 else _on_each_node(offered, count))]
+                offered = list(compress(pool.units, pool.helping(lacks) & pool.old_enough(now_s)))
+                offered = offered if cluster.group_of(preemptor.pod.pod) else list(_on_each_node(offered, count))
+                uids = [pod.uid for unit in offered for pod in unit.pods]
                 _withdraw(answer.may_evict, pods.cells.cells_of(pool.uids))
                 _offer(answer, pods.cells.cells_of(uids), next(rank_of[each] for each in units if each in rank_of))
                 pool_of.update(dict.fromkeys(uids, len(most)))
                 most.append(count)
-        return answer._replace(allowance=Allowance(pool_of, most)) if most else None
+        return answer._replace(allowance=Allowance(pool_of, most)) if most or len(vital) else None
 
     # -- nominations ------------------------------------------------------------------------------------------------
 
     def nomination_counts(self, nominated: Pod, against: Pod) -> bool:
         quotas = self._quotas
-        if not quotas.is_on or max(nominated.priority, against.priority) >= SYSTEM_CRITICAL:
+        if quotas.goes_by_priority(nominated) or quotas.goes_by_priority(against):
             return nominated.priority >= against.priority
         own = quotas.queue_of(nominated)
         other = quotas.queue_of(against)
@@ -278,7 +290,7 @@ class QuotaPolicy(PriorityPolicy):
         return giver in self._due_at(self._unit_of(nominated))
 
     def cache_key(self, pod: Pod) -> Hashable | None:
-        if not self._quotas.is_on or pod.priority >= SYSTEM_CRITICAL:
+        if self._quotas.goes_by_priority(pod):
             return pod.priority
         due_at = self._due_levels(pod)
         version = self._exceeded_version if due_at else None
@@ -328,10 +340,11 @@ def _withdraw(may_evict: Mask, cells: Indices) -> None:
     may_evict.put(cells[cells >= 0], False)
 
 
-def _on_each_node(pods: Iterable[PodInfo], count: int) -> Iterator[PodInfo]:
-    """Yield the first *count* of the *pods* on each node."""
+def _on_each_node(units: Iterable[PlacedUnit], count: int) -> Iterator[PlacedUnit]:
+    """Yield the first of the *units*, so that no node has pods of more than *count* of them."""
     taken = Counter[str]()
-    for pod in pods:
-        taken[pod.pod.spec.node_name] += 1
-        if taken[pod.pod.spec.node_name] <= count:
-            yield pod
+    for unit in units:
+        names = {each.pod.spec.node_name for each in unit.pods}
+        if all(taken[name] < count for name in names):
+            taken.update(names)
+            yield unit

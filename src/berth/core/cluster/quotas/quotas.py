@@ -8,8 +8,9 @@ A terminating pod counts for limits until it is gone, since it still takes its r
 """
 
 import enum
-from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final, NamedTuple
 
 import numpy as np
 
@@ -18,14 +19,18 @@ from berth.api.pod import Pod
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX
 from berth.api.requests import PODS, quantity_text
 from berth.core.cluster.changelog import Mark
+from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.accounts import Accounts, Cache
 from berth.core.cluster.quotas.ledger import Charge
 from berth.core.cluster.quotas.ownership import PlacedUnit, fits, is_covered
-from berth.core.cluster.quotas.tally import Demand, Load, Stage, demand_of
+from berth.core.cluster.quotas.tally import Demand, Load, Stage, add, demand_of
 from berth.core.cluster.quotas.tree import QuotaQueue
 
 __all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit"]
+
+
+SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
 
 
 class Unit(NamedTuple):
@@ -41,7 +46,7 @@ class Rule(enum.Enum):
     """A bound that a unit can exceed."""
 
     LIMIT = enum.auto()  # of a queue
-    RESERVED = enum.auto()  # the cluster, without the idle room that other queues never lend
+    RESERVED = enum.auto()  # the cluster or the limit of a parent, without the idle room that other queues never lend
     TOTAL = enum.auto()  # the sum of all guarantees
 
 
@@ -56,6 +61,11 @@ class Excess(NamedTuple):
     rule: Rule = Rule.LIMIT
 
     @property
+    def is_for_lack_of_nodes(self) -> bool:
+        """True if the bound is the size of the cluster, so that a new node helps."""
+        return self.rule is Rule.RESERVED and not self.queue.path
+
+    @property
     def numbers(self) -> str:
         used, asked, limit = (quantity_text(self.resource, each) for each in (self.used, self.asked, self.limit))
         return f"{self.resource} {used} of {limit} used, {asked} asked"
@@ -65,6 +75,9 @@ class Quotas(Accounts):
     """The queues of a cluster. There are none until `switch` names a reader, and an object of its kind exists.
 
     An argument *at* is the queue at which a unit is judged: its own by default, or one above it.
+
+    Attributes:
+        has_limits: False within `without_limits`.
     """
 
     def __init__(self, cache: Cache) -> None:
@@ -72,6 +85,7 @@ class Quotas(Accounts):
         self.root = self._tree.root
         self._allocatable: dict[str, int] | None = None
         self._allocatable_before: dict[str, int] = {}
+        self.has_limits = True
 
     # -- queues -----------------------------------------------------------------------------------------------------
 
@@ -88,6 +102,14 @@ class Quotas(Accounts):
     def refusal(self, pod: Pod) -> str:
         """Return the reason why the queue that a pod names does not take it, or an empty string."""
         return self._routes.refusal(pod)
+
+    def annotations_for(self, pod: Pod) -> dict[str, str]:
+        """Return the annotations that the binding of an assumed pod must give it."""
+        return self._routes.annotations_for(pod)
+
+    def goes_by_priority(self, pod: Pod) -> bool:
+        """Say whether a pod is above the rules of quotas. Tenants can name any class, so no pod of a queue is."""
+        return not self.is_on or (pod.priority >= SYSTEM_CRITICAL and self.queue_of(pod) is None)
 
     def branches(self, one: QuotaQueue, other: QuotaQueue) -> tuple[QuotaQueue, QuotaQueue]:
         """Return the ancestors of two queues that are siblings. If one is in or below the other, return it twice."""
@@ -114,7 +136,17 @@ class Quotas(Accounts):
     # -- units that ask for room ------------------------------------------------------------------------------------
 
     def demand_of(self, pods: Iterable[PodInfo]) -> Demand:
-        return demand_of([self._loads.of(each) for each in pods])
+        return demand_of(self._loads_of(tuple(pods)))
+
+    def _loads_of(self, pods: Sequence[PodInfo]) -> list[Load]:
+        """Return the load of each pod. For a gang that is still to start, the first has the rest of `minResources`."""
+        loads = [self._loads.of(each) for each in pods]
+        if pods and self.reader and self.reader.link_kind and not pods[0].pod.spec.node_name:
+            group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
+            if group and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
+                add(rest, loads[0].own)
+                loads[0] = Load(rest, loads[0].claims)
+        return loads
 
     def unit_of(self, pods: Sequence[PodInfo]) -> Unit | None:
         """Return the unit of the *pods* that are in the queue of the first. None if that has no queue.
@@ -125,10 +157,8 @@ class Quotas(Accounts):
         queue = self._routes.queue_of(pods[0].pod) if pods else None
         if queue is None:
             return None
-        if len(pods) == 1 and not (load := self._loads.of(pods[0])).claims:
-            return Unit(queue, (pods[0],), [load], load.own)
-        members = tuple(each for each in pods if self.queue_of(each.pod) is queue)
-        loads = [self._loads.of(each) for each in members]
+        members = (pods[0],) if len(pods) == 1 else tuple(each for each in pods if self.queue_of(each.pod) is queue)
+        loads = self._loads_of(members)
         return Unit(queue, members, loads, demand_of(loads))
 
     def over_limit(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
@@ -137,6 +167,8 @@ class Quotas(Accounts):
         A unit that is promised its nodes need not leave room for other promises. Otherwise two of them would wait for
         each other after a limit is lowered.
         """
+        if not self.has_limits:
+            return None
         gone = self._placed_among(without) if without else []
         for queue in unit.queue.path:
             if limit := queue.spec.limit:
@@ -145,6 +177,15 @@ class Quotas(Accounts):
                     if name in limit and used.get(name, 0) + asked > limit[name]:
                         return Excess(queue, name, used.get(name, 0), asked, limit[name])
         return self._over_reserves(unit, gone) if self._reserves else None
+
+    @contextmanager
+    def without_limits(self) -> Iterator[None]:
+        """Let all units pass the limits, for a what-if whose victims will be chosen so that the unit does pass them."""
+        self.has_limits = False
+        try:
+            yield
+        finally:
+            self.has_limits = True
 
     def over_total(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
         """With `strict`, return a resource of which all queues would together use more than they are guaranteed."""
@@ -193,11 +234,18 @@ class Quotas(Accounts):
         """Return the running units of a queue, owned or borrowed, without those of its children."""
         return self._ownership.units(queue)
 
+    def irreplaceable(self, queue: QuotaQueue) -> Collection[PodUid]:
+        """Return the pods of a queue whose jobs have further members, but cannot go on without these pods."""
+        return self._ownership.irreplaceable(queue) if self._cache.groups.is_on else ()
+
     def reclaimable(self, unit: Unit) -> Iterator[tuple[QuotaQueue, Sequence[PlacedUnit]]]:
         """Yield the branches from which a unit may ask back room, nearest first, each with the units that may go."""
+        group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
         for own in unit.queue.path:
             if own.parent is None or not self.is_due(unit, own):
                 continue
+            if group and group.scheduled and self._ownership.has_excess_minimum(own, group):
+                continue  # it would borrow, and be reclaimed in turn
             for _, branch in sorted(own.parent.children.items()):
                 if branch is not own and branch.use.amounts and branch.spec.is_reclaimable:
                     units = self.borrowed(branch)
@@ -255,17 +303,23 @@ class Quotas(Accounts):
         return tally.amounts, tally.growth(uncounted + promised)
 
     def _over_reserves(self, unit: Unit, gone: list[Charge]) -> Excess | None:
-        """Check that a unit leaves enough of the cluster for the idle reserves. A due unit may reclaim instead."""
+        """Check that a unit leaves the idle reserves enough of each parent's limit, and of the cluster.
+
+        A due unit may reclaim instead.
+        """
         if self.is_due(unit):
             return None
-        booked, added = self._booked_with(unit, self.root, gone)
-        growth = self.root.booked.growth(self._uncounted(unit))
-        for name, asked in added.items():
-            total = self._sum_allocatable().get(name)
-            if total and (idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0))):
-                used = booked.get(name, 0) + max(0, self._requested(name) - self.root.placed.amounts.get(name, 0))
-                if used + asked > total - idle:
-                    return Excess(self.root, name, used, asked, max(0, total - idle), Rule.RESERVED)
+        for at in (*unit.queue.path[1:], self.root):
+            booked, added = self._booked_with(unit, at, gone)
+            growth = at.booked.growth(self._uncounted(unit))
+            bounds = self._sum_allocatable() if at is self.root else at.spec.limit
+            for name, asked in added.items():
+                if name in bounds and (idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0), at)):
+                    used = booked.get(name, 0)
+                    if at is self.root:
+                        used += max(0, self._requested(name) - at.placed.amounts.get(name, 0))
+                    if used + asked > bounds[name] - idle:
+                        return Excess(at, name, used, asked, max(0, bounds[name] - idle), Rule.RESERVED)
         return None
 
     def _requested(self, resource: str) -> int:

@@ -12,7 +12,7 @@ from berth.api.quotas import CLASS_RESOURCE_SUFFIX
 from berth.api.requests import PODS, quantity_text
 from berth.core.cluster.preemptions import Reclaim
 from berth.core.cluster.quotas.demand import is_device
-from berth.core.cluster.quotas.loans import SYSTEM_CRITICAL, exceeded_by
+from berth.core.cluster.quotas.loans import exceeded_by
 from berth.core.cluster.quotas.quotas import Demand, Unit
 
 WITHOUT_QUEUE: Final = "A pod without a queue evicts no pod of a queue"
@@ -43,7 +43,7 @@ def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:
 
     Returns None if the victim goes for its priority.
     """
-    if taker is None or victim is None or taker.queue is victim.queue or taker.pods[0].priority >= SYSTEM_CRITICAL:
+    if taker is None or victim is None or taker.queue is victim.queue:
         return None
     shared = [name for name in victim.demand if name in taker.demand]
     guaranteed = [name for name in shared if any(name in each.guarantee for each in taker.queue.path)]

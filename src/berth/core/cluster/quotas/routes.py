@@ -1,10 +1,15 @@
-"""`Routes`: finds the queue of a pod. A `PodIndex` finds the pods that the change of an object concerns."""
+"""`Routes`: finds the queue of a pod. A `PodIndex` finds the pods that the change of an object concerns.
+
+A placed pod stays in the queue that admitted it. Otherwise a tenant could escape limit and reclaim by editing or
+deleting its PodGroup. The binding notes that queue in an annotation, from which a new leader learns it.
+"""
 
 from collections.abc import Hashable, Mapping
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.api.volcano import ADMITTED_ANNOTATION
 from berth.core.cluster.objects import Objects
 from berth.core.cluster.quotas.specs import Reader
 from berth.core.cluster.quotas.tree import QueueTree, QuotaQueue
@@ -15,6 +20,10 @@ T = TypeVar("T")
 def link_key(namespace: str, name: str) -> Hashable:
     """Return the key in a `PodIndex` for an object that names the queue of pods. It differs from that of a claim."""
     return "link", namespace, name
+
+
+def namespace_key(namespace: str) -> Hashable:
+    return "namespace", namespace
 
 
 class PodIndex(Generic[T]):
@@ -53,20 +62,75 @@ class Routes:
         self.reader: Reader | None = None
         self._objects = objects
         self._queues = tree.by_name
+        self._admitted: dict[PodUid, str] = {}  # the queues of placed pods
+        self._homes: dict[str, str] = {}  # by namespace: the queue of its pods that name none
 
     def leaf_of(self, pod: Pod) -> str:
-        """Return the name of the queue that a pod asks for. The queue may not exist."""
-        reader = self.reader
-        if reader is None:
+        """Return the name of a pod's queue. The queue may not exist."""
+        if self.reader is None:
             return ""
-        if reader.link_kind is None or not (link := reader.link_of(pod)):
-            return reader.leaf_of(pod, None)
-        return reader.leaf_of(pod, self._objects.get(reader.link_kind, link, pod.metadata.namespace))
+        if leaf := self._admitted.get(pod.uid):
+            return leaf
+        leaf = self.reader.leaf_of(pod, self._linked(pod))
+        if home := self._homes.get(pod.metadata.namespace):
+            may_wait = leaf and not pod.spec.node_name and (leaf in self._queues or self.reader.needs_queue(leaf))
+            return leaf if may_wait or self.queue_named(leaf, pod) else home
+        return leaf
 
     def keys_of(self, pod: Pod, leaf: str) -> tuple[Hashable, ...]:
         """Return a pod's keys for a `PodIndex`. The key of a queue is its name."""
-        link = self.reader.link_of(pod) if self.reader and self.reader.link_kind else ""
-        return (leaf, link_key(pod.metadata.namespace, link)) if link else (leaf,)
+        if self.reader is None or self.reader.link_kind is None or (pod.spec.node_name and pod.uid in self._admitted):
+            return (leaf,)
+        namespace = pod.metadata.namespace
+        named = self.reader.leaf_of(pod, self._linked(pod))
+        noted = pod.metadata.annotations.get(ADMITTED_ANNOTATION, leaf)
+        link = link_key(namespace, self.reader.link_of(pod))
+        return tuple(dict.fromkeys((leaf, named, noted, link, namespace_key(namespace))))
+
+    def _linked(self, pod: Pod) -> Any:
+        reader = self.reader
+        if reader is None or reader.link_kind is None or not (link := reader.link_of(pod)):
+            return None
+        return self._objects.get(reader.link_kind, link, pod.metadata.namespace)
+
+    # -- placed pods ------------------------------------------------------------------------------------------------
+
+    def admit(self, pod: Pod, *, is_assumed: bool) -> None:
+        """Fix the queue of a placed pod, if that is certain. At the start, the objects arrive in any order."""
+        reader = self.reader
+        if reader is None or reader.link_kind is None or self.queue_named(self._admitted.get(pod.uid, ""), pod):
+            return
+        self.release(pod.uid)  # an administrator has deleted its queue, or closed it to the namespace
+        if is_assumed:
+            leaf = self.leaf_of(pod)
+        elif not (leaf := pod.metadata.annotations.get(ADMITTED_ANNOTATION, "")):
+            linked = self._linked(pod)
+            leaf = reader.leaf_of(pod, linked) if linked or not reader.link_of(pod) else ""
+        if self.queue_named(leaf, pod):
+            self._admitted[pod.uid] = leaf
+
+    def release(self, uid: PodUid) -> None:
+        self._admitted.pop(uid, None)
+
+    def release_all(self) -> None:
+        self._admitted.clear()
+
+    def annotations_for(self, pod: Pod) -> dict[str, str]:
+        leaf = self._admitted.get(pod.uid)
+        return {ADMITTED_ANNOTATION: leaf} if leaf else {}
+
+    # -- queues -----------------------------------------------------------------------------------------------------
+
+    def follow_tree(self) -> list[str]:
+        """Give each listed namespace the first leaf that it may use. Returns the namespaces for which that changes."""
+        homes: dict[str, str] = {}
+        for name, queue in self._queues.items():
+            lists = [each.spec.namespaces for each in queue.path if each.spec.namespaces is not None]
+            for namespace in frozenset.intersection(*lists) if lists and not queue.children else ():
+                homes[namespace] = min(name, homes.get(namespace, name))
+        changed = sorted({namespace for namespace, _ in homes.items() ^ self._homes.items()})
+        self._homes = homes
+        return changed
 
     def queue_named(self, leaf: str, pod: Pod) -> QuotaQueue | None:
         """Return the queue *leaf*, if it exists and the pod may use it."""

@@ -1,38 +1,74 @@
-"""Says how much a pod that is over a limit must free in its own queue, by preempting less important pods.
+"""Says how much a unit that is over a limit must free by evictions, and whether it may try.
+
+It may evict less important pods of its own queue. Under the limit of a parent, a due unit may also reclaim.
 
 Example: a queue may use 16 GPUs. Its pods have 16, of which 1 is terminating, and 1 more is promised. A pod that asks
 for 2 must free 2. The terminating pod counts as gone, or each further preemptor would evict another pod for it.
 """
 
 from collections import Counter
+from collections.abc import Hashable
+from functools import partial
+from typing import Protocol
 
-from berth.core.cluster.cache import Cluster
-from berth.core.cluster.pods import PodInfo
+from berth.api.meta import PodUid
+from berth.api.pod import Pod
+from berth.core.cluster.groups import Group
+from berth.core.cluster.nominations import Nominations
+from berth.core.cluster.pods import PlacedPod, PodInfo
+from berth.core.cluster.preemption_policy import Shortfall
+from berth.core.cluster.preemptions import Preemptions
 from berth.core.cluster.quotas.limits import Refusal
-from berth.core.cluster.quotas.quotas import Demand, Rule
+from berth.core.cluster.quotas.quotas import Quotas, Rule, Unit
 
 
-def to_preempt(cluster: Cluster, refusal: Refusal) -> Demand:
-    """Return the amounts that a refused pod may try to free. Empty if it can only wait, as members of groups do."""
+class Cache(Protocol):
+    """The part of the cache that knows who is about to come and to go."""
+
+    quotas: Quotas
+    nominations: Nominations
+    preemptions: Preemptions
+
+    def placed(self, uid: PodUid) -> PlacedPod | None: ...
+
+    def group_of(self, pod: Pod) -> Group | None: ...
+
+
+def may_preempt(cluster: Cache, refusal: Refusal) -> bool:
+    """Say whether evictions may get a refused unit below its limits. If not, it can only wait."""
     pod = refusal.pods[0]
-    queue = cluster.quotas.queue_of(pod.pod)
-    if queue is None or min(queue.priorities, default=pod.priority) >= pod.priority:
-        return {}
-    if pod.pod.spec.preemption_policy == "Never" or cluster.group_of(pod.pod) or not _is_over_limit(refusal):
-        return {}
-    return _shortfall(cluster, pod)
+    excess = refusal.excess
+    if excess is None or not _is_over_limit(refusal) or pod.pod.spec.preemption_policy == "Never":
+        return False
+    quotas = cluster.quotas
+    if (unit := quotas.unit_of(refusal.pods)) is None:
+        return False
+    path = unit.queue.path
+    has_victims = min(unit.queue.priorities, default=pod.priority) < pod.priority
+    has_victims = has_victims or any(quotas.is_due(unit, each) for each in path[: len(path) - len(excess.queue.path)])
+    return has_victims and shortfall_of(cluster, unit) is not None
 
 
-def awaits_only_victims(cluster: Cluster, refusal: Refusal) -> bool:
-    """Return True for a nominated pod that will be within its limits once the leaving pods are gone."""
-    pod = refusal.pods[0]
-    return cluster.nominations.info_of(pod.uid) is not None and _is_over_limit(refusal) and not _shortfall(cluster, pod)
+def awaits_only_victims(cluster: Cache, refusal: Refusal) -> bool:
+    """Say whether a unit will be within its limits once the leaving and the terminating pods are gone."""
+    unit = cluster.quotas.unit_of(refusal.pods) if _is_over_limit(refusal) else None
+    return unit is not None and shortfall_of(cluster, unit) is None
 
 
-def leaving_pods(cluster: Cluster) -> list[PodInfo]:
-    """Return the victims that are chosen, but still count as running."""
-    placed = filter(None, map(cluster.placed, cluster.preemptions.leaving))
-    return [each.info for each in placed if each.info.pod.metadata.deletion_timestamp is None]
+def shortfall_of(cluster: Cache, unit: Unit) -> Shortfall | None:
+    """Return the amounts by which a unit exceeds its limits, without the pods that leave anyway. None if it fits."""
+    quotas = cluster.quotas
+    limited = [each for each in unit.queue.path if each.spec.limit]
+    if not limited:
+        return None
+    asked = quotas.demand_of(each for each in unit.pods if cluster.nominations.info_of(each.uid) is None)
+    amounts = Counter[Hashable]()
+    for at in limited:
+        for name in unit.demand.keys() & at.spec.limit.keys():
+            amounts[at, name] = at.use.amounts.get(name, 0) + asked.get(name, 0) - at.spec.limit[name]
+    for placed in filter(None, map(cluster.placed, cluster.preemptions.leaving)) if +amounts else ():
+        amounts.subtract(_counted(quotas, placed.info))
+    return Shortfall(+amounts, partial(_freed_by, cluster)) if +amounts else None
 
 
 def _is_over_limit(refusal: Refusal) -> bool:
@@ -40,15 +76,13 @@ def _is_over_limit(refusal: Refusal) -> bool:
     return excess is not None and excess.rule is Rule.LIMIT and excess.asked <= excess.limit and not refusal.held
 
 
-def _shortfall(cluster: Cluster, pod: PodInfo) -> Demand:
-    quotas = cluster.quotas
-    own = quotas.queue_of(pod.pod)
-    asked = quotas.demand_of((pod,))
-    is_counted = cluster.nominations.info_of(pod.uid) is not None
-    leaving = [(each, queue) for each in leaving_pods(cluster) if (queue := quotas.queue_of(each.pod))]
-    lack = Counter[str]()
-    for at in own.path if own else ():
-        after = Counter(at.use.amounts) + Counter({} if is_counted else asked)
-        after -= Counter(quotas.demand_of(each for each, queue in leaving if at in queue.path))
-        lack |= Counter({name: after[name] - limit for name, limit in at.spec.limit.items() if name in asked})
-    return lack
+def _freed_by(cluster: Cache, pod: PodInfo) -> Counter[Hashable]:
+    """Return what the eviction of a pod frees. The room of a chosen victim is spoken for, so it frees nothing."""
+    return Counter() if pod.uid in cluster.preemptions.leaving else _counted(cluster.quotas, pod)
+
+
+def _counted(quotas: Quotas, pod: PodInfo) -> Counter[Hashable]:
+    """Return the amounts with which a placed pod counts in the use of its queues, by queue and resource."""
+    queue = None if pod.pod.metadata.deletion_timestamp else quotas.queue_of(pod.pod)
+    demand = quotas.demand_of((pod,))
+    return Counter({(at, name): amount for at in (queue.path if queue else ()) for name, amount in demand.items()})

@@ -6,6 +6,7 @@ Source: k8s pkg/scheduler/framework/plugins/defaultpreemption/default_preemption
 from collections.abc import Collection
 from typing import Final
 
+from berth.api.meta import Condition
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -58,8 +59,11 @@ def obstacle_text(cluster: Cluster, policy: PreemptionPolicy, preemptor: Preempt
 
 def _is_preempted(pod: Pod) -> bool:
     """Say whether *pod* is terminating because a scheduler preempted it."""
-    if pod.metadata.deletion_timestamp is None:
-        return False
+    return pod.metadata.deletion_timestamp is not None and preemption_condition(pod) is not None
+
+
+def preemption_condition(pod: Pod) -> Condition | None:
+    """Return the condition that a scheduler gives a victim before it deletes it."""
     targets = (condition for condition in pod.status.conditions if condition.type == DISRUPTION_TARGET)
     first = next(targets, None)
-    return first is not None and (first.status, first.reason) == ("True", PREEMPTION_BY_SCHEDULER)
+    return first if first and (first.status, first.reason) == ("True", PREEMPTION_BY_SCHEDULER) else None

@@ -10,7 +10,7 @@ Source: k8s pkg/scheduler/framework/preemption/preemption.go, ``Evaluator.Preemp
 """
 
 import zlib
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import Final
 
@@ -18,9 +18,10 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import PlacedPods, PreemptionPolicy, Preemptor, VictimRanks
+from berth.core.cluster.preemption_policy import PlacedPods, PreemptionPolicy, Preemptor, Shortfall, VictimRanks
 from berth.core.config.plugin_args import DefaultPreemptionArgs
 from berth.core.framework.cycle_state import CycleState, StateKey
 from berth.core.framework.handle import Handle
@@ -32,6 +33,7 @@ from berth.core.framework.interface import (
     PostFilterResult,
     Victims,
 )
+from berth.core.framework.preemption.below_limits import LimitVictims
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
@@ -74,6 +76,9 @@ _NO_VICTIMS_FOR_RESIZE: Final = unresolvable("No preemption victims found for po
 _WAITING: Final = unresolvable("waiting for the preemption for this pod to be finished")
 _DEFAULT_ARGS: Final = DefaultPreemptionArgs()
 _FAILED_POLICIES: Final = StateKey[tuple[PreemptionPolicy, ...]]("FailedPreemptionPolicies")
+
+_Completion = Callable[[Sequence[PodInfo]], tuple[PodInfo, ...]]
+"""Returns the victims on one node together with those that must go elsewhere."""
 
 
 class Evaluator:
@@ -133,18 +138,43 @@ class Evaluator:
         message = statuses.cached_message(key)
         if message is None:
             for each in (ranks or self.rank_victims(state, pod)).and_last_resort():
+                if each.shortfall is not None:
+                    return self._below_limits(state, pod, statuses, each, each.shortfall)
                 found = self._dry_run_for(pod, each, statuses, rows)
                 if len(found.without_victims) and not self._needless_is_error:
                     found = _settled(found, is_reviewed=state.get(REVIEW_VICTIMS) is not None)
                 if len(found.candidates):
-                    return self._choose(state, pod, found, takes_gangs=each.takes_gangs)
+                    return self._choose(state, pod, found, partial(_whole, self._cluster, each))
             if errors := self._errors(found):
                 preemption.no_candidate(pod)
                 return _failed(error(errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
             message = _why_no_candidate(found, statuses.num_all_nodes, is_resize=self._is_resize(pod))
             statuses.cache_message(key, message)
+        return self._no_candidate(pod, message, explains=len(rows) > 0)
+
+    def _below_limits(
+        self, state: CycleState, pod: PodInfo, statuses: NodeStatuses, first: VictimRanks, shortfall: Shortfall
+    ) -> PostFilterResult:
+        """Choose the victims that get a pod below its limits, and those that make room on a node if none has it."""
+        rows = statuses.unschedulable_rows()
+        message = "too few pods can be evicted to get below the limit."
+        for each in first.and_last_resort():
+            limits = LimitVictims(self._cluster, self._ranking, each, self._budgets)
+            if (ranks := limits.preferring(shortfall)) is None:
+                continue
+            complete = partial(_completed, self._cluster, ranks, limits, shortfall)
+            results = statuses.what_if(rows, self._ranking.evictable(ranks, rows).pods).run(np.arange(len(rows)))
+            if len(free := rows[results == 0]):
+                return self._nominate(pod, self._table.name(free.item(0)), complete(()), 0)
+            found = self._dry_run_for(pod, ranks, statuses, rows)
+            if len(found.candidates):
+                return self._choose(state, pod, found, complete)
+            message = _why_no_candidate(found, statuses.num_all_nodes, is_resize=False)
+        return self._no_candidate(pod, message, explains=True)
+
+    def _no_candidate(self, pod: PodInfo, message: str, *, explains: bool) -> PostFilterResult:
         preemption.no_candidate(pod)
-        if len(rows) and (text := obstacle_text(self._cluster, self._policy, Preemptor.of(pod, self._clock()))):
+        if explains and (text := obstacle_text(self._cluster, self._policy, Preemptor.of(pod, self._clock()))):
             message = f"{message} {text}."
         return _failed(unschedulable(message), "")
 
@@ -203,8 +233,7 @@ class Evaluator:
             return None
         return Eviction(preemptor=pod, node_name=name, victims=victims, plugin=self._plugin_name)
 
-    def _choose(self, state: CycleState, pod: PodInfo, found: DryRun, *, takes_gangs: bool) -> PostFilterResult:
-        whole = partial(whole_units, self._cluster, takes_gangs=takes_gangs)
+    def _choose(self, state: CycleState, pod: PodInfo, found: DryRun, whole: _Completion) -> PostFilterResult:
         review = state.get(REVIEW_VICTIMS)
         rows = found.ranked.rows
         violations = found.violations()
@@ -258,6 +287,17 @@ class Evaluator:
             for row in found.ranked.rows[found.without_victims].tolist()
         ]
         return errors
+
+
+def _whole(cluster: Cluster, ranks: VictimRanks, victims: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
+    return whole_units(cluster, victims, takes_gangs=ranks.takes_gangs)
+
+
+def _completed(
+    cluster: Cluster, ranks: VictimRanks, limits: LimitVictims, shortfall: Shortfall, victims: Sequence[PodInfo]
+) -> tuple[PodInfo, ...]:
+    victims = _whole(cluster, ranks, victims)
+    return limits.added_to(victims, shortfall) or victims
 
 
 def _settled(found: DryRun, *, is_reviewed: bool) -> DryRun:

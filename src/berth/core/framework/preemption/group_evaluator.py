@@ -10,9 +10,10 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, VictimRanks
+from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, Shortfall, VictimRanks
 from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup, as_one_reason
 from berth.core.framework.handle import Handle
+from berth.core.framework.preemption.below_limits import LimitVictims
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
@@ -104,12 +105,32 @@ class GroupEvaluator:
         preemptor = Preemptor.of_group(group.members, group.priority, self._clock())
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
         for ranks in self._policy.rank_victims(preemptor, pods).and_last_resort():
-            result = self._plan_with(group, ranks, awaited)
+            if ranks.shortfall is None:
+                result = self._plan_with(group, ranks, awaited)
+            else:
+                result = self._below_limits(group, ranks, ranks.shortfall, awaited)
             if result.status.ok:
                 return result
         if text := obstacle_text(self._cluster, self._policy, preemptor):
             return result._replace(status=Status(result.status.code, (*result.status.reasons, text)), remark=text)
         return result
+
+    def _below_limits(
+        self, group: UnfitGroup, offered: VictimRanks, shortfall: Shortfall, awaited: Sequence[PodInfo]
+    ) -> GroupPostFilterResult:
+        """Choose the victims that get a group below its limits, and those that make room on nodes if these lack it."""
+        cluster = self._cluster
+        budgets = Budgets(self._handle)
+        limits = LimitVictims(cluster, self._ranking, offered, budgets, frozenset(group.leaves), group.protected)
+        if (ranks := limits.preferring(shortfall)) is None:
+            return GroupPostFilterResult(unschedulable("too few pods can be evicted to get below the limit"))
+        with cluster.quotas.without_limits():
+            fit = group.place(cluster.table.live_rows())
+            result = _found(fit.members, ()) if fit.status.ok else self._plan_with(group, ranks, awaited)
+        if not result.status.ok:
+            return result
+        victims = limits.added_to(result.victims, shortfall) or result.victims
+        return result._replace(status=_found((), victims).status, victims=victims)
 
     def _plan_with(self, group: UnfitGroup, ranks: VictimRanks, awaited: Sequence[PodInfo]) -> GroupPostFilterResult:
         cluster = self._cluster
@@ -123,10 +144,10 @@ class GroupEvaluator:
         if isinstance(plan, Status):
             return GroupPostFilterResult(plan)
         victims = whole_units(cluster, [pod for unit in plan.units for pod in unit.pods], takes_gangs=ranks.takes_gangs)
-        return GroupPostFilterResult(
-            Status(Code.SUCCESS, (f"found a placement for podgroup, preempting {len(victims)} victims",)),
-            {member.uid: member.pod.spec.node_name for member in plan.members},
-            victims,
-            plan.loss.violations,
-            sum(unit.membership.level > 0 for unit in plan.units),
-        )
+        disruptions = sum(unit.membership.level > 0 for unit in plan.units)
+        return _found(plan.members, victims)._replace(violations=plan.loss.violations, disruptions=disruptions)
+
+
+def _found(members: Sequence[PodInfo], victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:
+    status = Status(Code.SUCCESS, (f"found a placement for podgroup, preempting {len(victims)} victims",))
+    return GroupPostFilterResult(status, {member.uid: member.pod.spec.node_name for member in members}, victims)

@@ -7,6 +7,7 @@ its own. A member has the priority of its root group.
 Source: k8s pkg/scheduler/framework/preemption/types.go and util.go.
 """
 
+from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from functools import cache, partial
 from itertools import compress
@@ -16,6 +17,7 @@ import msgspec
 import numpy as np
 
 from berth.api.meta import PodUid
+from berth.api.volcano import task_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Amounts, Indices, Mask, Rows, distinct
 from berth.core.cluster.group_kinds import POD_GROUP_V1ALPHA2
@@ -117,17 +119,28 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
     going = {victim.uid for victim in victims}.union(leaving)
 
     @cache
-    def lost(gang: Group) -> int:
-        return sum(pod.uid in going for pod in gang.scheduled_members())
+    def breaks(gang: Group, spare: int) -> bool:
+        lost = [pod for pod in gang.scheduled_members() if pod.uid in going]
+        if len(lost) > spare:
+            return True
+        queue = cluster.quotas.queue_of(lost[0].pod) if lost else None
+        if queue and any(pod.uid in cluster.quotas.irreplaceable(queue) for pod in lost):
+            return True
+        staying = Counter(_task_of(pod) for pod in gang.scheduled_members() if pod.uid not in going)
+        return any(staying[task] < gang.spec.task_minimums.get(task, 0) for task in map(_task_of, lost))
 
     for victim in victims:
         if victim.uid not in found:
             _, _, whole, gang, spare = membership(groups, victim)
             is_new = victim.uid not in leaving and victim.pod.metadata.deletion_timestamp is None
-            if takes_gangs and is_new and gang and not whole and lost(gang) > spare:
+            if takes_gangs and is_new and gang and not whole and breaks(gang, spare):
                 whole = _falling_with(groups, gang)
             found.update((pod.uid, pod) for pod in (members_of(groups, whole) if whole else (victim,)))
     return tuple(found.values())
+
+
+def _task_of(pod: PodInfo) -> str:
+    return task_of(pod.pod.metadata)
 
 
 class VictimUnits(msgspec.Struct, frozen=True, eq=False):

@@ -1,33 +1,26 @@
 """CapacityScheduling: turns quotas on, and keeps each queue within its limit.
 
 A pod is checked in PreEnqueue, and again in its cycle. A gang is checked as a whole before its members are tried.
-A single pod over the limit gets a cycle if its queue runs less important pods. Filter then tells preemption how many
-of them must go; it runs in no other case.
+A unit over the limit goes on to PostFilter if evictions may get it below the limit.
 
 The plugin registers no event for a fall in use: the scheduling queue wakes the refused pods, and only as many as fit.
 
 Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for the name and the extension points.
 """
 
-from collections.abc import Callable, Sequence
-from functools import partial
-from typing import Any, Final
-
-import numpy as np
+from collections.abc import Sequence
+from typing import Any
 
 from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
-from berth.core.cluster.columns import Amounts, Rows
 from berth.core.cluster.groups import Group
-from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal, access_refusal, refusal_of
-from berth.core.cluster.quotas.quotas import Demand, QuotaQueue
 from berth.core.cluster.quotas.readers import READERS
-from berth.core.cluster.quotas.shortfall import leaving_pods, to_preempt
+from berth.core.cluster.quotas.shortfall import awaits_only_victims, may_preempt
 from berth.core.config.plugin_args import CapacitySchedulingArgs
-from berth.core.framework.cycle_state import CycleState, StateKey
+from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
 from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup
 from berth.core.framework.handle import Handle
@@ -36,29 +29,23 @@ from berth.core.framework.interface import (
     NodeStatuses,
     PostFilterResult,
     PreFilterResult,
-    Rejections,
-    Scope,
 )
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.default_preemption import DefaultPreemption
 from berth.core.plugins.helpers.hints import OWN_CHANGES, before_and_after, queue_if
 
-_LACK: Final = StateKey[Demand]("PreFilterCapacityScheduling")
-_STILL_OVER: Final = unschedulable("node(s) had too few less important pods of its queue to get below the limit")
-
 
 class CapacityScheduling:
     """Reads the quotas of the cluster. At PostFilter, it asks borrowed room back."""
 
     name = "CapacityScheduling"
-    scope = Scope.ROW  # Filter runs only in what-ifs, whose results are not cached
 
     def __init__(self, args: CapacitySchedulingArgs | None, handle: Handle) -> None:
         args = args or CapacitySchedulingArgs()
         self.traits = Traits(
-            idle_points=("reserve",),  # the cluster counts a pod for as long as it is assumed
-            implied_points=("preEnqueue", "preFilter", "filter"),  # scheduler-plugins has only PreFilter to list
+            idle_points=("filter", "reserve"),  # the cluster counts a pod for as long as it is assumed
+            implied_points=("preEnqueue", "preFilter"),  # scheduler-plugins has only PreFilter to list
             preempts=True,
             quotas=args,
         )
@@ -81,7 +68,7 @@ class CapacityScheduling:
         )
 
     def sign(self, pod: PodInfo) -> tuple[()]:
-        """Return a constant, because no result of Filter is cached."""
+        """Return a constant, because no result of PreFilter is cached."""
         del pod
         return ()
 
@@ -95,8 +82,8 @@ class CapacityScheduling:
             refusal = access_refusal(self._quotas, (pod,))
         else:
             refusal = self._cluster.held_quota.refusal((pod,), self._clock()) or self._refusal(pod)
-        if refusal is None or to_preempt(self._cluster, refusal):
-            return SUCCESS
+        if refusal is None or refusal.is_for_lack_of_nodes or may_preempt(self._cluster, refusal):
+            return SUCCESS  # its cycle marks it for autoscalers, or preempts
         if not self._cluster.in_question:
             self._checks.gated[pod.uid] = refusal
         return unresolvable(refusal.explanation)  # without the pod's name, so that tools can list equal pods together
@@ -104,45 +91,19 @@ class CapacityScheduling:
     def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int) -> Status:
         """Check the *needed* members together. If it is open which of them will be placed, PreFilter checks each."""
         is_open = len(members) > needed and any(each.spec_template != members[0].spec_template for each in members)
-        refusal = None if is_open or not members else refusal_of(self._quotas, members[:needed])
-        return self._status(refusal, f"PodGroup {group.namespace}/{group.name}")
+        if not members or (is_open and not group.spec.min_resources):
+            return SUCCESS
+        if (refusal := refusal_of(self._quotas, members[: 1 if is_open else needed])) is None:
+            return SUCCESS
+        # A gang that awaits its victims must reach PostFilter too, which keeps its nominations.
+        may_go_on = may_preempt(self._cluster, refusal) or awaits_only_victims(self._cluster, refusal)
+        return self._status(refusal, f"PodGroup {group.namespace}/{group.name}", may_go_on=may_go_on)
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
-        refusal = self._refusal(pod)
-        if refusal is None:
+        del state
+        if (refusal := self._refusal(pod)) is None:
             return SKIP_FILTER
-        status = self._status(refusal)
-        if lack := to_preempt(self._cluster, refusal):
-            state.write(_LACK, lack)
-            status = unschedulable(status.message)
-        return PreFilterResult(status)
-
-    def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
-        """Reject the nodes from which a what-if has not removed enough pods of the own queue."""
-        queue = self._quotas.queue_of(pod.pod)
-        is_over = np.zeros(len(nodes.rows), dtype=np.bool_)
-        for resource, lack in state.read(_LACK).items():
-            weigh = partial(self._counted, queue, resource)
-            is_over |= nodes.total((self, resource), partial(self._of_leaving, weigh), weigh) > -lack
-        return is_over.astype(np.int16)
-
-    def rejection(self, code: int) -> Status:
-        del code
-        return _STILL_OVER
-
-    def _counted(self, queue: QuotaQueue | None, resource: str, pod: PodInfo) -> int:
-        """Return the amount that the eviction of a pod would take from the use of a queue."""
-        is_running = pod.pod.metadata.deletion_timestamp is None and pod.pod.spec.node_name
-        is_own = is_running and self._quotas.queue_of(pod.pod) is queue
-        return self._quotas.demand_of((pod,)).get(resource, 0) if is_own else 0
-
-    def _of_leaving(self, weigh: Callable[[PodInfo], int], rows: Rows) -> Amounts:
-        """Return the weight of the chosen victims on each node. Their room is spoken for, so they free nothing."""
-        amounts = np.zeros(len(self._cluster.table.live), dtype=np.int64)
-        for pod in leaving_pods(self._cluster):
-            if (row := self._cluster.table.row_of(pod.pod.spec.node_name)) is not None:
-                amounts[row] += weigh(pod)
-        return amounts[rows]
+        return PreFilterResult(self._status(refusal, may_go_on=may_preempt(self._cluster, refusal)))
 
     def post_filter(self, state: CycleState, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult:
         return self._reclaim.post_filter(state, pod, statuses)
@@ -154,7 +115,7 @@ class CapacityScheduling:
         """Check one pod. The check at its pop also serves its PreFilter, unless other pods were placed in between."""
         if not self._quotas.is_on:
             return None
-        if self._cluster.in_question:
+        if self._cluster.in_question or not self._quotas.has_limits:
             return refusal_of(self._quotas, (pod,))
         mark = self._quotas.mark()
         refusal = None if self._checks.passed.get(pod.uid) == mark else refusal_of(self._quotas, (pod,))
@@ -162,12 +123,10 @@ class CapacityScheduling:
             self._checks.passed[pod.uid] = mark
         return refusal
 
-    def _status(self, refusal: Refusal | None, subject: str = "") -> Status:
-        if refusal is None:
-            return SUCCESS
+    def _status(self, refusal: Refusal, subject: str = "", *, may_go_on: bool) -> Status:
         if not self._cluster.in_question:
             self._checks.refused[refusal.pods[0].uid] = refusal
-        return unresolvable(refusal.message(subject))
+        return (unschedulable if may_go_on else unresolvable)(refusal.message(subject))
 
 
 def _hint_for_own_update(pod: PodInfo, old: Any, new: Any) -> Hint:

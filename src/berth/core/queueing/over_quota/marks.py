@@ -85,11 +85,11 @@ class Marks:
 
     def follow_use(self, changed: Iterable[QuotaQueue]) -> None:
         """Review the marks in the *changed* queues, and those of the equals of removed units."""
-        due = self._shrunk
+        changing = self._shrunk
         self._shrunk = {}
         for queue in changed:
-            due |= self._by_queue.get(queue, {})
-        for equals in due:
+            changing |= self._by_queue.get(queue, {})
+        for equals in changing:
             self._review(equals)
 
     def follow_objects(self) -> None:

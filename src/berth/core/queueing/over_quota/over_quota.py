@@ -14,7 +14,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal
-from berth.core.cluster.quotas.shortfall import awaits_only_victims, to_preempt
+from berth.core.cluster.quotas.shortfall import awaits_only_victims, may_preempt
 from berth.core.framework.events import Action, ClusterEvent, Resource
 from berth.core.framework.handle import QuotaChecks
 from berth.core.queueing.moves import Moves
@@ -58,6 +58,7 @@ class OverQuota:
         self._mark: Mark | None = None  # None while no pod waits for a change
         self._recheck_at_s = 0.0
         self._moved: list[Pod] = []
+        self._have_tried: set[PodUid] = set()  # the first pods of units whose last attempt could preempt
         self._told: dict[PodUid, Refusal] = {}  # the last refusal that each gated pod was told
         self._quotas.moves.follow(self._pod_moved)
 
@@ -120,12 +121,14 @@ class OverQuota:
                     self._reports.add(ReportKind.OVER_QUOTA, each.uid, each.key)
 
     def _wake_preemptors(self) -> None:
-        """Wake gated pods that could preempt by now, for example because another pod took the quota that was freed."""
+        """Wake the units that could preempt by now, for example because another pod took the quota that was freed."""
         for first in self._refused.firsts():
-            entry = self._moves.entry_of(first.pods[0].key)
-            may_help = entry and entry.gated and to_preempt(self._cluster, first)
-            if may_help and not self._held.refusal(first.pods, self._clock()):
-                self._wake(first.pods[0].pod)
+            pod = first.pods[0]
+            entry = self._moves.entry_of(pod.key)
+            if entry is None or (pod.uid in self._have_tried and not entry.gated):
+                continue
+            if may_preempt(self._cluster, first) and not self._held.refusal(first.pods, self._clock()):
+                self._wake(pod.pod)
 
     # -- refusals -------------------------------------------------------------------------------------------------
 
@@ -135,6 +138,7 @@ class OverQuota:
             self._refused.remove(uid)
             self._held.release_for(uid)
             self._marks.remove(uid)
+            self._have_tried.discard(uid)
             self._forget_telling(uid)
 
     def reset(self) -> None:
@@ -176,6 +180,9 @@ class OverQuota:
         pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
         if len(pods) == len(entries):
             lasting = self._refused.refusal(pods)
+            self._have_tried.discard(pods[0].uid)
+            if lasting is None or may_preempt(self._cluster, lasting):
+                self._have_tried.add(pods[0].uid)
             self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
         elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
             self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims
@@ -183,8 +190,8 @@ class OverQuota:
     # -- failed attempts ------------------------------------------------------------------------------------------
 
     def has_refused(self, uid: PodUid) -> bool:
-        """Return True if a quota has refused the pod in its present attempt."""
-        return uid in self._checks.refused
+        """Return True if a quota has refused the pod in its present attempt, so that no new node would help it."""
+        return uid in self._checks.refused and not self._checks.refused[uid].is_for_lack_of_nodes
 
     def unmarked(self, pods: Sequence[PodInfo], needed: int = 1) -> dict[PodUid, str]:
         """Note that the attempt of these *pods* has failed. The first *needed* of them can only start together.
@@ -198,10 +205,12 @@ class OverQuota:
         remarks: dict[PodUid, str] = {}
         for unit in (pods[:needed], *((pod,) for pod in pods[needed:])):
             uids = [pod.uid for pod in unit]
-            if not self._checks.refused.keys().isdisjoint(uids):
+            if refusal := next(filter(None, map(self._checks.refused.get, uids)), None):
                 remark = ""
                 for uid in uids:
                     self._marks.remove(uid)
+                if refusal.is_for_lack_of_nodes:
+                    continue
             elif self._marks.may_mark(unit):
                 continue
             else:
@@ -217,7 +226,9 @@ class OverQuota:
         """Return the present refusal of a gated pod if it is new to the pod. The caller must tell it."""
         entry = self._moves.entry_of(key)
         refusal = self._refused.refusal((entry.info,)) if entry and entry.gated else None
-        if refusal is None or not self._is_news(refusal) or awaits_only_victims(self._cluster, refusal):
+        if refusal is None or not self._is_news(refusal):
+            return None
+        if self._cluster.nominations.node_of(refusal.pods[0].uid) and awaits_only_victims(self._cluster, refusal):
             return None
         self._told[refusal.pods[0].uid] = refusal._replace(pods=())
         return refusal

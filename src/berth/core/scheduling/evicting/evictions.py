@@ -8,12 +8,14 @@ after a backoff.
 If the gate SchedulerAsyncPreemption is off, the victims are deleted first, and the attempt is reported with the result.
 Other pods are scheduled meanwhile.
 
-With quotas, many pods reclaim at once. A victim that one of them has chosen is not evicted again by the next.
+With quotas, many pods reclaim at once. A victim that one of them has chosen is not evicted again by the next. And
+all victims of one gang get their condition before the first is deleted, so that a new leader can finish the work.
 
 Source: k8s pkg/scheduler/framework/preemption/executor.go.
 """
 
 import logging
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -34,7 +36,8 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.reports import ReportKind
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
-from berth.core.scheduling.core_events import WriteResult
+from berth.core.scheduling.core_events import Answered, WriteResult
+from berth.core.scheduling.evicting.inherited import finish_evictions
 from berth.core.scheduling.failures import Failure, failed_scheduling, requeue
 from berth.core.scheduling.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.resizes import waiting_version
@@ -81,6 +84,8 @@ class Evictions:
         self._keeps_nominations = self._is_async and parts.features.behaviours.terminating_victims_keep_nominations
         self._backoffs_s: dict[PodUid, float] = {}
         self._terminating: dict[PodUid, _Terminating] = {}
+        self._marked: set[PodUid] = set()  # victims that have their condition, and are still to be deleted
+        self._has_led = False
         self.running = 0
 
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
@@ -121,6 +126,7 @@ class Evictions:
     def let_stay(self, victims: Sequence[PodInfo]) -> None:
         for victim in victims:
             self._cluster.preemptions.leaving.pop(victim.uid, None)
+            self._marked.discard(victim.uid)
 
     def was_let_stay(self, victims: Sequence[PodInfo]) -> bool:
         """Say whether one of the *victims* was left to another preemptor, which has not evicted it after all."""
@@ -165,6 +171,7 @@ class Evictions:
             await self._tasks.write(work.failure.patch(pod, urgent=True))
         await self._keep_others_away(eviction)
         ok = await self.clear_nominations(work.displaced)
+        await self.mark_gangs(eviction, work.victims)
         *others, last = work.victims  # the last deletion wakes the preemptor, so it follows all others
         has_begun = bool(others) and waiting_version(self._parts, pod) is not None
         fault = await self.evict_all(eviction, others, stop_early=False)
@@ -184,6 +191,7 @@ class Evictions:
         failure = work.failure
         pod = waiting_version(self._parts, work.entry.pod) or work.entry.pod
         await self._keep_others_away(work.eviction)
+        await self.mark_gangs(work.eviction, work.victims)
         fault = await self.evict_all(work.eviction, work.victims, stop_early=True)
         if fault is not None:
             message = f"preemption: {fault}"
@@ -205,6 +213,20 @@ class Evictions:
         writes = [self._tasks.write(_clear_nomination(pod)) for pod in pods]
         return {(await write).result for write in writes} <= {WriteResult.OK, WriteResult.GONE}
 
+    async def mark_gangs(self, eviction: Eviction, victims: Sequence[PodInfo]) -> None:
+        """Give their condition to the bound victims that go together with other members of their group."""
+        cluster = self._cluster
+        members = [it for it in victims if it.uid in cluster.preemptions.leaving and not cluster.is_assumed(it.uid)]
+        counts = Counter(cluster.group_of(each.pod) for each in members)
+        writes = {
+            each.uid: self._tasks.write(_disruption_target(each.pod, eviction, cluster.preemptions.leaving[each.uid]))
+            for each in members
+            if (group := cluster.group_of(each.pod)) and counts[group] > 1
+        }
+        for uid, write in writes.items():
+            if (await write).result is WriteResult.OK:  # `_evict` repeats the others, and reports their faults
+                self._marked.add(uid)
+
     async def evict_all(self, eviction: Eviction, victims: Sequence[PodInfo], *, stop_early: bool) -> str | None:
         """Evict the *victims* in parallel, and return the first error. With *stop_early*, an error cancels the rest."""
 
@@ -224,17 +246,23 @@ class Evictions:
         """Evict one victim; with *anyway*, even if the preemptor is gone. Returns the error, or None."""
         preemptor = eviction.preemptor.pod
         reclaim = self._cluster.preemptions.leaving.get(victim.uid)
+        is_marked = victim.uid in self._marked
+        self._marked.discard(victim.uid)
         if self._cancel_binding(eviction, victim):
             self.let_stay([victim])  # it waits for a node again
             suffix = " (in kube-scheduler memory)." if self._preempts_in_memory else ""
             self._report_victim(eviction, victim, reclaim, suffix)
             return None
-        is_needless = waiting_version(self._parts, preemptor) is None and not (anyway or eviction.group_uid)
+        is_needless = waiting_version(self._parts, preemptor) is None and not (
+            anyway or is_marked or eviction.group_uid
+        )
         # A member may be gone, or released with the other members.
         if is_needless or (self._cluster.placed(victim.uid) is None and self._cluster.group_of(victim.pod)):
             self.let_stay([victim])
             return None
-        answer = await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
+        answer = (
+            Answered(0) if is_marked else await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
+        )
         if is_marked := answer.result is WriteResult.OK:
             answer = await self._tasks.write(DeletePod(victim.pod))
         if answer.result is WriteResult.OK:
@@ -298,6 +326,9 @@ class Evictions:
         """Give up nominations whose victims take too long, and retry the pods that may preempt again."""
         cluster = self._cluster
         now_s = self._tasks.now_s
+        if not self._has_led:
+            self._has_led = True
+            finish_evictions(self._parts)
         for uid, terminating in list(self._terminating.items()):
             eviction = terminating.eviction
             left = [victim for victim in eviction.victims if cluster.placed(victim.uid) is not None]

@@ -124,6 +124,7 @@ class GroupEvictions:
         self._evictions.let_stay([each for each in own if each.uid not in left])
         victims = [each for each in left.values() if each.pod.metadata.deletion_timestamp is None]
         preemption.begins(eviction.preemptor, _ALL_NODES, len(plan.victims), len(victims))
+        await self._evictions.mark_gangs(eviction, victims)
         ok = await self._evictions.evict_all(eviction, victims, stop_early=False) is None
         preemption.ended(eviction.preemptor, _ALL_NODES, ok=ok)
         self._parts.observer.preemption_executed(ok, self._tasks.now_s - start_s, eviction.preemptor_type)

@@ -118,7 +118,7 @@ class GroupSearch:
     def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
         """Place the group on *rows*, which ascend, or on all nodes. After a success, the members stay on the trial."""
         rows = self.cluster.table.live_rows() if rows is None else rows
-        if refusal := self._refusal(leaf):
+        if refusal := self.refusal(leaf):
             return refusal
         decision = self.greedy.run(leaf, leaf.members, rows) if len(leaf.members) <= FEW_STEPS else None
         if decision and (decision.status.code is not Code.UNSCHEDULABLE or not leaf.members):
@@ -149,7 +149,7 @@ class GroupSearch:
             assignments.append(replace(each, pod=outcome.pod, state=state))
         return replace(decision, assignments=tuple(assignments), states=states)
 
-    def _refusal(self, leaf: Leaf) -> Decision | None:
+    def refusal(self, leaf: Leaf) -> Decision | None:
         """Return a failed decision if a plugin refuses the whole group, or if it has too few members."""
         for plugin in self.finder.profile.pre_place:
             if not (status := guarded(plugin.pre_place, leaf.group, leaf.members, self.needed(leaf))).ok:

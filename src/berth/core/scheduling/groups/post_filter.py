@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from berth.api.groups import PodGroup
 from berth.core.cluster.columns import Amounts, Indices, Rows
+from berth.core.cluster.group_tasks import first_members
 from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.node_view import MovablePods, WhatIf
 from berth.core.cluster.pods import PodInfo
@@ -40,7 +41,7 @@ from berth.core.scheduling.groups.bounds import (
     names_of_rejecting,
     overcommitted_resource,
 )
-from berth.core.scheduling.groups.decision import Cause, RootDecision
+from berth.core.scheduling.groups.decision import Cause, Leaf, RootDecision
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.root_search import place_root
 from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
@@ -72,7 +73,7 @@ class GroupWhatIf:
         self.search = search
         self._table = search.cluster.table
         self._profile = search.finder.profile
-        self._leaves = [each.leaf for each in failed.leaves]
+        self._leaves = [_by_tasks(each.leaf) for each in failed.leaves]
         self._first_step = search.greedy.steps
         self.groups = groups
         self.root = root
@@ -192,7 +193,10 @@ class GroupWhatIf:
 
     def _still_fits(self, decision: RootDecision) -> bool:
         try:
-            return all(self.search.redo(leaf).status.ok for leaf in decision.leaves if leaf.status.ok)
+            placed = [each for each in decision.leaves if each.status.ok]
+            if any(each.leaf.group.spec.min_resources and self.search.refusal(each.leaf) for each in placed):
+                return False
+            return all(self.search.redo(each).status.ok for each in placed)
         finally:
             self.search.trial.undo_to(0)
 
@@ -214,6 +218,11 @@ class GroupWhatIf:
 
     def _filter(self, member: PodInfo, node_name: str) -> Found | Failure:
         return self.search.greedy.find(member, np.array([self._table.row_of(node_name)], dtype=np.intp))[1]
+
+
+def _by_tasks(leaf: Leaf) -> Leaf:
+    """Return a group with only the members that its attempts try, if its tasks have minimums."""
+    return replace(leaf, members=first_members(leaf.group, leaf.members)) if leaf.group.spec.task_minimums else leaf
 
 
 def _negated_share(resource: str, pod: PodInfo) -> int:

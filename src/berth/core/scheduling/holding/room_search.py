@@ -35,6 +35,7 @@ from berth.core.scheduling.groups.group_cycle import leaves_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import subtree_of
 from berth.core.scheduling.groups.post_filter import GroupWhatIf
+from berth.core.scheduling.holding.fillers import fillers
 from berth.core.scheduling.holding.life_cycle import Plan
 from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
@@ -109,7 +110,8 @@ class RoomSearch:
             plan = VictimSearch(cluster, what_if, units, _NoBudgets(), rows).search()
         if not isinstance(plan, VictimPlan) or not plan.units:
             return None
-        return Plan(plan.members, [pod for unit in plan.units for pod in unit.pods])
+        awaited = [pod for unit in plan.units for pod in unit.pods]
+        return Plan([*plan.members, *fillers(cluster, entry.root, plan.members, awaited)], awaited)
 
     def _ending(self) -> VictimRanks:
         """Offer the pods that may end as victims, all of one rank."""

@@ -1,0 +1,39 @@
+"""The part of a gang's `minResources` for which no pod exists yet, such as Spark's executors or a RayJob's submitter.
+
+A gang that has evicted pods for it does not ask for it again. Otherwise the replacements of its victims could take that
+room first, and it would evict them without end.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+from berth.api.quantity import QuantityError, nano_value
+from berth.api.requests import PODS, amount
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+
+MOST_RESOURCES: Final = 100  # the CRDs set no limit, and each attempt reads them all
+
+
+def needs_min_resources(group: Group, members: Sequence[PodInfo]) -> bool:
+    """Say whether a group can start only if there is room for all its `minResources`."""
+    if not group.spec.min_resources or group.scheduled or group.runs:
+        return False
+    return not any(each.pod.status.nominated_node_name for each in members)
+
+
+def rest_of_min_resources(
+    group: Group, members: Sequence[PodInfo], asked: Callable[[], Mapping[str, int]]
+) -> dict[str, int]:
+    """Return the amounts that a group needs to start, beyond those that the *members* have *asked* for."""
+    if not needs_min_resources(group, members):
+        return {}
+    rest = {}
+    of_members = asked()
+    for name, text in islice(group.spec.min_resources.items(), MOST_RESOURCES):
+        with suppress(QuantityError):  # the plugin of the group refuses it, and names the field
+            if name != PODS and (more := amount(name, nano_value(text)) - of_members.get(name, 0)) > 0:
+                rest[name] = more
+    return rest

@@ -1,0 +1,307 @@
+"""Quotas with the objects that Spark, KubeRay and Volcano's controllers write."""
+
+from itertools import count
+
+import pytest
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quantities, quota_profile
+
+from berth.api import volcano
+from berth.api.json_objects import merge_patch
+from berth.core.scheduling.instructions import DeletePod
+
+CRITICAL = 2_000_000_000
+
+
+def queue(name, deserved=None, limit=None, namespaces=None, **spec):
+    annotations = {volcano.NAMESPACES_ANNOTATION: namespaces} if namespaces else {}
+    amounts = {"deserved": deserved, "capability": limit}
+    spec |= {field: quantities(each) for field, each in amounts.items() if each is not None}
+    metadata = {"name": name, "annotations": annotations}
+    return {"apiVersion": volcano.GROUP_VERSION, "kind": "Queue", "metadata": metadata, "spec": spec}
+
+
+def group(name, team, min_member=1, **spec):
+    metadata = {"name": name, "namespace": team}
+    spec = {"minMember": min_member, "queue": team, **spec}
+    return {"apiVersion": volcano.GROUP_VERSION, "kind": "PodGroup", "metadata": metadata, "spec": spec}
+
+
+def member(name, team, asked=1, annotations=None, **fields):
+    """A member of the group whose name is the part of *name* before the dash."""
+    annotations = {volcano.GROUP_ANNOTATIONS[0]: name.partition("-")[0], **(annotations or {})}
+    return merge_patch(a_team_pod(team, name, asked, **fields), {"metadata": {"annotations": annotations}})
+
+
+def job(name, team, asked=1, size=1, spec=None, **fields):
+    pods = [member(f"{name}-{number}", team, asked, **fields) for number in range(size)]
+    return [group(name, team, size, **(spec or {})), *pods]
+
+
+class Cluster(GroupSimulation):
+    def __init__(self, *nodes, queues=(), config=None, profile=None):
+        profile = profile or quota_profile("VolcanoGangs", queuesFrom="Volcano")
+        super().__init__("1.37", config=config, **profile)
+        self.put(*(a_gpu_node(f"n{number}", offered) for number, offered in enumerate(nodes)), *queues)
+
+    def arrive(self, *objects):
+        self.put(*objects)
+        return self.settle(2)
+
+    def end_victims(self):
+        self.delete(*(pod for pod in self.listed("pods").values() if "deletionTimestamp" in pod["metadata"]))
+        return self.settle(11)
+
+    def reason(self, name):
+        return self.listed("pods")[name]["status"]["conditions"][0]["reason"]
+
+
+# -- ownership ----------------------------------------------------------------------------------------------------
+
+
+def test_workers_within_the_guarantee_are_owned_although_their_head_has_no_gpu():
+    cluster = Cluster({GPU: 1, "cpu": 2}, queues=[queue("a", 1), queue("b", 1)])
+    cluster.arrive(group("ray", "a"), member("ray-head", "a", {"cpu": 1}))
+    cluster.arrive(member("ray-worker", "a", {GPU: 1, "cpu": 1}))
+    assert cluster.arrive(*job("b", "b", {GPU: 1, "cpu": 1})).evicted == []
+
+
+def test_a_small_further_member_does_not_protect_a_minimum_beyond_the_guarantee():
+    cluster = Cluster(4, queues=[queue("a", 1), queue("b", 3)])
+    cluster.arrive(group("big", "a"), member("big-head", "a", 3)).arrive(member("big-more", "a", 1))
+    assert sorted(cluster.arrive(*job("b", "b", 3)).evicted) == ["big-head", "big-more"]
+
+
+def test_a_member_of_a_job_that_borrows_as_a_whole_reclaims_nothing():
+    cluster = Cluster({GPU: 1, "cpu": 8}, queues=[queue("a", {GPU: 1, "cpu": 1}), queue("b", {GPU: 0})])
+    cluster.arrive(*job("b", "b"), group("big", "a"), member("big-head", "a", {"cpu": 3}))
+    assert cluster.arrive(member("big-worker", "a", 1)).evicted == []
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_an_owned_job_goes_in_place_of_an_equal_borrowed_one_to_free_a_node(size):
+    cluster = Cluster(2 * size, 2 * size, queues=[queue("a", 2 * size), queue("b", 2 * size)])
+    for number in range(4):
+        cluster.arrive(*job(f"a{number}", "a", size=size, nodeName=f"n{number % 2}"))
+    cluster.arrive(*job("b", "b", 2 * size))
+    assert len(cluster.evicted) == 2 * size
+    assert cluster.end_victims().bound("b")
+
+
+# -- victims ------------------------------------------------------------------------------------------------------
+
+
+def spark():
+    cluster = Cluster({"cpu": 2}, {"cpu": 2}, queues=[queue("a", {"cpu": 0}), queue("b", {"cpu": 4})])
+    cluster.arrive(group("spark", "a"), member("spark-driver", "a", {"cpu": 2}, nodeName="n0"))
+    return cluster.arrive(*(member(f"spark-exec{number}", "a", {"cpu": 1}) for number in (1, 2)))
+
+
+def test_executors_go_before_their_driver():
+    assert sorted(spark().arrive(*job("b", "b", {"cpu": 2})).evicted) == ["spark-exec1", "spark-exec2"]
+
+
+def test_a_driver_that_must_go_takes_its_executors_along():
+    cluster = spark().arrive(*job("b", "b", {"cpu": 2}, nodeSelector={"kubernetes.io/hostname": "n0"}))
+    assert len(cluster.evicted) == 3
+
+
+def test_the_only_master_stays_although_it_is_the_youngest():
+    cluster = Cluster(4, queues=[queue("a", 0), queue("b", 4)])
+    workers = [member(f"train-{number}", "a", annotations={volcano.TASK_KEY: "worker"}) for number in range(3)]
+    master = member("train-master", "a", annotations={volcano.TASK_KEY: "master"}, nodeName="n0")
+    tasks = {"master": 1, "worker": 1}
+    cluster.arrive(group("train", "a", 2, minTaskMember=tasks), *workers).arrive(master)
+    cluster.arrive(*job("b", "b", 2))
+    assert len(cluster.evicted) == 2
+    assert "train-master" not in cluster.evicted
+
+
+@pytest.mark.parametrize("guarantee", [0, 1])
+def test_a_pod_that_asks_not_to_be_evicted_goes_last(guarantee):
+    cluster = Cluster(2, queues=[queue("a", guarantee), queue("b", 2 - guarantee)]).arrive(*job("old", "a"))
+    cluster.arrive(*job("kept", "a", annotations={volcano.PREEMPTABLE_KEY: "false"}))
+    assert cluster.arrive(*job("b", "b")).evicted == ["old-0"]
+    assert cluster.end_victims().arrive(*job("c", "b")).evicted == ["old-0", "kept-0"][: 2 - guarantee]
+
+
+@pytest.mark.parametrize("deleted", [1, 3])
+@pytest.mark.parametrize("grace_is_over", [False, True])
+def test_a_new_leader_finishes_the_eviction_of_a_gang(deleted, grace_is_over):
+    cluster = Cluster(2, 2, 2, queues=[queue("a", 0), queue("b", 6)]).arrive(*job("big", "a", size=6))
+    cluster.holds = lambda request: isinstance(request, DeletePod) and len(cluster.evicted) >= deleted
+    cluster.arrive(*job("b", "b"))
+    if grace_is_over:
+        cluster.delete(*(cluster.listed("pods")[name] for name in cluster.evicted))
+    cluster.holds = lambda _request: False
+    cluster.restart()
+    assert sorted(cluster.settle(2).evicted) == [f"big-{number}" for number in range(6)]
+
+
+# -- limits -------------------------------------------------------------------------------------------------------
+
+
+def plain(name, team, asked=1, **fields):
+    annotations = {volcano.QUEUE_ANNOTATION: team}
+    return [merge_patch(a_team_pod(team, f"{name}-0", asked, **fields), {"metadata": {"annotations": annotations}})]
+
+
+each_form = pytest.mark.parametrize("make", [job, plain])
+each_cluster = pytest.mark.parametrize("nodes", [(2, 2), (2, 2, 8)], ids=["full", "roomy"])
+
+
+@each_form
+@each_cluster
+def test_a_child_reclaims_from_its_sibling_under_the_limit_of_their_parent(make, nodes):
+    queues = [queue("dept", 4, 4), queue("a", 2, parent="dept"), queue("b", 2, parent="dept")]
+    cluster = Cluster(*nodes, queues=queues)
+    for number in range(4):
+        cluster.arrive(*make(f"a{number}", "a", nodeName=f"n{number % 2}"))
+    assert len(cluster.arrive(*make("b", "b", 2)).evicted) == 2
+    cluster.arrive(*make("again", "a")).end_victims()
+    assert (len(cluster.evicted), list(cluster.bound("b")), cluster.bound("again")) == (2, ["b-0"], {})
+
+
+def test_a_sibling_leaves_the_reserve_of_a_child_within_the_limit_of_their_parent():
+    reserve = {"resource": quantities(1)}
+    queues = [queue("dept", 3, 3), queue("a", parent="dept"), queue("b", parent="dept", guarantee=reserve)]
+    cluster = Cluster(8, queues=queues).arrive(*job("a0", "a"), *job("a1", "a"), *job("a2", "a"))
+    assert len(cluster.bound("a")) == 2
+    assert cluster.arrive(*job("b", "b")).bound("b")
+
+
+@pytest.mark.parametrize("size", [1, 2])
+@each_cluster
+def test_an_urgent_job_preempts_on_any_nodes_to_get_below_its_limit(size, nodes):
+    cluster = Cluster(*nodes, queues=[queue("a", limit=3)])
+    cluster.arrive(*job("low0", "a", nodeName="n0"), *job("low1", "a", nodeName="n1"))
+    cluster.arrive(*job("high", "a", nodeName="n0", priority=5))
+    cluster.arrive(*job("urgent", "a", 2 // size, size, priority=5))
+    assert sorted(cluster.evicted) == ["low0-0", "low1-0"]
+    cluster.arrive(*job("again", "a")).settle(20).end_victims()
+    assert (len(cluster.evicted), len(cluster.bound("urgent")), cluster.bound("again")) == (2, size, {})
+
+
+def test_no_pod_is_evicted_if_the_limit_stays_out_of_reach():
+    cluster = Cluster(8, queues=[queue("a", limit=3)]).arrive(*job("low", "a"), *job("high", "a", 2, priority=5))
+    assert cluster.arrive(*job("urgent", "a", 2, priority=5)).evicted == []
+    assert cluster.reason("urgent-0") == "WaitingForQuota"
+
+
+@each_form
+def test_a_pod_that_only_an_idle_reserve_keeps_out_is_unschedulable_because_a_node_helps(make):
+    cluster = Cluster(4, queues=[queue("a"), queue("b", guarantee={"resource": quantities(1)})])
+    assert cluster.arrive(*make("old", "a", 3)).arrive(*make("new", "a", 2)).reason("new-0") == "Unschedulable"
+    assert cluster.arrive(a_gpu_node("more", 4)).settle(10).bound("new")
+
+
+def test_a_gang_gets_quota_held_whatever_the_order_of_the_plugins():
+    plugins = {"multiPoint": {"enabled": [{"name": "Coscheduling"}, {"name": "CapacityScheduling"}]}}
+    plugins["multiPoint"]["disabled"] = [{"name": "PrioritySort"}]
+    cluster = Cluster(4, queues=[a_quota("a", None, 3)], profile={"plugins": plugins})
+    spec = {"minMember": 3, "minResources": quantities(3)}
+    metadata = {"name": "large", "namespace": "a"}
+    gang = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "PodGroup", "metadata": metadata, "spec": spec}
+    label = {"metadata": {"labels": {"scheduling.x-k8s.io/pod-group": "large"}}}
+    pods = [merge_patch(a_team_pod("a", f"large-{number}"), label) for number in range(3)]
+    assert starts_among_small_jobs(cluster, [gang, *pods], lambda name: [of_job(a_team_pod("a", name))])
+
+
+# -- minResources -------------------------------------------------------------------------------------------------
+
+
+def of_job(pod):
+    name = pod["metadata"]["name"]
+    return merge_patch(pod, {"metadata": {"ownerReferences": [{"kind": "Job", "uid": name, "controller": True}]}})
+
+
+def starts_among_small_jobs(cluster, large, small):
+    """Keep small jobs waiting, and end the oldest every ten seconds."""
+    names = (f"small{number:03}" for number in count())
+    cluster.arrive(*(each for _ in range(8) for each in small(next(names)))).arrive(*large)
+    for _ in range(20):
+        if cluster.bound("large"):
+            return True
+        cluster.delete(*(cluster.listed("pods")[name] for name in sorted(cluster.bound("small"))[:1]))
+        cluster.arrive(*small(next(names))).settle(8)
+    return False
+
+
+@pytest.mark.parametrize(("nodes", "limit"), [((2, 2), None), ((8,), 4)], ids=["room", "quota"])
+def test_all_min_resources_are_held_for_a_driver(nodes, limit):
+    cluster = Cluster(*nodes, queues=[queue("a", limit=limit)])
+    large = job("large", "a", spec={"minResources": quantities(4)})
+    assert starts_among_small_jobs(cluster, large, lambda name: [group(name, "a"), of_job(member(f"{name}-0", "a"))])
+
+
+@pytest.mark.parametrize(("nodes", "limit"), [((2, 2), None), ((8,), 4)], ids=["room", "quota"])
+def test_an_urgent_job_preempts_once_for_all_its_min_resources(nodes, limit):
+    cluster = Cluster(*nodes, queues=[queue("a", limit=limit)])
+    cluster.arrive(*(each for number in range(4) for each in job(f"low{number}", "a")))
+    assert len(cluster.arrive(*job("ray", "a", spec={"minResources": quantities(3)}, priority=5)).evicted) == 3
+    cluster.arrive(*job("again0", "a"), *job("again1", "a")).end_victims()
+    assert (len(cluster.evicted), list(cluster.bound("ray"))) == (3, ["ray-0"])
+
+
+def test_nothing_is_evicted_for_min_resources_that_the_cluster_lacks():
+    cluster = Cluster(2, queues=[queue("a")]).arrive(*job("low", "a", 2))
+    assert cluster.arrive(*job("ray", "a", spec={"minResources": quantities(3)}, priority=5)).evicted == []
+
+
+# -- tenants ------------------------------------------------------------------------------------------------------
+
+EDITS = {
+    "deletes its PodGroups": lambda cluster, name: cluster.delete(group(name, "a")),
+    "names a missing queue": lambda cluster, name: cluster.put(group(name, "a", queue="missing")),
+    "names a forbidden queue": lambda cluster, name: cluster.put(group(name, "a", queue="b")),
+    "names an open queue": lambda cluster, name: cluster.put(group(name, "a", queue="open")),
+}
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("edit", EDITS.values(), ids=EDITS)
+def test_running_pods_stay_in_their_queue_if_a_tenant(edit, restarts):
+    cluster = Cluster(3, queues=[queue("a", 0, 2), queue("b", 3, namespaces="b"), queue("open", 3)])
+    cluster.arrive(*job("one", "a"), *job("two", "a"))
+    for name in ("one", "two"):
+        edit(cluster, name)
+    if restarts:
+        cluster.restart()
+    assert cluster.arrive(*job("three", "a")).bound("three") == {}
+    assert len(cluster.arrive(*job("b", "b", 3)).evicted) == 2
+    assert cluster.audit() == []
+
+
+def test_a_pod_cannot_name_the_queue_that_has_admitted_it():
+    cluster = Cluster(4, queues=[queue("a", limit=1), queue("b")])
+    forged = {volcano.ADMITTED_ANNOTATION: "b"}
+    cluster.arrive(*job("one", "a", annotations=forged)).arrive(member("one-0", "a", annotations=forged))
+    assert list(cluster.arrive(*job("two", "a", annotations=forged)).bound()) == ["one-0"]
+
+
+def test_a_pod_without_a_queue_joins_the_queue_that_lists_its_namespace():
+    cluster = Cluster(4).arrive(a_team_pod("a", "old"), a_team_pod("free", "free"))
+    cluster.arrive(queue("team", limit=2, namespaces="a")).arrive(a_team_pod("a", "new0"), a_team_pod("a", "new1"))
+    assert (len(cluster.bound("new")), cluster.audit()) == (1, [])
+    assert len(cluster.arrive(queue("team", limit=2, namespaces="other")).settle(2).bound("new")) == 2
+
+
+def test_a_limit_holds_in_a_profile_without_the_plugin():
+    profiles = [{"schedulerName": "first", **quota_profile()}, {"schedulerName": "second"}]
+    cluster = Cluster(4, queues=[a_quota("a", None, 1)], config={"profiles": profiles})
+    pods = [a_team_pod("a", f"pod{number}", schedulerName="second") for number in range(2)]
+    assert len(cluster.arrive(*pods).bound()) == 1
+
+
+@pytest.mark.parametrize("wanted", [7, 1000])
+def test_raised_min_resources_of_a_running_job_count_only_up_to_its_limit(wanted):
+    cluster = Cluster(8, queues=[queue("a", limit=1), queue("b")])
+    cluster.arrive(*job("old", "a", spec={"minResources": quantities(1)}))
+    cluster.arrive(group("old", "a", minResources=quantities(wanted)))
+    assert cluster.arrive(*job("spark", "b", spec={"minResources": quantities(4)})).bound("spark")
+
+
+def test_a_system_critical_pod_of_a_queue_takes_no_owned_pod_and_gives_back_what_it_borrows():
+    cluster = Cluster(2, queues=[queue("a", 0), queue("b", 2)]).arrive(*job("owned", "b"))
+    assert cluster.arrive(*job("one", "a", priority=CRITICAL), *job("two", "a", priority=CRITICAL)).evicted == []
+    assert cluster.arrive(*job("back", "b")).evicted == ["one-0"]
