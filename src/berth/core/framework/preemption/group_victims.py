@@ -112,6 +112,8 @@ class VictimSearch:
         with self._removal:
             if most >= needed:
                 self._order_nodes()
+                if plan := self._plan_of_dry_run():
+                    return plan
                 self._try_areas(everywhere, most)
             if is_small and not (self._best and self._must_stop()):
                 self._try_like_upstream(everywhere)
@@ -147,6 +149,17 @@ class VictimSearch:
                 positions[found.candidates[order]] = np.diff(losses[:, order], prepend=-1).any(axis=0).cumsum()
             positions[np.searchsorted(self._rows, shape.feasible)] = 0
             self._is_likely |= found.is_victim
+
+    def _plan_of_dry_run(self) -> VictimPlan | None:
+        """Take the best node of the dry run for a job of one pod, which is what most of Volcano's jobs are.
+
+        A built-in group goes on to the whole search, because upstream lets the scores choose among equal nodes.
+        """
+        if len(self._group.members) > 1 or not self._group.root.form.is_custom or not self._is_likely.any():
+            return None
+        best = self._node_positions[0].argmin(keepdims=True)
+        units = self._allowed([unit for unit in self._units_on(best) if unit.is_likely])
+        return self._plan(units, self._fit_without(units, self._rows[best]))
 
     def _try_areas(self, everywhere: Indices, most: int) -> None:
         if key := self._group.topology_key:

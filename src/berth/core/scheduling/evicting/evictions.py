@@ -253,16 +253,15 @@ class Evictions:
             suffix = " (in kube-scheduler memory)." if self._preempts_in_memory else ""
             self._report_victim(eviction, victim, reclaim, suffix)
             return None
-        is_needless = waiting_version(self._parts, preemptor) is None and not (
-            anyway or is_marked or eviction.group_uid
-        )
+        has_begun = anyway or is_marked or eviction.group_uid
+        is_needless = waiting_version(self._parts, preemptor) is None and not has_begun
         # A member may be gone, or released with the other members.
         if is_needless or (self._cluster.placed(victim.uid) is None and self._cluster.group_of(victim.pod)):
             self.let_stay([victim])
             return None
-        answer = (
-            Answered(0) if is_marked else await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
-        )
+        answer = Answered(0)
+        if not is_marked:
+            answer = await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
         if is_marked := answer.result is WriteResult.OK:
             answer = await self._tasks.write(DeletePod(victim.pod))
         if answer.result is WriteResult.OK:
