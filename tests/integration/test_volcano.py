@@ -87,8 +87,13 @@ def test_a_gang_starts_when_its_queue_allows_it(scene, requests):
     scene.until("3 CPUs", lambda: scene.api.get(f"{QUEUES}/team")["status"].get("allocated", {}).get("cpu") == "3")
     assert len(scene.placements()) == 3
     assert {"STATUS": "Running", "MINMEMBER": "3"}.items() <= columns(scene, "pg")[0].items()
-    assert {"PARENT": "root", "STATE": "Open"}.items() <= columns(scene, "q")[0].items()
+    assert scene.api.get(f"{QUEUES}/team")["status"]["allocated"]["pods"] == "3"
+    assert {"NAME": "team", "PARENT": "root", "STATE": "Open"}.items() <= columns(scene, "q/team")[0].items()
+    assert [each["metadata"]["name"] for each in scene.api.items(QUEUES)] == ["default", "root", "team"]
+    assert "f:state" not in str(scene.api.get(f"{QUEUES}/team")["metadata"]["managedFields"])
 
     assert [right for right, codes in requests.permissions(by=ACCOUNT).items() if 403 in codes] == []
     role = scene.api.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/kube-system:berth:operator")
-    assert set(requests.permissions(by=OPERATOR_ACCOUNT)) == set(permissions_of(role))
+    # The log shows a server-side apply as a patch, also if it creates the object.
+    granted = {each._replace(name="") for each in permissions_of(role) if each.verb != "create"}
+    assert set(requests.permissions(by=OPERATOR_ACCOUNT)) == granted

@@ -46,9 +46,10 @@ versions:
               reclaimable: {type: boolean, description: "If false, other queues cannot ask back what this one borrows."}
           status:
             type: object
+            default: {}
             x-kubernetes-preserve-unknown-fields: true
             properties:
-              state: {type: string, enum: [Open, Closing, Closed, Unknown], description: No pod starts in a Closed or Closing queue.}
+              state: {type: string, default: Open, enum: [Open, Closing, Closed, Unknown], description: No pod starts in a Closed or Closing queue.}
               allocated:
                 type: object
                 description: The requests of the pods that have a node.

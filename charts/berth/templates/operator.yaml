@@ -78,6 +78,11 @@ rules:
   - apiGroups: [scheduling.volcano.sh]
     resources: [podgroups, queues/status]
     verbs: [patch]
+  # Creating these two Queues by server-side apply, which needs both verbs.
+  - apiGroups: [scheduling.volcano.sh]
+    resources: [queues]
+    resourceNames: [root, default]
+    verbs: [create, patch]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

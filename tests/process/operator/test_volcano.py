@@ -66,8 +66,17 @@ async def test_a_closed_queue_keeps_new_groups_pending_until_it_opens():
         writer.object_changed(a_group("Inqueue", "early"))
         await asyncio.sleep(1)
         counts = {"pending": 1, "inqueue": 1, "running": 0, "unknown": 0, "completed": 0}
-        assert written() == {"queues/default/status": {"state": "Closed", **counts}}
+        assert written() == {"queues/default/status": counts}
         writer.queues.updated(a_queue(""))
         writer.object_changed(a_group("Inqueue", "early"), is_deleted=True)
     assert written()["namespaces/ns/podgroups/g"]["phase"] == "Inqueue"
-    assert written()["queues/default/status"] == {"state": "Open", **counts, "inqueue": 0}
+    assert written()["queues/default/status"] == {**counts, "inqueue": 0}
+
+
+@pytest.mark.parametrize("state", ["", "Open", "Closing"])
+@in_virtual_time
+async def test_the_state_of_a_queue_is_left_to_volcanos_controller(state):
+    api = ScriptedApi()
+    async with asyncio.TaskGroup() as tasks:
+        VolcanoGroupWriter(api, tasks, loop_clock()).queues.updated(a_queue(state))
+    assert api.sent == []

@@ -6,7 +6,8 @@ Only `kopf.on.event` is used. kopf's other handlers put annotations and finalize
 import asyncio
 import itertools
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 import aiohttp
@@ -24,6 +25,7 @@ from berth.kube.proxy import usable_proxy
 from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import Api, ApiSession
 from berth.process.operator import coscheduling, volcano
+from berth.process.operator.first_queues import create_missing_queues
 from berth.process.operator.status_writer import StatusWriter
 from berth.process.runtime.asyncio_tasks import end
 from berth.process.runtime.logs import RepeatedWarnings
@@ -39,6 +41,7 @@ class _Work(NamedTuple):
     Attributes:
         resources: the API server must serve them before the *reflectors* start.
         group_type: the type of the PodGroups that *writer* takes.
+        prepare: runs once beside the rest, if the API needs objects to begin with.
     """
 
     group_version: str
@@ -46,6 +49,7 @@ class _Work(NamedTuple):
     writer: StatusWriter[Any]
     group_type: type[Any]
     reflectors: tuple[Reflector[Any], ...]
+    prepare: Callable[[], Coroutine[None, None, None]] | None = None
 
 
 def _for_coscheduling(session: ApiSession, tasks: asyncio.TaskGroup) -> _Work:
@@ -60,7 +64,8 @@ def _for_volcano(session: ApiSession, tasks: asyncio.TaskGroup) -> _Work:
     writer = volcano.VolcanoGroupWriter(session, tasks)
     pods = Reflector(session, ListWatch(path="/api/v1/pods", kind=volcano.SmallPod), writer)
     queues = Reflector(session, ListWatch(path=f"/apis/{version}/queues", kind=volcano.ObservedQueue), writer.queues)
-    return _Work(version, ("podgroups", "queues/status"), writer, volcano.ObservedGroup, (pods, queues))
+    prepare = partial(create_missing_queues, session, writer.queues.objects)
+    return _Work(version, ("podgroups", "queues/status"), writer, volcano.ObservedGroup, (pods, queues), prepare)
 
 
 APIS: Final = {"coscheduling": _for_coscheduling, "volcano": _for_volcano}
@@ -84,11 +89,12 @@ async def operate(source: CredentialSource, apis: Sequence[str]) -> None:
         for each in reflectors:
             await each.wait_synced()  # else a restart would report running groups as Pending
         _LOG.info("synced: %d pods and queues", sum(len(each.store) for each in reflectors))
+        preparing = [tasks.create_task(work.prepare()) for work in works if work.prepare]
         registry = _registry(session)
         for work in works:
             _follow_groups(registry, work)
         await kopf.operator(registry=registry, settings=_settings(), standalone=True, clusterwide=True)
-        await end(renewing, *watching)
+        await end(renewing, *watching, *preparing)
 
 
 async def _wait_for_definition(session: Api, group_version: str, resource: str) -> None:

@@ -57,6 +57,10 @@ class StatusWriter(ABC, Generic[T]):
     def status_of(self, key: Key, obj: T) -> object:
         """Return the status that an object should have."""
 
+    def shown_status(self, obj: T) -> object:
+        """Return the part of an object's status that this writer keeps."""
+        return obj.status
+
     def object_changed(self, obj: T, *, is_deleted: bool = False) -> None:
         key = (obj.metadata.namespace, obj.metadata.name)
         if not is_deleted:
@@ -88,7 +92,7 @@ class StatusWriter(ABC, Generic[T]):
 
     async def _write(self, key: Key, path: str) -> None:
         obj = self.objects.get(key)
-        if obj is None or (status := self.status_of(key, obj)) == obj.status:
+        if obj is None or (status := self.status_of(key, obj)) == self.shown_status(obj):
             return
         patch = {"metadata": {"resourceVersion": obj.metadata.resource_version}, "status": status}
         await self._limit.acquire()

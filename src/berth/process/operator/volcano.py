@@ -68,15 +68,24 @@ class ObservedGroup(ApiStruct, frozen=True):
         return "", self.spec.queue or DEFAULT_QUEUE
 
 
-class QueueStatus(ApiStruct, frozen=True, omit_defaults=False):
-    """The state of a Queue, and its PodGroups by phase. The scheduler writes ``allocated``."""
+class QueueCounts(ApiStruct, frozen=True, omit_defaults=False):
+    """The PodGroups of a Queue by phase. The scheduler writes ``allocated``."""
 
-    state: str = ""
     pending: int = 0
     inqueue: int = 0
     running: int = 0
     unknown: int = 0
     completed: int = 0
+
+
+class QueueStatus(QueueCounts, frozen=True):
+    """The counts and the state of a Queue.
+
+    The state is only read. Volcano's controller sets it by server-side apply, which fails once another client has
+    written the field.
+    """
+
+    state: str = ""
 
 
 class ObservedQueue(ApiStruct, frozen=True):
@@ -132,10 +141,14 @@ class QueueWriter(StatusWriter[ObservedQueue]):
     def is_closed(self, key: Key) -> bool:
         return key in self.objects and self.objects[key].status.state in CLOSED_STATES
 
-    def status_of(self, key: Key, obj: ObservedQueue) -> QueueStatus:
+    def status_of(self, key: Key, obj: ObservedQueue) -> QueueCounts:
+        del obj
         counts = Counter(self._groups.phases.get(key, {}).values())
         phases = ("Pending", "Inqueue", "Running", "Unknown", "Completed")
-        return QueueStatus(obj.status.state or "Open", *(counts[phase] for phase in phases))
+        return QueueCounts(*(counts[phase] for phase in phases))
+
+    def shown_status(self, obj: ObservedQueue) -> QueueCounts:
+        return QueueCounts(*(getattr(obj.status, name) for name in QueueCounts.__struct_fields__))
 
     def updated(self, obj: ObservedQueue) -> None:
         self._take(obj, is_deleted=False)

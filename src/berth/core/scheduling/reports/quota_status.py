@@ -13,6 +13,7 @@ from typing import Any, Final
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import CPU, PODS, amount, quantity_text
 from berth.core.cluster.changelog import Mark
+from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
 from berth.core.cluster.quotas.specs import Fault, Reader
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.log_lines.few_warnings import FewWarnings
@@ -96,7 +97,7 @@ class QuotaStatus:
         obj = self._cluster.objects.get(reader.kind, source.name, source.namespace)
         if obj is None or self._quotas.get(queue.name) is not queue:
             return None
-        used = _used(queue)
+        used = _used(queue, with_pods=reader.kind is VOLCANO_QUEUE)
         texts = {name: _text(name, each) for name, each in used.items()}
         shown = getattr(obj.status, reader.status_field) or {}
         last = self._written.get(source.uid)
@@ -123,10 +124,13 @@ class QuotaStatus:
         return answer.result
 
 
-def _used(queue: QuotaQueue) -> dict[str, int]:
-    """Return the requests of a queue's placed pods. The resources that its object names are there even if unused."""
+def _used(queue: QuotaQueue, *, with_pods: bool) -> dict[str, int]:
+    """Return the requests of a queue's placed pods. The resources that its object names are there even if unused.
+
+    By the number of pods, Volcano's webhook tells a busy Queue, which must get no children.
+    """
     placed = queue.placed.amounts
-    in_use = (name for name, each in placed.items() if each and name != PODS)
+    in_use = (name for name, each in placed.items() if each and (with_pods or name != PODS))
     return {name: placed.get(name, 0) for name in (*queue.spec.guarantee, *queue.spec.limit, *in_use)}
 
 
