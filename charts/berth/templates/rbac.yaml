@@ -103,6 +103,13 @@ rules:
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
     verbs: [list, watch]
+  # Only with Volcano's PodGroups: an annotation on the owner of pods may ask for a gang.
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [list, watch]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [list, watch]
   {{- end }}
   {{- if has "KueueGangs" $plugins }}
   # Only with Kueue's gangs: a Workload has the number of admitted pods.

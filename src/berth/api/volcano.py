@@ -15,6 +15,7 @@ from berth.api.quotas import Quantities
 GROUP_VERSION: Final = "scheduling.volcano.sh/v1beta1"
 GROUP_ANNOTATIONS: Final = ("scheduling.k8s.io/group-name", "scheduling.volcano.sh/group-name")
 QUEUE_ANNOTATION: Final = "scheduling.volcano.sh/queue-name"
+MIN_MEMBER_ANNOTATION: Final = "scheduling.volcano.sh/group-min-member"  # on the owner of pods
 TASK_KEY: Final = "volcano.sh/task-spec"  # an annotation or a label
 NAMESPACES_ANNOTATION: Final = "berth.dev/namespaces"  # on a Queue, as is the next one
 MIN_RUN_TIME_ANNOTATION: Final = "berth.dev/min-run-time"
@@ -25,6 +26,7 @@ READ_ANNOTATIONS: Final = (
     PREEMPTABLE_KEY,
     *GROUP_ANNOTATIONS,
     QUEUE_ANNOTATION,
+    MIN_MEMBER_ANNOTATION,
     TASK_KEY,
     NAMESPACES_ANNOTATION,
     MIN_RUN_TIME_ANNOTATION,

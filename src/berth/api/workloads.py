@@ -1,4 +1,4 @@
-"""Namespaces, services and the owners of pods. Pod affinity and topology spread read them."""
+"""Namespaces, services and the owners of pods. Pod affinity, topology spread and VolcanoGangs read them."""
 
 import msgspec
 
@@ -40,3 +40,11 @@ class ReplicaSet(ApiStruct, frozen=True):
 class StatefulSet(ApiStruct, frozen=True):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: SelectorSpec = msgspec.field(default_factory=SelectorSpec)
+
+
+class Job(ApiStruct, frozen=True):
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
+
+
+class DaemonSet(ApiStruct, frozen=True):
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from berth.api import volcano
 from berth.api.groups import CompositePodGroup, CustomPodGroup, PodGroup, PriorityClass, SucceededPod
+from berth.api.workloads import DaemonSet, Job
 from berth.core.cluster.objects import Kind
 
 POD_GROUP: Final = Kind("PodGroup", PodGroup, "scheduling.k8s.io/v1beta1", "podgroups", "scheduling.k8s.io/PodGroup")
@@ -20,6 +21,8 @@ VOLCANO_POD_GROUP: Final = Kind(
     "PodGroup.scheduling.volcano.sh", volcano.VolcanoPodGroup, volcano.GROUP_VERSION, "podgroups", may_come_later=True
 )
 PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses")
+JOB: Final = Kind("Job", Job, "batch/v1", "jobs")
+DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets")
 # The watch of unfinished pods reports a finished pod as deleted, in its last unfinished version.
 SUCCEEDED_POD: Final = Kind[Any]("SucceededPod", SucceededPod, "v1", "pods", field_selector="status.phase=Succeeded")
 

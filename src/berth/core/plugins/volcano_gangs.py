@@ -20,12 +20,15 @@ from berth.core.cluster.quotas.ownership import is_covered
 from berth.core.cluster.quotas.quotas import Excess
 from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
 from berth.core.cluster.quotas.tree import QuotaQueue
+from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
+from berth.core.framework.interface import SKIP_FILTER, PreFilterResult
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
 from berth.core.plugins.helpers.hints import before_and_after
+from berth.core.plugins.helpers.volcano_owners import OWNER_KINDS, awaited_group_status
 
 _QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
 
@@ -41,13 +44,20 @@ class VolcanoGangs(CustomGangs):
     def __init__(self, handle: Handle) -> None:
         super().__init__(handle)
         self._checks = handle.quota_checks
-        self.traits = Traits(implied_points=("placementFeasible",), gang_forms=(Form.VOLCANO,))
+        self._clock = handle.clock or float
+        self.traits = Traits(implied_points=("preFilter", "placementFeasible"), gang_forms=(Form.VOLCANO,))
 
     def kinds(self) -> Sequence[Kind[Any]]:
-        return (*super().kinds(), PRIORITY_CLASS)
+        return (*super().kinds(), PRIORITY_CLASS, *OWNER_KINDS.values())
 
     def events_to_register(self) -> Sequence[Registration]:
         return (*super().events_to_register(), Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True))
+
+    def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
+        """Refuse a pod whose group is yet to come. Unlike a gate, a refusal shows in the pod's status and events."""
+        del state
+        status = awaited_group_status(self._cluster, pod.pod, self._clock())
+        return SKIP_FILTER if status.ok else PreFilterResult(status)
 
     def check_resources(self, group: Group, members: Sequence[PodInfo], wanted: Mapping[str, int]) -> Status:
         if not members or all(each <= least_requests(group, members, name) for name, each in wanted.items()):

@@ -1,0 +1,79 @@
+"""Pods whose owner asks Volcano's controller manager for a gang, with the whole core."""
+
+from datetime import UTC, datetime
+
+import pytest
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.live.manifests import a_node, a_pod
+from testkit.live.pod_groups import VOLCANO_PROFILE, VolcanoGroups
+from testkit.live.quotas import quota_profile
+
+from berth.api.json_objects import merge_patch, rfc3339
+
+FORM = VolcanoGroups()
+PROFILES = {"gangs": VOLCANO_PROFILE, "queues": quota_profile("VolcanoGangs", queuesFrom="Volcano")}
+OWNERS = [("apps/v1", "ReplicaSet"), ("apps/v1", "StatefulSet"), ("apps/v1", "DaemonSet"), ("batch/v1", "Job")]
+
+
+def an_owner(minimum, api_version="apps/v1", kind="ReplicaSet", uid="w"):
+    annotations = {} if minimum is None else {"scheduling.volcano.sh/group-min-member": minimum}
+    metadata = {"name": "w", "namespace": "default", "uid": uid, "annotations": annotations}
+    return {"apiVersion": api_version, "kind": kind, "metadata": metadata}
+
+
+def started(owner, profile=VOLCANO_PROFILE, known=None):
+    """Four pods of an owner, and a node for two of them. The scheduler sees the objects *known*, or else the owner."""
+    reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": "w", "uid": "w", "controller": True}
+    simulation = GroupSimulation(schedulerName="volcano", **profile)
+    now = rfc3339(datetime.fromtimestamp(simulation.now_s, UTC))
+    owned = {"metadata": {"ownerReferences": [reference], "creationTimestamp": now}}
+    pods = [merge_patch(a_pod(f"w-{number}", cpu="2", schedulerName="volcano"), owned) for number in range(4)]
+    simulation.put(a_node("a"), FORM.queue("default"), *([owner] if known is None else known), *pods)
+    simulation.run(1)
+    return simulation, pods
+
+
+@pytest.mark.parametrize("profile", PROFILES.values(), ids=PROFILES)
+@pytest.mark.parametrize(("api_version", "kind"), OWNERS)
+def test_pods_wait_for_their_group_and_then_start_together(api_version, kind, profile):
+    simulation, pods = started(an_owner("4", api_version, kind), profile)
+    assert not simulation.bound()
+    assert f"because its {kind} has scheduling.volcano.sh/group-min-member: 4" in simulation.notes["w-0"]
+    simulation.put(FORM.group("g", 4))
+    for pod in pods:
+        simulation.put(FORM.join(pod, "g"))
+        simulation.run(1)
+    assert not simulation.bound()
+    simulation.put(a_node("b"))
+    simulation.run(3)
+    assert len(simulation.bound()) == 4
+
+
+def test_the_name_of_the_group_is_enough_to_wake_the_pods():
+    simulation, pods = started(an_owner("2"))
+    simulation.put(FORM.group("g", 2), *(FORM.join(pod, "g") for pod in pods))
+    simulation.run(1)
+    assert len(simulation.bound()) == 2
+
+
+@pytest.mark.parametrize("minimum", [None, "", "0", "1", "-4", "four", " 4", "4.0", "2147483648", "9" * 5000])
+def test_pods_start_at_once_if_the_controller_would_make_no_gang(minimum):
+    simulation, _ = started(an_owner(minimum))
+    assert len(simulation.bound()) == 2
+
+
+@pytest.mark.parametrize("known", [[], [an_owner(None, uid="old")]], ids=["no owner", "an earlier owner of that name"])
+def test_pods_that_are_seen_before_their_owner_wait_too(known):
+    simulation, _ = started(an_owner("4"), known=known)
+    simulation.delete(*known)
+    simulation.put(an_owner("4"))
+    simulation.run(30)
+    assert not simulation.bound()
+    assert "waiting for Volcano's controller manager" in simulation.notes["w-0"]
+
+
+def test_pods_whose_owner_never_comes_start_after_some_seconds():
+    simulation, _ = started(an_owner("4"), known=[])
+    assert not simulation.bound()
+    simulation.run(10)
+    assert len(simulation.bound()) == 2
