@@ -1,7 +1,7 @@
 """Repairs for pods that wait for quota."""
 
 import pytest
-from testkit.live.pod_groups import COSCHEDULING_PROFILE, GROUP_LABEL, CustomGroups
+from testkit.live.pod_groups import COSCHEDULING_PROFILE, GROUP_LABEL, CustomGroups, VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespace, quota_profile, team_pods
 from testkit.worlds import a_workload, world_of
 
@@ -122,3 +122,28 @@ def test_the_limit_above_a_queue_of_volcano_is_raised():
     found = repairs(a_gpu_node("n"), top, leaf, pod, queuesFrom="Volcano")["limit"]
     assert found.text == f"raise capability of the Queue top from 1 to 2 {GPU}"
     assert found.commands[0].startswith("kubectl patch queue.scheduling.volcano.sh/top --type json")
+
+
+def first_repair_with_weights(own_gpus, asked):
+    """The queues a and b have equal weights, and fill 8 GPUs with small pods. Then a pod of a comes."""
+
+    def joined(pod):
+        annotations = {"scheduling.volcano.sh/queue-name": pod["metadata"]["namespace"]}
+        return merge_patch(pod, {"metadata": {"annotations": annotations}})
+
+    each = {GPU: 1, "cpu": 1}
+    running = *team_pods("a", own_gpus, each, nodeName="n"), *team_pods("b", 8 - own_gpus, each, nodeName="n")
+    pods = map(joined, (*running, a_team_pod("a", "p", {GPU: asked, "cpu": 1})))
+    queues = (VolcanoGroups().queue(name, weight=1) for name in ("a", "b", "default"))
+    return next(iter(repairs(a_gpu_node("n"), *queues, *pods, queuesFrom="Volcano").values()))
+
+
+@pytest.mark.parametrize(("own_gpus", "asked"), [(0, 1), (0, 4), (3, 2)])
+def test_a_queue_with_only_a_weight_gets_a_guarantee_before_another_node(own_gpus, asked):
+    found = first_repair_with_weights(own_gpus, asked)
+    assert found.text.startswith(f"raise deserved of the Queue a from 0 to {own_gpus + asked} {GPU}: ")
+    assert len(found.reclaimed) == asked
+
+
+def test_a_queue_that_has_the_part_of_its_weight_pays_for_each_evicted_pod():
+    assert first_repair_with_weights(4, 4).kind == "node"

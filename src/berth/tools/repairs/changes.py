@@ -29,6 +29,7 @@ class Change(msgspec.Struct, frozen=True):
         fails: the amount of the next smaller size.
         fails_text: words to append if that size was tried in vain.
         on_nodes: for an edit of nodes, gives the same change of only some of them.
+        covers_reclaim: the pods of other queues that lose borrowed room add nothing to the price.
     """
 
     text: str
@@ -43,6 +44,7 @@ class Change(msgspec.Struct, frozen=True):
     on_nodes: "Callable[[list[str]], Change] | None" = None
     of_workload: Edit | None = None
     leaving: tuple[JsonObject, ...] = ()
+    covers_reclaim: bool = False
 
 
 class Offer(msgspec.Struct, frozen=True, eq=False):

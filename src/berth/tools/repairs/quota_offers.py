@@ -1,6 +1,9 @@
 """Offers for a pod that waits for quota: a higher limit, a higher guarantee, or smaller requests.
 
 A guarantee is raised only by what no other queue is guaranteed, so that all guarantees still fit the cluster.
+
+A Queue of Volcano often has only a weight, which evicts nothing. While it has less than its weight's part, a first
+guarantee only does what its author meant. So the pods that it asks back do not make it dearer than another node.
 """
 
 from collections.abc import Iterator, Sequence
@@ -48,31 +51,59 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
             old = queue.spec.limit[name]
             yield from _raising(world, queue, "limit", name, old, queue.booked.amounts.get(name, 0) + total[name] - old)
     queue = unit.queue
-    for name in (each for each in total if each in quotas.root.guarantee):
+    scarcest = max(total, key=lambda name: _part_of_cluster(quotas, name, total[name]), default="")
+    for name in (each for each in total if each in quotas.root.guarantee or (each == scarcest and not queue.guarantee)):
         old = queue.guarantee.get(name, 0)
         needed = queue.use.amounts.get(name, 0) + total[name] - old
-        yield from _raising(world, queue, "guarantee", name, old, min(needed, _spare(quotas, queue, name)))
+        most = min(needed, _spare(quotas, queue, name))
+        yield from _raising(world, queue, "guarantee", name, old, most, is_meant=_lacks_its_part(quotas, queue, name))
+
+
+def _part_of_cluster(quotas: Quotas, resource: str, asked: int) -> float:
+    """Return the part of a resource that the queues would use with *asked* more. It is 0 if no node offers any."""
+    offered = quotas.total(resource)
+    return (quotas.root.use.amounts.get(resource, 0) + asked) / offered if offered else 0
+
+
+def _lacks_its_part(quotas: Quotas, queue: QuotaQueue, resource: str) -> bool:
+    """True for a Queue without a guarantee that uses less than its weight's part of what it and its rivals use."""
+    if queue.guarantee or queue.spec.source.kind != "Queue":
+        return False
+    part = float(quotas.root.use.amounts.get(resource, 0))
+    for each in queue.path:
+        siblings = (each.parent or quotas.root).children.values()
+        part *= each.spec.weight / sum(it.spec.weight for it in siblings if it is each or it.use.amounts.get(resource))
+    return queue.use.amounts.get(resource, 0) < part
 
 
 def _spare(quotas: Quotas, queue: QuotaQueue, resource: str) -> int:
     """Return how much more a queue can be guaranteed, within the guarantee above it or else within the cluster."""
     above = next((each for each in queue.path[1:] if resource in each.spec.guarantee), None)
     if above is None:
-        return quotas.total(resource) - quotas.root.guarantee[resource]
+        return quotas.total(resource) - quotas.root.guarantee.get(resource, 0)
     return above.guarantee[resource] - above.children_guarantee.get(resource, 0)
 
 
 def _raising(
-    world: SimulatedCluster, queue: QuotaQueue, bound: str, resource: str, old: int, most: int
+    world: SimulatedCluster,
+    queue: QuotaQueue,
+    bound: str,
+    resource: str,
+    old: int,
+    most: int,
+    *,
+    is_meant: bool = False,
 ) -> Iterator[Offer]:
     source = queue.spec.source
     obj = world.get(f"{source.kind}.{source.api_version.partition('/')[0]}", source.namespace, source.name)
     if obj and most > 0:
-        at = partial(_raised, obj, object_title(source), bound, resource, old, most)
+        at = partial(_raised, obj, object_title(source), bound, resource, old, most, is_meant=is_meant)
         yield Offer(bound, f"{bound} {queue.name} {resource}", at, units_in(resource, most))
 
 
-def _raised(obj: JsonObject, title: str, bound: str, resource: str, old: int, most: int, size: int) -> Change:
+def _raised(
+    obj: JsonObject, title: str, bound: str, resource: str, old: int, most: int, size: int, *, is_meant: bool
+) -> Change:
     def amount_at(steps: int) -> int:
         return old + min(most, steps * unit_of(resource))
 
@@ -86,8 +117,9 @@ def _raised(obj: JsonObject, title: str, bound: str, resource: str, old: int, mo
     return Change(
         f"raise {field} of the {title} from {amounts} {resource_text(resource)}",
         OPERATOR,
-        {bound: 1 + (new - old) / new},
+        {bound: 1 + (new - old) / max(1, new)},
         {"object": title, "field": f"spec.{field}", "quota": resource, "from": old, "to": new},
         edits=((obj, edit),),
         fails=amount_at(size - 1),
+        covers_reclaim=is_meant,
     )

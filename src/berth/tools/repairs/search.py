@@ -230,6 +230,9 @@ class _Search:
         return shared
 
     def _price(self, changes: Iterable[Change], *more: dict[str, float]) -> float:
+        changes = tuple(changes)
+        if any(each.covers_reclaim for each in changes):
+            more = tuple(each | {"reclaim": 0} for each in more)
         return price_of((*(each.costs for each in changes), *more), self._options.prices)
 
     def _limit(self, offers: Offers) -> float:
