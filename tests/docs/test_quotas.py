@@ -18,7 +18,7 @@ from berth.cli.main import main
 PAGE = (DOCS / "quotas.md").read_text("utf-8")
 EXAMPLE = DOCS.parent / "examples" / "quotas"
 STORY = PAGE.partition("## Two teams")[2].partition("## Rules")[0]
-FLAT, TREE = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
+FLAT, TREE = re.findall(r"```yaml\n(.*?)```", PAGE.partition("## Coming from Volcano")[0], re.DOTALL)
 DEADLINE_S = 120
 
 

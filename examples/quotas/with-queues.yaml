@@ -1,0 +1,9 @@
+# A scheduler that reads Volcano's Queues, for `berth simulate --config`.
+apiVersion: kubescheduler.config.k8s.io/v1
+kind: KubeSchedulerConfiguration
+profiles:
+  - plugins:
+      multiPoint:
+        enabled: [{name: CapacityScheduling}, {name: VolcanoGangs}]
+    pluginConfig:
+      - {name: CapacityScheduling, args: {queuesFrom: Volcano}}

@@ -1,0 +1,54 @@
+"""The section of docs/quotas.md for users of Volcano: its example, and what it says of Berth."""
+
+import re
+import shlex
+
+import pytest
+import yaml
+from docs.parts.markdown import DOCS
+from testkit.live.manifests import a_node, a_pod
+from testkit.live.pod_groups import VolcanoGroups
+from testkit.worlds import world_of
+
+from berth.api.json_objects import merge_patch
+from berth.cli.main import main
+
+SECTION = (DOCS / "quotas.md").read_text("utf-8").partition("## Coming from Volcano")[2].partition("\n## ")[0]
+EXAMPLES = DOCS.parent / "examples" / "quotas"
+MODELS = (EXAMPLES / "gpu-models.yaml").read_text("utf-8")
+
+
+def waiting(*objects):
+    world = world_of(*objects, config=yaml.safe_load((EXAMPLES / "with-queues.yaml").read_text("utf-8")))
+    world.run()
+    return [each.metadata.name.partition("-")[0] for each in world.waiting()]
+
+
+def test_the_example_runs_as_the_page_shows(monkeypatch, capsys):
+    (objects,) = re.findall(r"```yaml\n(.*?)```", SECTION, re.DOTALL)
+    assert objects in MODELS
+    ((command, shown),) = re.findall(r"```console\n\$ (.*?)\n(.*?)```", SECTION, re.DOTALL)
+    monkeypatch.chdir(DOCS.parent)
+    main(shlex.split(command)[1:])
+    assert re.match(re.escape(shown).replace("…", ".*"), capsys.readouterr().out)
+
+
+@pytest.mark.parametrize(("limit", "count"), [("", 0), (", all.deviceclass.resource.k8s.io/devices: 0", 3)])
+def test_a_class_of_all_models_needs_its_own_limit(limit, count):
+    text = MODELS.replace("deviceClassName: h100", "deviceClassName: all").replace("devices: 4", f"devices: 4{limit}")
+    any_model = {"apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass", "metadata": {"name": "all"}, "spec": {}}
+    objects = [each for each in yaml.safe_load_all(text) if each["metadata"]["name"] != "serve"]
+    assert waiting(any_model, *objects) == ["train"] * count
+
+
+def test_volcanos_name_of_a_class_limits_nothing():
+    assert (
+        waiting(*yaml.safe_load_all(MODELS.replace("h100.deviceclass.resource.k8s.io/devices", "deviceclass/h100")))
+        == []
+    )
+
+
+@pytest.mark.parametrize(("capability", "names"), [({"cpu": 0}, ["p"]), ({}, [])])
+def test_a_capability_of_0_is_a_limit(capability, names):
+    pod = merge_patch(a_pod("p", cpu="1"), {"metadata": {"annotations": {"scheduling.volcano.sh/queue-name": "q"}}})
+    assert waiting(a_node("n"), VolcanoGroups().queue("q", capability=capability), pod) == names
