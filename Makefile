@@ -14,7 +14,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves beside kueue soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
+.PHONY: help env runtime demo sandbox test test-all check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves beside kueue volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
@@ -140,6 +140,9 @@ beside: env ## Berth and kube-scheduler on the same full nodes: no room is given
 
 kueue: env ## `kubectl why` and gangs beside Kueue's real manager, which it builds once with Go
 	@$(BIN)/python -m suites.kueue --kubernetes $(K8S) $(ARGS)
+
+volcano: env ## gangs and quotas with Volcano's real controller manager, which it builds once with Go
+	@$(BIN)/python -m suites.volcano --kubernetes $(K8S) $(ARGS)
 
 soak: env ## churn for MINUTES, and nothing grows
 	@$(BIN)/python -m suites.soak --minutes $(MINUTES) --kubernetes $(K8S) $(ARGS)

@@ -116,6 +116,79 @@ class Programs:
         return [*self.command, *flags, "-o", f"{target}/", *self.packages]
 
 
+@dataclasses.dataclass(frozen=True, slots=True, kw_only=True)
+class ModuleProgram:
+    """A ``Product`` with one program from the folder ``cmd`` of another project's module, pinned in ``home``."""
+
+    name: str
+    home: Path
+    module: str
+    program: str
+    version_variable: str  # the linker sets it to the module's version
+
+    @property
+    def pins(self) -> Path:
+        return self.home / "go.mod"
+
+    @property
+    def version(self) -> str:
+        """The version of the module, such as ``0.17.8``."""
+        return pinned(self.pins, self.module)
+
+    @property
+    def title(self) -> str:
+        return f"{self.name} {self.version}"
+
+    @property
+    def platform(self) -> str:
+        return this_platform()
+
+    @property
+    def folder(self) -> Path:
+        return cache_folder(self.home.name) / f"{self.version}-{self.platform}"
+
+    @property
+    def binaries(self) -> tuple[str, ...]:
+        return (self.program,)
+
+    def stamp(self, go: str | None = None) -> dict[str, str]:
+        return {"sources": sources_hash(self.home, [self.pins, self.home / "go.sum"])} | ({"go": go} if go else {})
+
+    def build_command(self, target: Path) -> list[str]:
+        linker = f"-s -w -X {self.version_variable}=v{self.version}"
+        return [
+            "go",
+            "build",
+            *BUILD_FLAGS,
+            "-ldflags",
+            linker,
+            "-o",
+            f"{target}/",
+            f"{self.module}/cmd/{self.program}",
+        ]
+
+    def ensure(self) -> Path:
+        """The program, built first if it is missing or out of date.
+
+        Raises:
+            AssetsError: no Go, or a build that failed.
+        """
+        return ensure(self) / self.program
+
+    def sources(self) -> Path:
+        """The module's folder in Go's cache, which also has its manifests.
+
+        Raises:
+            AssetsError: Go cannot fetch the module.
+        """
+        command = ["go", "mod", "download", "-json", self.module]
+        environment = go_environment(self.pins)
+        done = subprocess.run(command, cwd=self.home, env=environment, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise AssetsError(f"go mod download: {done.stderr.strip() or done.stdout.strip()}", exit_code=1)
+        return Path(json.loads(done.stdout)["Dir"])
+
+
 def cache_folder(name: str) -> Path:
     """The folder of one family of products in the user's cache."""
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "berth" / name

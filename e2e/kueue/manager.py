@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 import yaml
-from e2e.kueue import build
+from e2e.kueue.build import MANAGER
 from testkit.live.kueue import a_flavor
 from testkit.servers.client import ApiClient, ApiError, object_path
 from testkit.servers.controlplane import LOOPBACK, POLL_S, ControlPlane, ControlPlaneError, ServerProcess, free_ports
@@ -35,8 +35,8 @@ def running_kueue(plane: ControlPlane) -> Iterator[ServerProcess]:
     Raises:
         AssetsError, ControlPlaneError: it cannot be built, or does not start.
     """
-    program = build.ensure()
-    manifests = build.manifests()
+    program = MANAGER.ensure()
+    manifests = MANAGER.sources() / "config" / "components"
     api = plane.client()
     webhook_port, health_port = free_ports(2)
     secret = merge_patch(_SECRET, {"metadata": {"namespace": _NAMESPACE}})

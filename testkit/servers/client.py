@@ -39,6 +39,7 @@ CLUSTER_SCOPED = frozenset(
         "Node",
         "PersistentVolume",
         "PriorityClass",
+        "Queue",
         "ResourceFlavor",
         "ResourceSlice",
         "RuntimeClass",
