@@ -182,6 +182,19 @@ def test_an_urgent_job_preempts_on_any_nodes_to_get_below_its_limit(size, nodes)
     assert (len(cluster.evicted), len(cluster.bound("urgent")), cluster.bound("again")) == (2, size, {})
 
 
+def test_a_gang_preempts_a_less_important_one_that_was_only_nominated_at_its_first_attempt():
+    cluster = Cluster(8, queues=[queue("a", limit=2)]).arrive(*job("low", "a", size=2))
+    cluster.arrive(*job("middle", "a", size=2, priority=5)).arrive(*job("urgent", "a", size=2, priority=9))
+    assert len(cluster.end_victims().end_victims().bound("urgent")) == 2
+
+
+def test_a_pod_starts_once_its_sibling_uses_the_reserve_that_kept_it_out():
+    reserve = {"resource": quantities(2)}
+    queues = [queue("dept", 6, 6), queue("a", 2, parent="dept"), queue("b", 4, parent="dept", guarantee=reserve)]
+    cluster = Cluster(8, queues=queues).arrive(*job("old", "a", 4)).arrive(*job("new", "a", 2))
+    assert cluster.arrive(*job("b", "b", 2, size=2)).end_victims().bound("new")
+
+
 def test_no_pod_is_evicted_if_the_limit_stays_out_of_reach():
     cluster = Cluster(8, queues=[queue("a", limit=3)]).arrive(*job("low", "a"), *job("high", "a", 2, priority=5))
     assert cluster.arrive(*job("urgent", "a", 2, priority=5)).evicted == []

@@ -58,7 +58,7 @@ class OverQuota:
         self._mark: Mark | None = None  # None while no pod waits for a change
         self._recheck_at_s = 0.0
         self._moved: list[Pod] = []
-        self._have_tried: set[PodUid] = set()  # the first pods of units whose last attempt could preempt
+        self._tried_with: dict[PodUid, object] = {}  # by the first pod of a unit: what its last attempt could evict
         self._told: dict[PodUid, Refusal] = {}  # the last refusal that each gated pod was told
         self._quotas.moves.follow(self._pod_moved)
 
@@ -125,10 +125,17 @@ class OverQuota:
         for first in self._refused.firsts():
             pod = first.pods[0]
             entry = self._moves.entry_of(pod.key)
-            if entry is None or (pod.uid in self._have_tried and not entry.gated):
+            if entry is None or (not entry.gated and self._tried_with.get(pod.uid) == self._running(first)):
                 continue
             if may_preempt(self._cluster, first) and not self._held.refusal(first.pods, self._clock()):
                 self._wake(pod.pod)
+
+    def _running(self, refusal: Refusal) -> object:
+        """Return a value that changes with the pods whose eviction could help a refused unit."""
+        own = self._quotas.queue_of(refusal.pods[0].pod)
+        if own is None or refusal.excess is None:
+            return None
+        return dict(own.priorities), dict(own.use.amounts), dict(refusal.excess.queue.use.amounts)
 
     # -- refusals -------------------------------------------------------------------------------------------------
 
@@ -138,7 +145,7 @@ class OverQuota:
             self._refused.remove(uid)
             self._held.release_for(uid)
             self._marks.remove(uid)
-            self._have_tried.discard(uid)
+            self._tried_with.pop(uid, None)
             self._forget_telling(uid)
 
     def reset(self) -> None:
@@ -180,9 +187,7 @@ class OverQuota:
         pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
         if len(pods) == len(entries):
             lasting = self._refused.refusal(pods)
-            self._have_tried.discard(pods[0].uid)
-            if lasting is None or may_preempt(self._cluster, lasting):
-                self._have_tried.add(pods[0].uid)
+            self._tried_with[pods[0].uid] = self._running(lasting or refusal)
             self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
         elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
             self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims

@@ -17,6 +17,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pod_ends import longest_run_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal, refusal_of
+from berth.core.cluster.quotas.quotas import Rule
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.moves import Moves
@@ -190,6 +191,8 @@ class RefusedUnits:
             batch.most_booked = excess.queue.booked.amounts.get(excess.resource, 0) - lack
             if self._is_promised(refusal.pods[0]) and refusal_of(self._quotas, refusal.pods):
                 batch.most_booked = math.inf  # other promises are booked, but do not count for it
+            if excess.rule is Rule.RESERVED and excess.queue.path:
+                batch.most_booked = math.inf  # the bound rises when a sibling uses its reserve
         else:
             batch.queue = None
             batch.most_booked = -math.inf
