@@ -43,6 +43,7 @@ podGroups:
 # Guarantees, limits and a fair order for teams.
 quotas:
   from: ""  # ElasticQuota or Volcano: adds CapacityScheduling in the same way. Volcano implies podGroups.volcano.
+  halfLife: ""  # after it, past use counts half in the turn of teams. Empty: 4h. 0s: only the present use counts.
 
 packing:
   score: false  # strands fewer GPUs and other devices: adds the plugin DevicePacking in the same way

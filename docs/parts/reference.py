@@ -155,6 +155,7 @@ def _changes(texts: list[str]) -> str:
 def _value(value: Any) -> str:
     if value in (None, msgspec.NODEFAULT, "", [], ()) or (isinstance(value, list) and "schedulerName" in value[0]):
         return ""
+    value = str(value) if isinstance(value, Duration) else value
     text = yaml.safe_dump(value, default_flow_style=True, width=1000, sort_keys=False)
     return f"`{text.removesuffix('...' + chr(10)).strip()}`"
 

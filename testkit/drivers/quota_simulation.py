@@ -44,7 +44,7 @@ class QuotaSimulation(GroupSimulation):
         self._before_attempt: QuotaTwin | None = None
         self._moved_s = 0.0
         args = {"queuesFrom": "Volcano"} if story.is_tree else {}
-        super().__init__("1.37", **(quota_profile(**args) if profile is None else profile))
+        super().__init__("1.37", **(quota_profile(halfLife="0s", **args) if profile is None else profile))
         self.put(*(a_gpu_node(f"n{number}", node) for number, node in enumerate(story.nodes)))
         self.take(*story.queues)
 

@@ -36,6 +36,7 @@ ALL_ON: dict[str, Any] = {
     },
     "record": {"enabled": True},
     "priorityQuota": {"create": True},
+    "quotas": {"from": "ElasticQuota"},
     "podGroups": {"builtIn": True, "coscheduling": True},
     "packing": {"moves": {"enabled": True, "roomFor": "cpu=8"}},
 }
@@ -46,6 +47,7 @@ OTHER: dict[str, Any] = {
     "image.pullPolicy": "Always",
     "replicaCount": 1,
     "quotas.from": "Volcano",
+    "quotas.halfLife": "1h",
     "record.size": "1Gi",
     "config.leaderElection.leaderElect": None,
     "config.profiles": [{"schedulerName": "other"}],

@@ -42,6 +42,7 @@ WITH_GROUPS = {
     "Volcano's queues": {"quotas": {"from": "Volcano"}},
     "Volcano's queues by a profile": {"config": {"profiles": [quota_profile(queuesFrom="Volcano")]}},
     "ElasticQuota": {"quotas": {"from": "ElasticQuota"}},
+    "quotas without past use": {"quotas": {"from": "ElasticQuota", "halfLife": "0s"}},
     "Kueue": {"podGroups": {"kueue": True}},
     "Coscheduling by a profile": {"config": {"profiles": [COSCHEDULING_PROFILE]}},
     "Coscheduling by both": {"podGroups": {"coscheduling": True}, "config": {"profiles": [COSCHEDULING_PROFILE]}},
@@ -59,7 +60,7 @@ def test_pod_groups_and_quotas_need_the_rights_of_the_chart(
     (tmp_path / "values").write_text(json.dumps(values))
     options = (f"--values={tmp_path}/values", "--set=operator.enabled=false", "--kube-version=1.37.0", "--no-hooks")
     text = helm.render(CHART, "berth", "kube-system", *options)
-    found = {each["kind"]: each for each in yaml.safe_load_all(text)}
+    found = {each["kind"]: each for each in yaml.safe_load_all(text) if each["metadata"]["name"] == "berth"}
     (tmp_path / "config").write_text(found["ConfigMap"]["data"]["config.yaml"])
     flags = found["Deployment"]["spec"]["template"]["spec"]["containers"][0]["args"]
     assert doctor(["--rbac", "--authentication-skip-lookup", *flags, f"--config={tmp_path}/config"]) == 0

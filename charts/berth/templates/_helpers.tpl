@@ -131,6 +131,14 @@ tolerations:
 {{- if has "CapacityScheduling" (include "berth.enabledPlugins" . | fromJsonArray) }}{{ $from }}{{ end -}}
 {{- end -}}
 
+{{/* Not empty if past use counts: there are queues, and their halfLife is unset or has a digit other than 0. */}}
+{{- define "berth.keepsPastUse" -}}
+{{- $profiles := (include "berth.config" . | fromYaml).profiles -}}
+{{- $halfLife := "4h" -}}
+{{- range $profiles }}{{ range .pluginConfig }}{{ if eq .name "CapacityScheduling" }}{{ $halfLife = (.args).halfLife | default $halfLife }}{{ end }}{{ end }}{{ end -}}
+{{- if and (include "berth.queuesOfProfiles" $profiles) (regexMatch "[1-9]" (toString $halfLife)) }}true{{ end -}}
+{{- end -}}
+
 {{/* The KubeSchedulerConfiguration: config with the defaults that depend on mode and release. */}}
 {{- define "berth.config" -}}
 {{- $replaces := eq .Values.mode "replacement" -}}
@@ -159,11 +167,14 @@ tolerations:
 {{- $_ := mustMergeOverwrite . (dict "plugins" $points) -}}
 {{- end -}}
 {{- end -}}
-{{- range eq $from "Volcano" | ternary $config.profiles list -}}
+{{- $args := dict -}}
+{{- if eq $from "Volcano" }}{{ $_ := set $args "queuesFrom" $from }}{{ end -}}
+{{- with (.Values.quotas).halfLife }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "halfLife" . }}{{ end }}{{ end -}}
+{{- range empty $args | ternary list $config.profiles -}}
 {{- $entry := dict -}}
 {{- range .pluginConfig }}{{ if eq .name "CapacityScheduling" }}{{ $entry = . }}{{ end }}{{ end -}}
 {{- if not $entry }}{{ $_ := set . "pluginConfig" (append (.pluginConfig | default list) $entry) }}{{ end -}}
-{{- $_ := mustMerge $entry (dict "name" "CapacityScheduling" "args" (dict "queuesFrom" $from)) -}}
+{{- $_ := mustMerge $entry (dict "name" "CapacityScheduling" "args" (deepCopy $args)) -}}
 {{- end -}}
 {{- $names := list -}}
 {{- range $config.profiles }}{{ $names = append $names .schedulerName }}{{ end -}}

@@ -183,6 +183,13 @@ rules:
     resourceNames: [{{ $election.resourceName }}]
     verbs: [get, update]
   {{- end }}
+  {{- if include "berth.keepsPastUse" . }}
+  # Only with quotas: the past use of teams, for the next leader.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $election.resourceName }}-past-use]
+    verbs: [get, update]
+  {{- end }}
   # Events about a new leader, and about reloads of the configuration.
   - apiGroups: [""]
     resources: [events]

@@ -11,6 +11,7 @@ from berth.core.config.options import RunOptions
 from berth.core.config.types import LeaderElection
 from berth.core.framework.interface import Lookups
 from berth.core.scheduling.scheduler import Scheduler
+from berth.kube.past_use_map import map_name
 
 
 class Right(NamedTuple):
@@ -65,6 +66,14 @@ def rights_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iter
             yield Right(("patch",), "resource.k8s.io", resource, "DynamicResources")
     yield from _rights_to_measure(scheduler)
     yield from _rights_to_lead(scheduler.config.leader_election)
+    yield from _rights_to_remember(scheduler)
+
+
+def _rights_to_remember(scheduler: Scheduler) -> Iterator[Right]:
+    if scheduler.questions().cluster.quotas.pasts.half_life_s:
+        election = scheduler.config.leader_election
+        place = election.resource_namespace, map_name(election.resource_name)
+        yield Right(("get", "update"), "", "configmaps", "keeping the past use of teams", *place, is_optional=True)
 
 
 def _purpose_of_status(kind: Kind[Any]) -> str:

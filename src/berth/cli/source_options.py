@@ -39,8 +39,9 @@ from berth.tools.records.lines import Header
 from berth.tools.records.segments import is_recording
 from berth.tools.sources.example import EXAMPLE, is_example, read_example
 from berth.tools.sources.files import joined, read_source
-from berth.tools.sources.leader import NoLeaderError
+from berth.tools.sources.leader import SYSTEM, NoLeaderError
 from berth.tools.sources.live import read_live
+from berth.tools.sources.past_use import with_past_use
 from berth.tools.sources.recorded import scheduler_facts
 
 LIVE: Final = "live"
@@ -173,13 +174,16 @@ async def _read_cluster(args: Namespace, more_kinds: Sequence[Kind[Any]]) -> Sna
         try:
             facts, kinds = await _leaders_facts(args, session)
             listed = await read_live(session, (*kinds, *more_kinds, *_watched_by_plugins(args)))
+            listed = await with_past_use(session, listed, (args.leader_namespace, SYSTEM), args.scheduler_name)
         except TransportError as error:
             raise InputError(f"API server {session.server}: {error}") from error
     if facts.config is None:
         return replace(listed, origin=listed.origin + facts.origin)
     origin = f"{listed.origin}, for {facts.origin}"
     facts = replace(facts, events=listed.events, refused=listed.refused, skipped=listed.skipped, kueue=listed.kueue)
-    return replace(facts, objects=listed.objects, now_s=listed.now_s, notes=listed.notes, origin=origin)
+    return replace(
+        facts, objects=listed.objects, now_s=listed.now_s, notes=listed.notes, origin=origin, pasts=listed.pasts
+    )
 
 
 async def _leaders_facts(args: Namespace, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:

@@ -48,6 +48,7 @@ WANTED = {
     "guaranteed": {("a", GPU): 4, ("a", "cpu"): 1.5, ("b", GPU): 4},
     "limit": {("b", GPU): 5},
     "share": {("a",): 0, ("b",): 0},
+    "past_share": {("a",): 0, ("b",): 0},
     "waiting_pods": {("a",): 0, ("b",): 1},
     "reclaimed_pods_total": {("a", "b"): 2},
     "wait_seconds_count": {("a", "true"): 2, ("a", "false"): 2, ("b", "true"): 2},

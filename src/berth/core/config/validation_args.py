@@ -55,8 +55,12 @@ def validate_args(plugin: str, args: Any, path: str, features: Features) -> list
 
 
 def _capacity_scheduling(args: CapacitySchedulingArgs, path: str) -> list[Fault]:
-    is_known = args.queues_from in QUEUE_SOURCES
-    return [] if is_known else [not_supported(f"{path}.queuesFrom", args.queues_from, QUEUE_SOURCES)]
+    faults = []
+    if args.queues_from not in QUEUE_SOURCES:
+        faults.append(not_supported(f"{path}.queuesFrom", args.queues_from, QUEUE_SOURCES))
+    if args.half_life.ns < 0:
+        faults.append(invalid(f"{path}.halfLife", str(args.half_life), "must not be negative"))
+    return faults
 
 
 def _default_preemption(args: DefaultPreemptionArgs, path: str) -> list[Fault]:

@@ -1,10 +1,11 @@
-"""`FairOrder`: the order between the queues of teams. Inside a queue, the QueueSort plugin decides.
+"""`FairOrder`: the order between the queues of teams. Inside a queue, a `NamespaceOrder` or a `PlainOrder` decides.
 
-A queue whose first unit is due goes first, then the queue that would borrow least. In a tree, this is decided at each
-level, from the root down. Pods in backoff count too, or a queue would lose free room because it has waited longer.
+A queue whose first unit is due goes first, then the one with the least standing, then the one that would borrow least
+with that unit. Without a half-life, standings do not count. In a tree, this is decided at each level, from the root
+down. Pods in backoff count too, or a queue would lose free room because it has waited longer.
 
 Example: of 16 GPUs, A and B are guaranteed 8 each. A uses 12, and both want one more. B is due, and goes first until it
-has 8. C has no guarantee, and would borrow 1/16 with its first pod. So it goes before A, which would borrow 5/16.
+has 8. C has no guarantee, and has never borrowed. So it goes before A, which borrows 4.
 
 A queue whose unit finds no room loses its turn. It is back once another queue has placed a unit, all have lost their
 turns, or one of its own units is woken. So a queue full of pods that fit nowhere delays another by one attempt.
@@ -22,14 +23,12 @@ from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.order import QueueSortOrder, SortKey, Standing
+from berth.core.queueing.namespace_order import FAILURES_PER_TURN, NamespaceOrder, PlainOrder
+from berth.core.queueing.order import SortKey, Standing
 
 PodsToPlace = Callable[[QueueEntry], Sequence[PodInfo]]
 """Returns the pods of an entry that must be placed together."""
 
-# A queue keeps its turn while woken units of another spec wait in it. Otherwise, one pod that fits nowhere would cost
-# it all room that is ever freed. So many failures delay the next queue by some tens of milliseconds.
-_FAILURES_PER_TURN: Final = 64
 # If events come faster than attempts, queues that they wake would pass the others for ever. A few restarts of a round
 # are enough for pods that end together.
 _COMEBACKS_PER_ROUND: Final = 8
@@ -72,17 +71,16 @@ class _Line:
 
     Attributes:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
-        untried: the specs of woken entries that have not failed in this turn.
+        untried: the specs of woken entries that have not failed in this turn. The queue keeps its turn for them.
         is_mixed: one of these is not the spec of the first entry.
         failures: the failed attempts in this turn.
     """
 
-    __slots__ = ("early", "failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
+    __slots__ = ("failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
 
-    def __init__(self, queue: QuotaQueue | None, sort_key: SortKey) -> None:
+    def __init__(self, queue: QuotaQueue | None, order: PlainOrder | NamespaceOrder) -> None:
         self.queue = queue
-        self.early: KeyedHeap[PodKey, QueueEntry] = KeyedHeap()
-        self.order = QueueSortOrder(sort_key, self.early.peek)
+        self.order = order
         self.size = 0
         self.unit: Unit | None = None
         self.urgency = 0
@@ -104,6 +102,8 @@ class FairOrder:
         # For the root and each inner queue: the best line of each child, by the child's standing.
         self._children = defaultdict[QuotaQueue | None, KeyedHeap[_Line | QuotaQueue, _Line]](KeyedHeap)
         self._mark = quotas.mark()
+        self._step = quotas.pasts.step
+        self._namespaces_version = quotas.pasts.version
         self._stale: dict[_Line, None] = {}
         self._passed: dict[_Line, None] = {}  # they have lost their turn in this round
         self._comebacks = Counter[QuotaQueue | None]()
@@ -115,24 +115,22 @@ class FairOrder:
         self._enter(entry).order.add(entry)
 
     def add_early(self, entry: QueueEntry) -> None:
-        self._enter(entry).early.put(entry.key, entry, self._early_position(entry))
+        self._enter(entry).order.add_early(entry)
 
     def remove(self, key: PodKey) -> None:
         line = self._line_of.pop(key, None)
         if line is not None:
-            if line.early.remove(key) is None:
-                line.order.remove(key)
+            line.order.remove(key)
             line.size -= 1
             self._stale[line] = None
 
     def line_of(self, entry: QueueEntry) -> Hashable:
-        return self._quotas.queue_of(entry.info.pod)
+        return self._quotas.queue_of(entry.info.pod), entry.info.pod.metadata.namespace
 
     def use_sort_key(self, sort_key: SortKey) -> None:
         self._sort_key = sort_key
         for line in self._lines.values():
             line.order.use_sort_key(sort_key)
-            line.early.reorder(self._early_position)
             self._stale[line] = None
 
     def _enter(self, entry: QueueEntry) -> _Line:
@@ -141,7 +139,7 @@ class FairOrder:
         queue = self._quotas.queue_of(entry.info.pod)
         line = self._lines.get(queue)
         if line is None:
-            line = self._lines[queue] = _Line(queue, self._sort_key)
+            line = self._lines[queue] = _Line(queue, self._order_in(queue))
         if self._line_of.get(entry.key) is not line:
             self.remove(entry.key)
             self._line_of[entry.key] = line
@@ -149,8 +147,10 @@ class FairOrder:
         self._stale[line] = None
         return line
 
-    def _early_position(self, entry: QueueEntry) -> tuple[float, object]:
-        return entry.backoff_expiration_s, self._sort_key(entry.info, entry.timestamp_s)
+    def _order_in(self, queue: QuotaQueue | None) -> PlainOrder | NamespaceOrder:
+        if queue is not None and self._quotas.pasts.splits(queue):
+            return NamespaceOrder(self._quotas, queue, self._sort_key)
+        return PlainOrder(self._sort_key)
 
     # -- turns ----------------------------------------------------------------------------------------------------
 
@@ -160,8 +160,11 @@ class FairOrder:
 
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
-        claims = (self._claim(unit, at) for at in (reversed(unit.queue.path) if unit else (None,)))
-        return _urgency(entry, unit), *((not is_due, share) for is_due, share in claims)
+        return _urgency(entry, unit), *(self._rank(unit, at) for at in (reversed(unit.queue.path) if unit else (None,)))
+
+    def is_due(self, entry: QueueEntry) -> bool:
+        unit = self._unit_of(entry)
+        return unit is None or any(self._quotas.is_due(unit, at) for at in unit.queue.path)
 
     def _line_with_turn(self) -> _Line | None:
         if self._has_placed or self._best_line() is None:
@@ -184,7 +187,7 @@ class FairOrder:
         line.order.note_rejection(entry)
         line.untried.discard(_spec_of(entry))
         line.failures += 1
-        if not line.untried or line.failures >= _FAILURES_PER_TURN:
+        if not line.untried or line.failures >= FAILURES_PER_TURN:
             self._pass(line)
 
     def note_waking(self, entry: QueueEntry) -> None:
@@ -225,9 +228,10 @@ class FairOrder:
         quotas = self._quotas
         changed = quotas.changed_since(self._mark)
         self._mark = quotas.mark()
-        if changed is None:
-            self._children.clear()
-            self._stale |= dict.fromkeys(self._lines.values())
+        if changed is None or self._step != quotas.pasts.step:
+            self._rank_all_again()
+        elif self._namespaces_version != quotas.pasts.version:
+            self._follow_namespaces()
         for queue in changed or ():
             if line := self._lines.get(queue):
                 self._stale[line] = None
@@ -238,6 +242,22 @@ class FairOrder:
             if queue in self._children:
                 self._rank_branches(queue)
         return self._children[quotas.root].peek()
+
+    def _rank_all_again(self) -> None:
+        self._step = self._quotas.pasts.step
+        self._namespaces_version = self._quotas.pasts.version
+        self._children.clear()
+        for line in self._lines.values():
+            self._stale[line] = None
+            if isinstance(line.order, NamespaceOrder):
+                line.order.rank_again()
+
+    def _follow_namespaces(self) -> None:
+        for name, namespace in self._quotas.pasts.namespaces_changed_since(self._namespaces_version):
+            line = self._lines.get(self._quotas.get(name))
+            if line is not None and isinstance(line.order, NamespaceOrder):
+                line.order.rank_again((namespace,))
+        self._namespaces_version = self._quotas.pasts.version
 
     def _rank_line(self, line: _Line) -> None:
         parent = (line.queue and line.queue.parent) or self._quotas.root
@@ -263,16 +283,26 @@ class FairOrder:
             else:
                 self._children[queue.parent].put(queue, best, self._standing(best, queue))
 
-    def _standing(self, line: _Line, at: QuotaQueue | None) -> tuple[int, bool, float, tuple[int, float]]:
+    def _standing(self, line: _Line, at: QuotaQueue | None) -> tuple[int, bool, float, float, tuple[int, float]]:
         """Return the sort key of a line among the siblings of the queue *at*.
 
         In a mixed line, it is open which unit fits. So its share counts without the first, or a huge pod would keep its
         whole queue behind the others.
         """
-        is_due, share = self._claim(line.unit, at)
+        borrows, standing, share = self._rank(line.unit, at)
         if at is not None and line.is_mixed:
             share = self._quotas.share_of(at)
-        return line.urgency, not is_due, share, line.tie_break
+        return line.urgency, borrows, standing, share, line.tie_break
+
+    def _rank(self, unit: Unit | None, at: QuotaQueue | None) -> tuple[bool, float, float]:
+        """Return if a unit would borrow, the standing of the queue *at* if that counts, and its share with the unit.
+
+        The size of the unit only breaks ties. If jobs fill the cluster, the greater weight would else always win.
+        """
+        is_due, share = self._claim(unit, at)
+        if is_due or at is None or not self._quotas.pasts.half_life_s:
+            return not is_due, 0.0, share
+        return True, self._quotas.standing((at.name, "")), share
 
     def _claim(self, unit: Unit | None, at: QuotaQueue | None) -> tuple[bool, float]:
         """Return if a unit is due, and its share. Without a queue, it is always due."""

@@ -5,7 +5,7 @@ On its way to an attempt, a pod must pass the PreEnqueue plugins, and then joins
 Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go, ``moveToActiveQ`` and ``requeuePodWithQueueingStrategy``.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import Final
 
 from berth.api.meta import PodKey
@@ -55,7 +55,7 @@ class Moves:
         self._observer = observer
         self._profiles: Mapping[str, Profile] = {}
         self.listing_plugins: dict[PluginId, ListingPlugin] = {}
-        self.pace = Pace(clock)
+        self.pace = Pace(clock, places)
 
     def use(self, profiles: Mapping[str, Profile]) -> None:
         self._profiles = profiles
@@ -195,8 +195,10 @@ class Pace:
     Example: a group fails at 0.0 s and at 0.1 s. It is woken again at 0.2 s, and is delayed until 0.26 s.
     """
 
-    def __init__(self, clock: Callable[[], float]) -> None:
+    def __init__(self, clock: Callable[[], float], places: Places) -> None:
         self._clock = clock
+        self._places = places
+        self._by_line: dict[Hashable, tuple[Pod, float]] = {}  # a pod of each team's last delayed group, and the end
         self._delayed: KeyedHeap[PodKey, tuple[Rank, float]] = KeyedHeap()  # rank and end of the delay, by rank
 
     def note_attempt(self, entry: GroupEntry) -> None:
@@ -211,13 +213,20 @@ class Pace:
             entry.delayed_until_s = ready_s
             rank = rank_of(entry)
             self._delayed.put(entry.key, (rank, ready_s), rank)
+            self._by_line[self._places.order.line_of(entry)] = entry.info.pod, ready_s
 
     def yields_until_s(self, entry: GroupEntry) -> float | None:
-        """Return the time until which a popped group must let a delayed group of a better rank go first, if any.
+        """Return the time until which a popped group must let a delayed group go first, if any.
 
-        A group yields only once per attempt, because the other group may be woken again and again.
+        That is one of a better rank, or of a team that has the turn. A group yields only once per attempt, because
+        the other group may be woken again and again.
         """
         while (best := self._delayed.peek()) is not None and best[1] <= self._clock():
             self._delayed.pop()
-        entry.has_yielded = best is not None and best[0] < rank_of(entry) and not entry.has_yielded
-        return best[1] if best is not None and entry.has_yielded else None
+        until_s = best[1] if best is not None and best[0] < rank_of(entry) else None
+        if self._by_line and not (until_s or entry.has_yielded or entry.incumbent_age):
+            self._by_line = {line: each for line, each in self._by_line.items() if each[1] > self._clock()}
+            ahead = (end_s for pod, end_s in self._by_line.values() if self._places.has_turn_before(pod, entry))
+            until_s = max(ahead, default=None)
+        entry.has_yielded = until_s is not None and not entry.has_yielded
+        return until_s if entry.has_yielded else None

@@ -12,6 +12,7 @@ from itertools import chain
 from typing import Final
 
 from berth.api.meta import PodKey
+from berth.api.pod import Pod
 from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.backoff import BackoffQueue
@@ -68,10 +69,13 @@ class Places:
         self.sort_key = sort_key
         self.order.use_sort_key(sort_key)
         self.backoff.reconfigure(settings, sort_key)
+        if self._is_fair and self._half_life_s != self._quotas.pasts.half_life_s:
+            self._choose_order()
 
     def _choose_order(self) -> None:
         """Make the order that the quotas ask for, and give it the entries that can be popped."""
         self._is_fair = self._quotas.is_on
+        self._half_life_s = self._quotas.pasts.half_life_s
         self.order: Order = self._fair_order() if self._is_fair else QueueSortOrder(self.sort_key, self._peek_early)
         self._retry_order = RetryOrder(self.order.line_of)
         for entry in chain(self.active.values(), self.backoff):
@@ -83,7 +87,7 @@ class Places:
 
     @property
     def order_key(self) -> Hashable:
-        return self._quotas.is_on, self.sort_key
+        return self._quotas.is_on, self._quotas.pasts.half_life_s, self.sort_key
 
     def _fair_order(self) -> FairOrder:
         return FairOrder(self._quotas, self.sort_key, self._pods_to_place)
@@ -116,6 +120,14 @@ class Places:
     def turns(self) -> list[Turn]:
         """Return the queues of teams in the order in which they would get free room. Gated entries do not count."""
         return list(self._fair_order().play(each for each in self if not each.gated)) if self._quotas.is_on else []
+
+    def has_turn_before(self, pod: Pod, entry: QueueEntry) -> bool:
+        """Return True if the team of a pod has a lower standing than that of an entry, which no guarantee covers."""
+        quotas = self._quotas
+        teams = quotas.rivals(pod, entry.info.pod)
+        if teams is None or quotas.standing(teams[0]) >= quotas.standing(teams[1]):
+            return False
+        return teams[0][1] != "" or not (isinstance(self.order, FairOrder) and self.order.is_due(entry))
 
     def _peek_early(self) -> QueueEntry | None:
         return self.backoff.peek() if self.settings.pop_from_backoff_q else None

@@ -113,6 +113,7 @@ def switch_quotas(cluster: Cluster, profiles: Profiles) -> None:
     """Switch quotas on or off, as the profiles in force ask."""
     given = (traits.quotas for profile in profiles.by_name.values() for traits in profile.traits.values())
     args = next(filter(None, given), None)  # a valid configuration has the same in all profiles
+    cluster.quotas.set_half_life(args.half_life.seconds if args else 0.0)
     cluster.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))
 
 

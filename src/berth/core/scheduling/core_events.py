@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.framework.profile import PluginRegistry
 from berth.core.framework.user_calls import PermitDecided, PluginChanged
@@ -38,6 +39,12 @@ class Stopping(msgspec.Struct, frozen=True):
 
     No group may begin to bind its members, because it might not finish. Berth removes its placeholders.
     """
+
+
+class PastsLoaded(msgspec.Struct, frozen=True):
+    """Go on from the past use of teams that an earlier leader has saved."""
+
+    pasts: SavedPasts
 
 
 class WriteResult(enum.Enum):
@@ -114,5 +121,5 @@ class AuditEnded(msgspec.Struct, frozen=True):
     """The self-audit has compared all kinds."""
 
 
-RareEvent = Delayed | Stopping | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
+RareEvent = Delayed | Stopping | PastsLoaded | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
 CoreEvent = ObjectUpdated | ObjectDeleted | ScheduleOne | Tick | Answered | RareEvent

@@ -35,6 +35,7 @@ from berth.core.scheduling.core_events import (
     Difference,
     ObjectDeleted,
     ObjectUpdated,
+    PastsLoaded,
     RareEvent,
     ScheduleOne,
     Stopping,
@@ -124,6 +125,7 @@ class Scheduler:
         self._parts = parts
         self._recorder: Recorder | None = None
         self._tasks = parts.tasks
+        self._pasts = parts.cluster.quotas.pasts
         self._others = OtherSchedulers(parts)
         self._bindings = Bindings(parts, self._others)
         self._evictions = Evictions(parts, self._bindings)
@@ -153,6 +155,7 @@ class Scheduler:
         if self._recorder is not None:
             self._recorder.event_begins(event, now_s)
         self._tasks.now_s = now_s
+        self._pasts.advance(now_s)
         match event:
             case ObjectUpdated():
                 self._handlers.updated(event.kind, event.object)
@@ -186,6 +189,8 @@ class Scheduler:
             case Stopping():
                 self._others.stop()
                 self._commits.stop()
+            case PastsLoaded():
+                self._pasts.load(event.pasts)
             case Difference():
                 self._audit.mend(event)
             case AuditEnded():
@@ -324,6 +329,7 @@ class Scheduler:
             Exception: as in `handle`, or the line contradicts the earlier ones.
         """
         self._tasks.now_s = now_s
+        self._pasts.advance(now_s)
         self._restorer.restore(line)
 
     def repeat(self, line: DecisionLine, now_s: float) -> Repetition:

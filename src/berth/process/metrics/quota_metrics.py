@@ -35,6 +35,11 @@ class QuotaMetrics:
             "The largest part of a resource of the cluster that a queue borrows, divided by its weight.",
             ("queue",),
         )
+        self._past_share = registry.gauge(
+            "berth_queue_past_share",
+            "The share that a queue has had on average, with weights that halve in each halfLife.",
+            ("queue",),
+        )
         self._waiting = registry.gauge("berth_queue_waiting_pods", "Pods of a queue that have no node.", ("queue",))
         self._faults = registry.gauge("berth_queue_faults", "Bad values in the objects of a queue.", ("queue",))
         self._reclaimed = registry.counter(
@@ -62,6 +67,7 @@ class QuotaMetrics:
         _show(self._guaranteed, _in_units((it.name, name, it.guarantee.get(name)) for it, name in rows))
         _show(self._limit, _in_units((it.name, name, it.limit.get(name)) for it, name in rows))
         _show(self._share, {(each.name,): each.share for each in queues})
+        _show(self._past_share, {(each.name,): each.past_share for each in queues if each.past_share is not None})
         _show(self._waiting, {(each.name,): each.waiting_pods for each in queues})
         _show(self._faults, {(each.name,): len(each.faults) for each in queues})
         exists = {"", OTHER, *(each.name for each in quotas)}

@@ -32,6 +32,7 @@ from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.informers import Informers
 from berth.process.runtime.leadership import Leadership
 from berth.process.runtime.left_out import LeftOut
+from berth.process.runtime.past_use import PastUse
 from berth.process.runtime.reload import Reloader
 from berth.process.runtime.scheduler_loop import SchedulerLoop
 from berth.process.runtime.unread_claims import report_unread_claims
@@ -92,6 +93,7 @@ class Process:
         writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
         self.decisions = _recent_decisions(writes, clock) if options.ui else None
         self._loop = SchedulerLoop(self.scheduler, writes, clock)
+        self._past_use = PastUse(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, left_out, clock)
         self.pod_resources = PodResources(self.informers.pods.store.values, self.leadership.is_leader)
@@ -154,6 +156,7 @@ class Process:
             async with asyncio.timeout(_DRAIN_S):
                 await self._loop.drain()
                 await self._recorder.drain()
+        await self._past_use.save()
 
     async def _lead(self) -> None:
         if not self.scheduler.config.delay_cache_until_active:
@@ -162,7 +165,7 @@ class Process:
 
     async def _schedule(self) -> None:
         await self.informers.sync()
-        async with self._recording:
+        async with self._past_use.kept(), self._recording:
             await self._loop.run()
 
     async def _reload(self) -> None:

@@ -106,7 +106,7 @@ class SimulatedCluster:
         while self._lives.next_timer_s <= self.now_s and manifests:
             self._fire_timers()
         note_gaps(server, snapshot)
-        self._core.load(snapshot.places)
+        self._core.load(snapshot.places, snapshot.pasts)
         self._is_core_loaded = True
         self._deliver()
 
@@ -169,8 +169,10 @@ class SimulatedCluster:
     def snapshot(self) -> Snapshot:
         """Return a snapshot of all objects as they are now."""
         objects = [obj for kind in self._server.resources for obj in self.all(kind)]
+        notes = (*self._origin.notes, *self._server.notes)
+        pasts = self.cluster.quotas.pasts.save()
         return replace(
-            self._origin, objects=objects, now_s=self.now_s, notes=(*self._origin.notes, *self._server.notes)
+            self._origin, objects=objects, now_s=self.now_s, notes=notes, pasts=pasts if pasts.teams else None
         )
 
     # -- writing --------------------------------------------------------------------------------------------------
@@ -395,7 +397,7 @@ class SimulatedCluster:
                 self._core.inform(resource, change.previous, None if change.kind == "DELETED" else change.entry)
         else:
             self._core = self._new_core()
-            self._core.load({})
+            self._core.load({}, self._origin.pasts)
         self._deliver()
 
     def _is_member(self, key: Id, before: Entry | None) -> bool:

@@ -11,12 +11,13 @@ from msgspec.structs import replace
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.group_forms import CUSTOM_FORMS
+from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.core.cluster.quotas.readers import READERS
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.types import HeldRoomSettings
 from berth.core.extending.answers import SKIP
 from berth.core.plugins.registry import GANG_PLUGINS, IN_TREE
-from berth.core.scheduling.core_events import Answered, CoreEvent
+from berth.core.scheduling.core_events import Answered, CoreEvent, PastsLoaded
 from berth.core.scheduling.instructions import CallPlugin, Write
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.scheduler import Scheduler, SchedulerSettings, request_rules
@@ -83,7 +84,7 @@ class SimulatedScheduler:
         self.answers: deque[Answered] = deque()
         self._informers = SimulatedInformers(self.scheduler)
 
-    def load(self, places: Mapping[str, str]) -> None:
+    def load(self, places: Mapping[str, str], pasts: SavedPasts | None) -> None:
         """Show all objects to the core. Pending pods come last, so that no event has to wake them."""
         server = self._server
         pods = self._server.resources["Pod"]
@@ -92,6 +93,8 @@ class SimulatedScheduler:
             for entry in sorted(entries, key=queue_order) if resource is pods else entries:
                 with naming(entry.obj, places):
                     self.inform(resource, None, entry)
+        if pasts is not None:
+            self.handle(PastsLoaded(pasts))
         self._note_missing_plugins()
 
     def _note_missing_plugins(self) -> None:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject
 from berth.api.placeholders import PLACEHOLDER
+from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.simulated.worlds.skipped import Skipped
 
 DEFAULT_NOW_S: Final = 1_767_225_600.0  # 2026-01-01, for sources without any time
@@ -59,6 +60,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         server: the API server's version, if the rules of *version* stood in for it in a dump or a recording.
         kueue: like the events, these are only quoted. None unless the source is a live cluster.
         placeholders: no objects of a world either. Only explanations and dumps read them.
+        pasts: the past use of teams, if it is known.
     """
 
     objects: Sequence[JsonObject] = ()
@@ -77,6 +79,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     server: str = ""
     kueue: KueueLists | None = None
     placeholders: Sequence[JsonObject] = ()
+    pasts: SavedPasts | None = None
 
     @property
     def has_unread_devices(self) -> bool:

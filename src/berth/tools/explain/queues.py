@@ -6,6 +6,8 @@ Amounts are milli-cores for CPU and whole units otherwise. A queue's numbers inc
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from berth.api.meta import ObjectReference
 from berth.api.requests import PODS
 from berth.core.cluster.quotas.quotas import Quotas
@@ -16,6 +18,7 @@ from berth.tools.explain.words import amount_text, counted, duration_text, liste
 
 QUEUES_VERSION: Final = 1
 
+_MOST_NAMESPACES: Final = 5  # of one queue; they fit on a line
 _MOST_SORTED: Final = 1000  # waiting pods; they take the leader some tens of milliseconds
 _UNSORTED: Final = f"With over {_MOST_SORTED} waiting pods, only berth queues --no-leader shows the turns."
 
@@ -30,6 +33,13 @@ class QueueResource(Part, frozen=True):
     limit: int | None = None
 
 
+class NamespaceUse(Part, frozen=True):
+    """A namespace in a queue. *past* is the largest part of a resource of the cluster that it has used on average."""
+
+    namespace: str
+    past: float
+
+
 class TeamQueue(Part, frozen=True):
     """A queue and its pods.
 
@@ -37,6 +47,8 @@ class TeamQueue(Part, frozen=True):
         object: where it is defined, such as ``ElasticQuota team-a/quota``.
         depth: 0 for a queue without a *parent*.
         share: the largest part of a resource of the cluster that it borrows, divided by its *weight*.
+        past: the mean of its share over the past. None if past use does not count.
+        namespaces: those with the most past use, if several have used the queue.
         turn: 1 for the queue that gets the next free room. 0 if none of its own pods can be tried, or if unknown.
         next: the pod or group that it would start.
         notes: clauses on all else that affects it.
@@ -54,6 +66,8 @@ class TeamQueue(Part, frozen=True):
     turn: int = 0
     next: str = ""
     notes: tuple[str, ...] = ()
+    past: float | None = None
+    namespaces: tuple[NamespaceUse, ...] = ()
 
 
 class QuotaFault(Part, frozen=True):
@@ -87,7 +101,11 @@ def describe_queues(questions: Questions, order: Sequence[Turn] | None) -> Queue
         return Queues(QUEUES_VERSION, (), notes=(absent,))
     turns = {each.queue: (number, each) for number, each in enumerate(order or (), 1)}
     holds = {each.quota_queue: _unit_name(each.entry.key) for each in questions.queue.held_room}
-    queues = (_queue(quotas, each, turns, holds) for each in summarize(quotas))
+    namespaces = _namespaces(quotas)
+    queues = (
+        replace(_queue(quotas, each, turns, holds), namespaces=namespaces.get(each.name, ()))
+        for each in summarize(quotas)
+    )
     faults = (QuotaFault(object_title(each.source), each.field, each.message) for each in quotas.faults())
     notes = list(_overpromises(quotas))
     if order is None:
@@ -133,7 +151,18 @@ def _queue(
         turn=number,
         next=_unit_name(turn.units[0]) if turn else "",
         notes=tuple(_notes(quotas, summary, holds)),
+        past=summary.past_share,
     )
+
+
+def _namespaces(quotas: Quotas) -> dict[str, tuple[NamespaceUse, ...]]:
+    """Return the namespaces with the most past use, for each queue that several have used."""
+    found: dict[str, list[NamespaceUse]] = {}
+    for team in quotas.pasts.teams():
+        if team[1]:
+            found.setdefault(team[0], []).append(NamespaceUse(team[1], quotas.past_share(team)))
+    shared = ((name, sorted(uses, key=lambda it: -it.past)) for name, uses in found.items() if len(uses) > 1)
+    return {name: tuple(uses[:_MOST_NAMESPACES]) for name, uses in shared}
 
 
 def _unit_name(key: str) -> str:

@@ -10,6 +10,7 @@ from berth.api.quantity import QuantityError
 from berth.api.requests import quantity_text
 from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.cluster.quotas.limits import Refusal, refusal_of
+from berth.core.cluster.quotas.pasts import Team
 from berth.core.cluster.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
 from berth.core.scheduling.asking.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
@@ -21,6 +22,7 @@ _BOUNDS: Final = {
     Rule.RESERVED: "the {} that other queues do not reserve",
     Rule.TOTAL: "the sum of their guarantees, {}",
 }
+_LEAST_SHOWN: Final = 0.0005  # a lesser past use would read 0.0%
 _MOST_NAMED: Final = 3  # queues that go first
 
 
@@ -99,7 +101,8 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
     found = QuotaPlace(unit.queue.name, any(quotas.is_due(unit, each) for each in line), uses, faults)
     if (place := Place.among(turns, questions.key_in_queue(pod))) is None:
         return found
-    return replace(found, place=place.number, turn=len(place.ahead) + 1, order=_order_text(quotas, place, viewer))
+    order = _order_text(quotas, unit.queue, place, viewer) + _namespace_text(quotas, unit, place, viewer)
+    return replace(found, place=place.number, turn=len(place.ahead) + 1, order=order)
 
 
 def _use_text(queue: QuotaQueue, unit: Unit) -> str:
@@ -114,20 +117,41 @@ def _use_text(queue: QuotaQueue, unit: Unit) -> str:
     return f"{queue.name} has no guarantee and no limit for what it asks" if queue is unit.queue else ""
 
 
-def _order_text(quotas: Quotas, place: Place, viewer: Viewer) -> str:
+def _order_text(quotas: Quotas, queue: QuotaQueue, place: Place, viewer: Viewer) -> str:
     own = f"number {place.number} of {len(place.turn.units)} in {place.turn.queue}"
     if not place.ahead:
         return f"{own}, which gets the next free room"
-    names = list(_visible(quotas, place.ahead[:_MOST_NAMED], viewer))
+    names = list(_visible(quotas, queue, place.ahead[:_MOST_NAMED], viewer))
     if others := len(place.ahead) - len(names):
         names.append(counted(others, "other queue"))
     return f"{own}; free room goes first to {listed(names)}"
 
 
-def _visible(quotas: Quotas, turns: Iterable[Turn], viewer: Viewer) -> Iterable[str]:
+def _namespace_text(quotas: Quotas, unit: Unit, place: Place, viewer: Viewer) -> str:
+    """Word the past use of the namespace that goes first in a unit's queue, if that is another one."""
+    own = unit.pods[0].pod.metadata.namespace
+    first = place.turn.units[0].split("/")[-2]
+    if first == own or not quotas.pasts.splits(unit.queue):
+        return ""
+    if not viewer.sees_namespace(first):
+        return f"; in {unit.queue.name}, another namespace goes first"
+    pasts = _pasts_text(quotas, (unit.queue.name, first), (unit.queue.name, own))
+    return f"; in {unit.queue.name}, the namespace {first} goes first{f' ({pasts})' if pasts else ''}"
+
+
+def _pasts_text(quotas: Quotas, *teams: Team) -> str:
+    pasts = {namespace or queue: quotas.past_share((queue, namespace)) for queue, namespace in teams}
+    if max(pasts.values()) < _LEAST_SHOWN:
+        return ""
+    return f"past use: {', '.join(f'{name} {past:.1%}' for name, past in pasts.items())}"
+
+
+def _visible(quotas: Quotas, own: QuotaQueue, turns: Iterable[Turn], viewer: Viewer) -> Iterable[str]:
     for turn in turns:
         if (queue := quotas.get(turn.queue)) is None:
             yield "pods without a queue"
         elif viewer.sees_namespace(queue.spec.source.namespace):
             reason = "within its guarantee" if turn.is_due else f"would borrow a share of {turn.share:.1%}"
-            yield f"{queue.name} ({reason})"
+            teams = ((each.name, "") for each in quotas.branches(queue, own))
+            pasts = "" if turn.is_due else _pasts_text(quotas, *teams)
+            yield f"{queue.name} ({'; '.join(filter(None, (reason, pasts)))})"

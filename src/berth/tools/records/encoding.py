@@ -55,6 +55,7 @@ _TYPES: Final[dict[str, Any]] = {
     "assumed": AssumedLine,
     "nominated": lines.NominatedLine,
     "stuck": lines.StuckLine,
+    "pasts": lines.PastsLine,
     "row": lines.NodeLine,
     "queued": lines.QueuedLine,
     "manifest": lines.ManifestLine,

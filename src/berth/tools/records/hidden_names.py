@@ -56,17 +56,18 @@ class HiddenDump:
     def __init__(self, lines: Sequence[bytes]) -> None:
         self._original = b"".join(lines)
         words = set[str]()
+        has_volcano = VOLCANO_QUEUE.name.lower() in Segment("the dump", self._original).header().kinds
 
         def collect(text: str) -> str:
             words.update(_WORD.findall(text))
             return text
 
         for line in lines:
-            _renamed_line(line, collect)
+            _renamed_line(line, collect, has_volcano=has_volcano)
         hidden = sorted(word for word in words if not _KEPT_WORD.fullmatch(word))
         width = len(str(len(words)))
         self._words = {word: f"n{number:0{width}}" for number, word in enumerate(hidden)}
-        self.data = b"".join(_renamed_line(line, self.rename) for line in lines)
+        self.data = b"".join(_renamed_line(line, self.rename, has_volcano=has_volcano) for line in lines)
 
     def rename(self, text: str) -> str:
         """Replace each word of a name. Numbers stay, because selectors may compare them."""
@@ -97,12 +98,15 @@ def _outcomes(
         yield pod.key, (it.status.code, it.fits, nodes, {each.uid for each in it.victims})
 
 
-def _renamed_line(text: bytes, rename: _Rename) -> bytes:
+def _renamed_line(text: bytes, rename: _Rename, *, has_volcano: bool) -> bytes:
     line: JsonObject = msgspec.json.decode(text)
     new = _renamed(line, ("",), rename)
     is_queue = line.get("in") == VOLCANO_QUEUE.name.lower()
     if line.get("in") in _KEPT_KINDS or (is_queue and line["now"]["metadata"]["name"] in _KEPT_QUEUES):
         new["now"]["metadata"]["name"] = line["now"]["metadata"]["name"]
+    if "pasts" in line and not has_volcano:  # the queues are namespaces then, of which none keeps its name
+        for team in (*new["pasts"]["teams"], *new.get("atStep", ())):
+            team["queue"] = rename(team["queue"]) if team["queue"] in _KEPT_QUEUES else team["queue"]
     return msgspec.json.encode(new) + b"\n"
 
 

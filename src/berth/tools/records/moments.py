@@ -16,6 +16,7 @@ from berth.api.meta import Condition
 from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP, SUCCEEDED_POD
+from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.core.config.versions import DEFAULT, ROWS
 from berth.core.scheduling.shared_rules import AUDIT_NOMINATION, AUDIT_OUTDATED
 from berth.simulated.worlds.snapshot import LAST_DECISIONS
@@ -36,6 +37,7 @@ class Moment(msgspec.Struct, frozen=True):
     now_s: float
     manifests: list[JsonObject]
     decisions: Sequence[DecisionLine]
+    pasts: SavedPasts | None = None
 
 
 def read_moment(path: Path, at: str = "", pod: str = "") -> Moment:
@@ -114,14 +116,17 @@ def _parse_at(text: str, segments: Sequence[Segment]) -> float:
 def moment_after(header: Header, recorded: Iterable[Line]) -> Moment:
     state = _State()
     now_s = header.t
+    pasts = None
     decisions = deque[DecisionLine](maxlen=LAST_DECISIONS)
     for line in recorded:
         now_s = max(now_s, lines.time_of(line))
         if isinstance(line, DecisionLine):
             decisions.append(line)
+        elif isinstance(line, lines.PastsLine):
+            pasts = line.pasts
         else:
             state.follow(line)
-    return Moment(header, now_s, state.manifests(header.minor), list(decisions))
+    return Moment(header, now_s, state.manifests(header.minor), list(decisions), pasts)
 
 
 def manifest_of(kind_name: str, obj: Any, minor: str) -> JsonObject:

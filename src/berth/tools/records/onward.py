@@ -51,7 +51,7 @@ def play_onward(segments: Sequence[Segment], number: int, effective: EffectiveCo
     """
     header = replace(segments[0].header(), minor=effective.row.minor)
     start = moment_after(header, islice(_lines(segments), number - 1))
-    world = SimulatedCluster(Snapshot(start.manifests, start.now_s, seed=header.seed), effective)
+    world = SimulatedCluster(Snapshot(start.manifests, start.now_s, seed=header.seed, pasts=start.pasts), effective)
     player = _Player(world, header.minor)
     for index, line in enumerate(_lines(segments), 1):
         player.is_playing = index >= number

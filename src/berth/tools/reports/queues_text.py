@@ -8,8 +8,9 @@ from berth.tools.explain.queues import QueueResource, Queues, TeamQueue
 from berth.tools.explain.words import resource_text
 from berth.tools.reports.terminal import safe, table
 
-_HEAD: Final = ("queue", "resource", "guaranteed", "used", "borrowed", "limit", "share", "running", "waiting", "turn")
-_NUMBERS: Final = range(2, 9)
+_AMOUNTS: Final = ("resource", "guaranteed", "used", "borrowed", "limit")
+_HEAD: Final = ("queue", *_AMOUNTS, "share", "past", "running", "waiting", "turn")
+_NUMBERS: Final = range(2, 10)
 
 
 def queues_text(found: Queues, *, wide: bool = False) -> str:
@@ -17,6 +18,7 @@ def queues_text(found: Queues, *, wide: bool = False) -> str:
     facts = [
         *(("Bad object", f"{each.object}: {each.text}") for each in found.faults),
         *(("Note", f"{queue.name} {note}.") for queue in found.queues for note in queue.notes),
+        *(("Past use", _namespaces_text(queue)) for queue in found.queues if queue.namespaces),
         *(("Note", note) for note in found.notes),
         ("Source", found.source),
     ]
@@ -34,8 +36,13 @@ def _rows(queue: TeamQueue) -> Iterator[tuple[str, ...]]:
     first, *others = list(map(_amounts, queue.resources)) or [("-",) * 5]
     pods = str(queue.running), str(queue.waiting)
     turn = f"{queue.turn}: {queue.next}" if queue.turn else "-"
-    yield "  " * queue.depth + queue.name, *first, f"{queue.share:.1%}", *pods, turn, str(queue.weight), queue.object
+    shares = f"{queue.share:.1%}", "-" if queue.past is None else f"{queue.past:.1%}"
+    yield "  " * queue.depth + queue.name, *first, *shares, *pods, turn, str(queue.weight), queue.object
     yield from (("", *each) for each in others)
+
+
+def _namespaces_text(queue: TeamQueue) -> str:
+    return f"in {queue.name}: {', '.join(f'{each.namespace} {each.past:.1%}' for each in queue.namespaces)}"
 
 
 def _amounts(each: QueueResource) -> tuple[str, ...]:

@@ -56,6 +56,7 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
         notes=tuple(dict.fromkeys(notes)),
         places={title: place for each in sources for title, place in each.places.items()},
         skipped=skipped,
+        pasts=next((each.pasts for each in sources if each.pasts), None),
         placeholders=[obj for each in sources for obj in each.placeholders],
     )
 

@@ -14,7 +14,7 @@ _NO_LOCAL_DATA: Final = "Dumps and recordings do not show which pods have emptyD
 
 def snapshot_of(moment: Moment, place: str) -> Snapshot:
     origin = f"{place} at {time_text(moment.now_s)}"
-    facts = scheduler_facts(moment.header, origin)
+    facts = replace(scheduler_facts(moment.header, origin), pasts=moment.pasts)
     decisions = [each for line in moment.decisions for each in _by_pod(line)]
     return replace(facts, decisions=decisions, objects=moment.manifests, now_s=moment.now_s, notes=(_NO_LOCAL_DATA,))
 

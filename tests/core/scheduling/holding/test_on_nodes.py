@@ -292,8 +292,8 @@ def test_only_the_needed_devices_are_held_and_their_release_wakes_pods():
 # -- teams ------------------------------------------------------------------------------------------------------------
 
 
-def teams(nodes, *quotas):
-    cluster = simulation(nodes=nodes, profile=quota_profile())
+def teams(nodes, *quotas, **args):
+    cluster = simulation(nodes=nodes, profile=quota_profile(**args))
     cluster.put(*quotas, in_namespace("a", running("job", "n0")))
     return cluster
 
@@ -338,7 +338,7 @@ def test_each_queue_has_one_hold_and_pods_get_one_by_default():
 
 
 def test_the_younger_hold_of_another_queue_yields_to_a_gang_of_the_size_of_the_cluster():
-    cluster = teams(2, a_quota("a"), a_quota("b"))
+    cluster = teams(2, a_quota("a"), a_quota("b"), halfLife="0s")
     cluster.put(running("web", "n1", owner="ReplicaSet"), running("job1", "n1"), *of("a", gang("large", 2, cpu="2")))
     cluster.run(1)
     cluster.put(*of("b", gang("other", 1, cpu="2")))

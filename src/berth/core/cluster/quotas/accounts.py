@@ -4,7 +4,7 @@ While no queue exists, nothing is kept, and the cache need not report its pods.
 """
 
 import heapq
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from operator import attrgetter
 from typing import Any, Final, Protocol
 
@@ -22,6 +22,7 @@ from berth.core.cluster.objects import Objects
 from berth.core.cluster.quotas.demand import Loads
 from berth.core.cluster.quotas.ledger import Ledger, Pods
 from berth.core.cluster.quotas.ownership import Ownership
+from berth.core.cluster.quotas.pasts import Pasts
 from berth.core.cluster.quotas.routes import PodIndex, Routes, link_key, namespace_key
 from berth.core.cluster.quotas.specs import Fault, QueueSpec, Reader
 from berth.core.cluster.quotas.tally import Demand, add
@@ -52,7 +53,7 @@ class Accounts:
         fault_changes: reports the faults of their objects.
     """
 
-    def __init__(self, cache: Cache) -> None:
+    def __init__(self, cache: Cache, total: Callable[[str], int]) -> None:
         self.is_on = False
         self.strict = False
         self.moves = Feed(tuple)
@@ -62,7 +63,8 @@ class Accounts:
         self._tree = QueueTree()
         self._routes = Routes(cache.objects, self._tree)
         self._loads = Loads(cache.objects, cache.device_claims, cache.device_classes)
-        self._ledger = Ledger(cache, self._tree, self._routes, self._loads)
+        self.pasts = Pasts(self._tree, total)
+        self._ledger = Ledger(cache, self._tree, self._routes, self._loads, self.pasts)
         self._ownership = Ownership(self._tree, self._ledger, cache.groups)
         self._ledger.changed = self._ownership.charge_changed
         self._reserves = Reserves(self._tree)
@@ -93,6 +95,12 @@ class Accounts:
             self._tree.touch_all()
             for each in self._cache.objects.list(reader.kind) if reader else ():
                 self._queue_object_changed(each, each)
+
+    def set_half_life(self, half_life_s: float) -> None:
+        """Let past use count with this half-life, or not at all if it is 0."""
+        if half_life_s != self.pasts.half_life_s:
+            self.pasts.set_half_life(half_life_s)
+            self._count_all()
 
     def faults(self) -> list[Fault]:
         return [fault for _, faults in sorted(self._faults.items()) for fault in faults]
@@ -191,6 +199,7 @@ class Accounts:
         new = next(iter(self._oldest_specs(name)), None)
         names = [name]
         moved = []
+        self.pasts.touch(queue)
         if old is None or new is None or _place(old) != _place(new):
             names = self._tree.dependents(name)
             moved = [*self._rebuild(names, new), *self._follow_homes()]
@@ -199,6 +208,7 @@ class Accounts:
         if old != new:
             self._ownership.forget()
             self._reserves.queue_changed(name)
+            self.pasts.touch(self._tree.by_name.get(name))
             self.spec_changes.publish(old, new)
         self._publish_moves(moved)
         for each in names:

@@ -16,6 +16,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pod_ends import longest_run_s, seconds_of
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quotas.hold_turn import HoldTurn
 from berth.core.cluster.quotas.limits import Refusal
 from berth.core.cluster.quotas.quotas import Demand, Excess, QuotaQueue, Quotas, Unit
 
@@ -55,6 +56,7 @@ class HeldQuota(NamedTuple):
     leaf: str
     precedence: Precedence
     lent_until_s: float | None
+    turn: HoldTurn
 
 
 class _Cluster(Protocol):
@@ -62,6 +64,7 @@ class _Cluster(Protocol):
 
     quotas: Quotas
     nominations: Nominations
+    in_question: bool
 
     def group_of(self, pod: Pod) -> Group | None: ...
 
@@ -136,8 +139,12 @@ class HeldQuotas:
             return True
         if unit.queue.name != held.leaf and self._quotas.is_due(unit):
             return True
-        precedence = precedence_of_waiting(unit.pods, now_s)
         has_own = self.is_for(first.uid)  # on another level of the tree; two equals must not block each other
+        own = self.by_queue[self._queue_of[first.uid]].turn if has_own else None
+        since_s = waits_since_s(unit.pods, now_s)
+        if (by_turn := held.turn.lets_pass(unit.pods, since_s, own, in_question=self._cluster.in_question)) is not None:
+            return by_turn
+        precedence = precedence_of_waiting(unit.pods, now_s)
         return precedence < held.precedence or (has_own and precedence == held.precedence)
 
     def _is_promised(self, pod: PodInfo) -> bool:

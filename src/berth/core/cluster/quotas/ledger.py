@@ -11,6 +11,7 @@ from berth.api.quantity import QuantityError
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PlacedPod, PodInfo
 from berth.core.cluster.quotas.demand import Loads, claim_keys
+from berth.core.cluster.quotas.pasts import Pasts
 from berth.core.cluster.quotas.routes import PodIndex, Routes
 from berth.core.cluster.quotas.tally import ClaimKey, Load, Stage, Tally
 from berth.core.cluster.quotas.tree import QueueTree, QuotaQueue
@@ -47,8 +48,9 @@ class Ledger:
         changed: is called with the old and the new charge of a pod.
     """
 
-    def __init__(self, pods: Pods, tree: QueueTree, routes: Routes, loads: Loads) -> None:
+    def __init__(self, pods: Pods, tree: QueueTree, routes: Routes, loads: Loads, pasts: Pasts) -> None:
         self._pods = pods
+        self._pasts = pasts
         self._tree = tree
         self._routes = routes
         self._loads = loads
@@ -101,6 +103,7 @@ class Ledger:
 
     def clear(self) -> None:
         self.charges.clear()
+        self._pasts.clear_use()
         self.index = PodIndex()
         for queue in (self._tree.root, *self._tree.by_name.values()):
             queue.use = queue.placed = queue.booked = Tally()
@@ -182,6 +185,8 @@ class Ledger:
             queue.count(load, stage, sign)
         self._tree.root.count(load, stage, sign)
         self._tree.touch(leaf)
+        if stage is not Stage.TERMINATING:
+            self._pasts.count(leaf, info.pod.metadata.namespace, load, sign)
 
 
 def _counts_alike(old: PodInfo, new: PodInfo) -> bool:

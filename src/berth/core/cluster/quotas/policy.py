@@ -228,7 +228,8 @@ class QuotaPolicy(PriorityPolicy):
                 loans = self._loans[branch] = Loans(units, self._cluster.table)
             is_direct = any(branch.use.amounts.get(name, 0) > branch.guarantee.get(name, 0) for name in wanted)
             found.append(loans)
-            debts.append([(is_direct, quotas.share_of(branch), quotas.share_of(each)) for each in loans.queues])
+            standing = quotas.standing_for_reclaim
+            debts.append([(is_direct, standing(branch), standing(each)) for each in loans.queues])
         if not found:
             return []
         position_of = {debt: position for position, debt in enumerate(sorted({it for each in debts for it in each}))}

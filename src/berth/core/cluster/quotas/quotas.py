@@ -2,7 +2,7 @@
 
 A *unit* is a pod, or the members of a group that are placed together. It is *due* if its queue's guarantee covers it
 on top of the queue's use. The *share* of a queue is the largest part of a resource of the cluster that it borrows,
-divided by its weight.
+divided by its weight. Its *standing* is the same, with its past use added.
 
 A terminating pod counts for limits until it is gone, since it still takes its room. For all else, it counts no longer.
 """
@@ -24,6 +24,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.accounts import Accounts, Cache
 from berth.core.cluster.quotas.ledger import Charge
 from berth.core.cluster.quotas.ownership import PlacedUnit, fits, is_covered
+from berth.core.cluster.quotas.pasts import PAST_FACTOR, Means, Team
 from berth.core.cluster.quotas.tally import Demand, Load, Stage, add, demand_of
 from berth.core.cluster.quotas.tree import QuotaQueue
 
@@ -81,7 +82,7 @@ class Quotas(Accounts):
     """
 
     def __init__(self, cache: Cache) -> None:
-        super().__init__(cache)
+        super().__init__(cache, self.total)
         self.root = self._tree.root
         self._allocatable: dict[str, int] | None = None
         self._allocatable_before: dict[str, int] = {}
@@ -224,11 +225,61 @@ class Quotas(Accounts):
     def share_of(self, queue: QuotaQueue) -> float:
         return self._share(queue, {})
 
+    # -- past use ---------------------------------------------------------------------------------------------------
+
+    def standing(self, team: Team, without: Iterable[PodUid] = ()) -> float:
+        """Return the standing of a queue or of a namespace in it, if the running pods *without* had ended."""
+        used = self.pasts.use_of(team)
+        if without:
+            queue = self.get(team[0])
+            charges = (it for it in self._placed_among(without) if it.stage is Stage.RUNNING and queue in it.queue.path)
+            gone = demand_of([it.load for it in charges if team[1] in ("", it.info.pod.metadata.namespace)])
+            used = {name: amount - gone.get(name, 0) for name, amount in used.items() if amount > gone.get(name, 0)}
+        return self._standing(team, used, self.pasts.of(team))
+
+    def rivals(self, one: Pod, other: Pod) -> tuple[Team, Team] | None:
+        """Return the teams of two pods, at the level where they part. None if no standing decides between them."""
+        if not self.pasts.half_life_s or one.priority != other.priority:
+            return None
+        queue = self.queue_of(one)
+        second = self.queue_of(other)
+        if queue is None or second is None:
+            return None
+        if queue is second and self.pasts.splits(queue):
+            teams = (queue.name, one.metadata.namespace), (queue.name, other.metadata.namespace)
+        else:
+            queue, second = self.branches(queue, second)
+            teams = (queue.name, ""), (second.name, "")
+        return None if teams[0] == teams[1] else teams
+
+    def standing_for_reclaim(self, queue: QuotaQueue) -> float:
+        """Return the standing of a queue as a cycle may read it: with the past at the last step."""
+        team = queue.name, ""
+        return self._standing(team, self.pasts.use_of(team), self.pasts.at_step.get(queue.name, {}))
+
+    def past_share(self, team: Team) -> float:
+        """Return the share that a team has had on average."""
+        return self._standing(team, self.pasts.of(team), {})
+
+    def _standing(self, team: Team, used: Means, past: Means) -> float:
+        contested = self.root.guarantee or self._sum_allocatable()
+        most = 0.0
+        for name in used.keys() | past.keys() if past else used:
+            if name in contested and (name != PODS or self.root.guarantee):
+                most = max(most, (used.get(name, 0) + PAST_FACTOR * past.get(name, 0)) / self.total(name))
+        queue = None if team[1] else self.get(team[0])
+        return most if queue is None else most / queue.spec.weight
+
     # -- placed units -----------------------------------------------------------------------------------------------
 
     def borrowed(self, at: QuotaQueue) -> Sequence[PlacedUnit]:
         """Return the running units in and below a queue that no guarantee up to it covers, the most important first."""
         return self._ownership.borrowed(at)
+
+    def is_running(self, uid: PodUid) -> bool:
+        """Say whether a pod is placed, and not terminating."""
+        placed = self._cache.placed(uid)
+        return placed is not None and placed.info.pod.metadata.deletion_timestamp is None
 
     def placed_units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         """Return the running units of a queue, owned or borrowed, without those of its children."""

@@ -18,6 +18,7 @@ class QueueSummary(msgspec.Struct, frozen=True, kw_only=True):
         used: by pods that run or are promised a node.
         promised, terminating: by the pods in these states.
         borrowed: the part of *used* above the guarantee, for the resources that count for the share.
+        past_share: the mean of its share over the past. None if past use does not count.
     """
 
     name: str
@@ -34,6 +35,7 @@ class QueueSummary(msgspec.Struct, frozen=True, kw_only=True):
     terminating: Demand
     borrowed: Demand
     share: float
+    past_share: float | None
     running_pods: int
     waiting_pods: int
     is_closed: bool
@@ -71,6 +73,7 @@ def _summary(quotas: Quotas, queue: QuotaQueue, waiting_pods: int) -> QueueSumma
         terminating=_less(queue.booked.amounts, used),
         borrowed={name: amount for name, amount in above.items() if amount > 0 and _is_shared(name, guaranteed)},
         share=quotas.share_of(queue),
+        past_share=quotas.past_share((queue.name, "")) if quotas.pasts.half_life_s else None,
         running_pods=used.get(PODS, 0) - promised.get(PODS, 0),
         waiting_pods=waiting_pods,
         is_closed=spec.is_closed,

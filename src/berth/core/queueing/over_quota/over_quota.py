@@ -112,6 +112,8 @@ class OverQuota:
         if self._clock() >= self._recheck_at_s:
             self._recheck_at_s = self._clock() + _RECHECK_S
             self._refused.follow_cluster()
+            for queue in [at for at, held in self._held.by_queue.items() if held.turn.has_rivals]:
+                self._refused.follow_hold(queue)  # the turn changes without an event
             self._wake_preemptors()
         while self._held.changed:
             queue, _ = self._held.changed.popitem()

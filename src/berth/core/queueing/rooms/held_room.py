@@ -14,6 +14,7 @@ from typing import Final
 from berth.api.meta import PodUid
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quotas.hold_turn import HoldTurn
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -29,6 +30,7 @@ class Hold(Room, eq=False, kw_only=True):
     Attributes:
         quota_queue: the name of its team's queue, or empty.
         since_s: the start of the hold.
+        turn: says which other teams go before it.
         members: the pods that it is held for. For room, each has its node.
         is_due: the guarantee of the queue covers these members.
         waiting: all pods of the entry, also those beyond its minimum.
@@ -41,6 +43,7 @@ class Hold(Room, eq=False, kw_only=True):
     entry: QueueEntry
     quota_queue: str
     since_s: float
+    turn: HoldTurn
     members: Sequence[PodInfo] = ()
     is_due: bool = False
     waiting: frozenset[PodUid] = frozenset()
@@ -79,18 +82,24 @@ class HeldRoom:
     def in_queue(self, quota_queue: str) -> Hold | None:
         return self._by_queue.get(quota_queue)
 
-    def open_for(self, entry: QueueEntry) -> None:
-        """Open an entry's own hold. For a group, also open the later holds of its priority that no guarantee covers.
+    def open_for(self, entry: QueueEntry, *, in_question: bool = False) -> None:
+        """Open an entry's own hold, and the holds of its priority that it goes before and that no guarantee covers.
 
-        Otherwise, the small holds of other queues would never leave a large gang all the nodes that it needs.
+        The turn of the teams decides that. Where it does not, a group goes before later holds. Otherwise, the small
+        holds of other queues would never leave a large gang all the nodes that it needs.
         """
         if own := self._by_owner.get(entry.key):
             self._rooms.open(own)
-        if entry.is_group and (wait := entry.room_wait):
-            for hold in self:
-                is_later = hold.precedence > wait.precedence and hold.entry.info.priority == entry.info.priority
-                if is_later and not hold.is_due:
-                    self._rooms.open(hold)
+        if (wait := entry.room_wait) is None:
+            return
+        pods = entry.members or (entry.info,)  # a group has members only during its attempt
+        own_turn = own.turn if own else None
+        for hold in self:
+            if hold.is_due or hold.entry.info.priority != entry.info.priority:
+                continue
+            passes = hold.turn.lets_pass(pods, wait.since_s, own_turn, in_question=in_question)
+            if passes or (passes is None and entry.is_group and hold.precedence > wait.precedence):
+                self._rooms.open(hold)
 
     def put(self, hold: Hold, members: Sequence[PodInfo], lent_until_s: float | None, *, is_due: bool) -> None:
         """Hold room for *members* on the nodes that they name. An earlier hold of the same queue ends."""

@@ -263,7 +263,7 @@ class Questions:
             yield
             return
         with self._restoring(self.cluster.groups):
-            self.queue.held_room.open_for(entry)
+            self.queue.held_room.open_for(entry, in_question=True)
             try:
                 yield
             finally:

@@ -12,12 +12,14 @@ from berth.api.meta import NodeName, PodUid
 from berth.api.storage import PersistentVolume
 from berth.core.cluster.assumed import AssumeCache
 from berth.core.cluster.cache import Cluster, PlacedPod
+from berth.core.cluster.quotas.pasts import SavedPast
 from berth.core.cluster.stand_ins import as_recorded
 from berth.core.scheduling.history.lines import (
     ALLOCATION,
     AssumedLine,
     HistoryLine,
     NominatedLine,
+    PastsLine,
     PlacedLine,
     StuckLine,
 )
@@ -42,8 +44,16 @@ def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:
     return StuckLine(t=now_s, stuck=tuple(cluster.preemptions.stuck), leaving=tuple(cluster.preemptions.leaving))
 
 
+def pasts_line(cluster: Cluster, now_s: float = 0.0) -> PastsLine:
+    pasts = cluster.quotas.pasts
+    saved = pasts.save()
+    if pasts.at_step == {each.queue: each.mean for each in saved.teams if not each.namespace}:
+        return PastsLine(t=now_s, pasts=saved)
+    return PastsLine(t=now_s, pasts=saved, at_step=tuple(SavedPast(*each) for each in pasts.at_step.items()))
+
+
 class Assumptions:
-    """Turns changes of assumed pods, assumed objects and nominations into lines.
+    """Turns changes of assumed pods, assumed objects, nominations and past use into lines.
 
     A change that is undone before `report` leaves no line.
     """
@@ -56,6 +66,8 @@ class Assumptions:
         self._assumed: dict[_Key, Any] = {}
         self._nominated: dict[NodeName, NominatedLine] = {}
         self._nominations_version = -1
+        self._pasts = cluster.quotas.pasts
+        self._pasts_at_step = self._pasts.at_step
         self._last_victims: tuple[PodUid | None, tuple[PodUid, ...]] = None, ()  # the last stuck one, all leaving ones
         feeds = {name: cache.feed for name, cache in self._caches.items()} | {ALLOCATION: cluster.device_claims.feed}
         self._followers = [(feed, partial(self._touch, name)) for name, feed in feeds.items()]
@@ -77,6 +89,9 @@ class Assumptions:
             self._report_objects(now_s, write)
         if self._nominations_version != cluster.nominations.version:
             self._report_nominations(now_s, write)
+        if self._pasts_at_step is not self._pasts.at_step:
+            self._pasts_at_step = self._pasts.at_step
+            write(pasts_line(cluster, now_s))
         victims = next(reversed(cluster.preemptions.stuck), None), tuple(cluster.preemptions.leaving)
         if victims != self._last_victims:
             self._last_victims = victims

@@ -15,6 +15,7 @@ from berth.core.cluster import group_kinds, kinds
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.quotas.pasts import SavedPast, SavedPasts
 from berth.core.cluster.quotas.readers import READERS
 from berth.core.framework.status import Status
 from berth.core.scheduling.core_events import Answered
@@ -130,6 +131,18 @@ class StuckLine(LineFields, frozen=True, kw_only=True):
     leaving: tuple[PodUid, ...] = ()
 
 
+class PastsLine(LineFields, frozen=True, kw_only=True):
+    """The past use of teams. It is written at each of its steps, and only if there is any.
+
+    Attributes:
+        at_step: `Pasts.at_step`, if that is older than *pasts*.
+    """
+
+    t: Time = 0.0
+    pasts: SavedPasts
+    at_step: tuple[SavedPast, ...] | None = None
+
+
 class ExtenderAnswers(LineFields, frozen=True, kw_only=True):
     """The answers that extenders gave in one attempt, as a `Consultation` holds them.
 
@@ -212,6 +225,7 @@ HistoryLine = (
     | PlacedLine
     | NominatedLine
     | StuckLine
+    | PastsLine
     | DecisionLine
 )
 

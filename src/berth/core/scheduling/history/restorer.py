@@ -20,6 +20,8 @@ class Restorer:
     def __init__(self, cluster: Cluster, handle: Callable[[CoreEvent], object]) -> None:
         self._cluster = cluster
         self._handle = handle
+        self._pasts = cluster.quotas.pasts
+        self._pasts.is_frozen = True  # so a recording without such lines, as of an older release, has no past use
         self._nominated: dict[NodeName, list[PodInfo]] = {}  # as recorded
         self._renominated: set[NodeName] = set()  # the nodes with a new line since `restore_nominations`
         self._nominations_version = 0
@@ -38,6 +40,8 @@ class Restorer:
             case lines.StuckLine():
                 self._cluster.preemptions.stuck = dict.fromkeys(line.stuck)
                 self._cluster.preemptions.leaving = dict.fromkeys(line.leaving)
+            case lines.PastsLine():
+                self._pasts.restore(line.pasts, line.pasts.teams if line.at_step is None else line.at_step)
             case _:
                 self._restore_captured(line)
 

@@ -1,7 +1,8 @@
 """`LifeCycle`: the rules by which room or quota is held for a gang or a pod, and is given up.
 
 1. *Waiting.* An entry waits for the configured time. That counts from the creation of its pods, so a new leader holds
-   the same room again. Each queue has one hold of each kind, which goes to the highest priority, then the longest wait.
+   the same room again. Each queue has one hold of each kind. It goes to the highest priority, then to the team whose
+   turn it is (see `HoldTurn`), then to the longest wait.
 2. *Searching.* A search finds the running pods that must end first. In a large cluster, it pauses for other pods.
 3. *Holding.* The search is repeated at intervals. The hold makes progress if it awaits fewer pods than ever.
 4. *Given up.* Without progress, the hold ends, and no hold awaits these pods again. The entry's next hold has more
@@ -17,6 +18,7 @@ from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quotas.hold_turn import HoldTurn
 from berth.core.config.types import HeldRoomSettings
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.framework.status import PluginError
@@ -112,7 +114,7 @@ class LifeCycle:
             rival = None if place is None else kind.hold_at(place)
             if (
                 place is None
-                or (rival and rival.entry is not claim.entry and rival.precedence <= wait.precedence)
+                or (rival and rival.entry is not claim.entry and not _goes_before(claim, rival))
                 or (self._may_search(claim, when_ready) and not self._search(kind, claim, place))
             ):
                 kind.release(claim.entry)
@@ -201,6 +203,7 @@ class LifeCycle:
             entry=entry,
             quota_queue=queue.name if queue else "",
             since_s=self._tasks.now_s,
+            turn=HoldTurn(self._parts.cluster.quotas, claim.pods[0].pod, self._wait_s(is_gang=claim.is_gang)),
         )
 
     def _follow_progress(self, hold: Hold, wait: HoldWait, awaited: Sequence[PodInfo]) -> float | None:
@@ -214,7 +217,8 @@ class LifeCycle:
         if last_s is not None and hold.lent_until_s is not None:
             last_s = min(last_s, hold.lent_until_s)
         hold.awaited = awaited
-        if len(awaited) < hold.fewest_awaited:
+        is_set_back = hold.turn.follow_search(awaited)  # a wait for the turn is no lack of progress
+        if is_set_back or len(awaited) < hold.fewest_awaited:
             hold.fewest_awaited = len(awaited)
             patience_s = max(self._settings.give_up_after.seconds, hold.since_s - wait.first_held_s if awaited else 0)
             hold.until_s = max(now_s + patience_s, (last_s or -math.inf) + _LATE_S)
@@ -235,6 +239,11 @@ class LifeCycle:
         log_lines.room_held(entry.pod, reason, note)
         group = entry.root if isinstance(entry, GroupEntry) else None
         record_room_event(self._tasks, group, entry.members, event_type, reason, note)
+
+
+def _goes_before(claim: Claim, rival: Hold) -> bool:
+    by_turn = rival.turn.lets_pass(claim.pods, claim.wait.since_s, None, in_question=False)
+    return claim.wait.precedence < rival.precedence if by_turn is None else by_turn
 
 
 def _end_s(pod: PodInfo) -> float:

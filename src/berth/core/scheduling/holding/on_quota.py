@@ -105,7 +105,8 @@ class QuotaHolding:
         self._holds[at] = hold
         hold.members = plan.members
         hold.lent_until_s = lent_until_s
-        self._held.put(at, HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s))
+        held = HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s, hold.turn)
+        self._held.put(at, held)
         return f"quota of the queue {at.name} is held for it. It awaits the end of {len(hold.awaited)} pod(s)"
 
     def release(self, entry: QueueEntry) -> None:

@@ -2,6 +2,9 @@
 import { byId, fill, make } from "./dom.js";
 import { amountText, brief, counted, resourceText } from "./words.js";
 
+const LEAST_SHOWN = 0.0005; // less would read 0.0 %
+const percentText = (part) => `${(100 * part).toFixed(1)} %`;
+
 export function drawQueues({ queues = [], faults = [], notes = [] }) {
   byId("queues").hidden = !queues.length;
   const amounts = queues.flatMap((queue) => queue.resources);
@@ -17,7 +20,7 @@ export function drawQueues({ queues = [], faults = [], notes = [] }) {
   );
 }
 
-function queueItem({ name, object, depth, share, waiting, turn, next, resources, notes = [] }, scales) {
+function queueItem({ name, object, depth, share, past = 0, namespaces = [], waiting, turn, next, resources, notes = [] }, scales) {
   return make(
     "li",
     {},
@@ -25,9 +28,16 @@ function queueItem({ name, object, depth, share, waiting, turn, next, resources,
       "div",
       { style: { paddingLeft: `${depth}rem` } },
       make("b", { title: object }, name),
-      share > 0 && make("small", {}, `share ${(100 * share).toFixed(1)} %`),
+      share > 0 && make("small", {}, `share ${percentText(share)}`),
+      past >= LEAST_SHOWN && make("small", {}, `past ${percentText(past)}`),
     ),
-    make("div", {}, resources.map((each) => quotaBar(each, scales.get(each.resource))), notes.map((note) => make("small", {}, `It ${note}.`))),
+    make(
+      "div",
+      {},
+      resources.map((each) => quotaBar(each, scales.get(each.resource))),
+      notes.map((note) => make("small", {}, `It ${note}.`)),
+      namespaces.length > 0 && make("small", {}, `Past use: ${namespaces.map((each) => `${each.namespace} ${percentText(each.past)}`).join(", ")}`),
+    ),
     make(
       "div.turn",
       {},
