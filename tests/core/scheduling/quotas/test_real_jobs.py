@@ -208,6 +208,14 @@ def test_a_pod_that_only_an_idle_reserve_keeps_out_is_unschedulable_because_a_no
     assert cluster.arrive(a_gpu_node("more", 4)).settle(10).bound("new")
 
 
+@each_form
+def test_an_urgent_pod_preempts_once_if_an_idle_reserve_keeps_it_out(make):
+    cluster = Cluster(4, queues=[queue("a"), queue("b", guarantee={"resource": quantities(2)})])
+    cluster.arrive(*make("low0", "a"), *make("low1", "a")).arrive(*make("urgent", "a", priority=5))
+    cluster.arrive(*make("again", "a")).settle(20).end_victims()
+    assert (len(cluster.evicted), list(cluster.bound("urgent")), cluster.bound("again")) == (1, ["urgent-0"], {})
+
+
 def test_a_gang_gets_quota_held_whatever_the_order_of_the_plugins():
     plugins = {"multiPoint": {"enabled": [{"name": "Coscheduling"}, {"name": "CapacityScheduling"}]}}
     plugins["multiPoint"]["disabled"] = [{"name": "PrioritySort"}]

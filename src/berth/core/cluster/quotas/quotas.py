@@ -354,24 +354,25 @@ class Quotas(Accounts):
         return tally.amounts, tally.growth(uncounted + promised)
 
     def _over_reserves(self, unit: Unit, gone: list[Charge]) -> Excess | None:
-        """Check that a unit leaves the idle reserves enough of each parent's limit, and of the cluster.
-
-        A due unit may reclaim instead.
-        """
-        if self.is_due(unit):
-            return None
-        for at in (*unit.queue.path[1:], self.root):
+        for at, name, limit, of_others in self.reserved_bounds(unit):
             booked, added = self._booked_with(unit, at, gone)
+            used = booked.get(name, 0) + of_others
+            if name in added and used + added[name] > limit:
+                return Excess(at, name, used, added[name], max(0, limit), Rule.RESERVED)
+        return None
+
+    def reserved_bounds(self, unit: Unit) -> Iterator[tuple[QuotaQueue, str, int, int]]:
+        """Yield what idle reserves leave to a unit of each parent's limit, and of the cluster. A due unit has no bound.
+
+        Each item has the parent or the root, a resource, the amount, and the part that pods without a queue take.
+        """
+        for at in (*unit.queue.path[1:], self.root) if self._reserves and not self.is_due(unit) else ():
             growth = at.booked.growth(self._uncounted(unit))
             bounds = self._sum_allocatable() if at is self.root else at.spec.limit
-            for name, asked in added.items():
-                if name in bounds and (idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0), at)):
-                    used = booked.get(name, 0)
-                    if at is self.root:
-                        used += max(0, self._requested(name) - at.placed.amounts.get(name, 0))
-                    if used + asked > bounds[name] - idle:
-                        return Excess(at, name, used, asked, max(0, bounds[name] - idle), Rule.RESERVED)
-        return None
+            for name in filter(bounds.__contains__, unit.demand):
+                if idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0), at):
+                    of_others = 0 if at.path else self._requested(name) - at.placed.amounts.get(name, 0)
+                    yield at, name, bounds[name] - idle, max(0, of_others)
 
     def _requested(self, resource: str) -> int:
         """Return what all pods on nodes take of a resource, also those without a queue."""

@@ -1,6 +1,7 @@
 """Says how much a unit that is over a limit must free by evictions, and whether it may try.
 
 It may evict less important pods of its own queue. Under the limit of a parent, a due unit may also reclaim.
+The room that idle reserves leave counts as a limit too.
 
 Example: a queue may use 16 GPUs. Its pods have 16, of which 1 is terminating, and 1 more is promised. A pod that asks
 for 2 must free 2. The terminating pod counts as gone, or each further preemptor would evict another pod for it.
@@ -58,22 +59,23 @@ def awaits_only_victims(cluster: Cache, refusal: Refusal) -> bool:
 def shortfall_of(cluster: Cache, unit: Unit) -> Shortfall | None:
     """Return the amounts by which a unit exceeds its limits, without the pods that leave anyway. None if it fits."""
     quotas = cluster.quotas
-    limited = [each for each in unit.queue.path if each.spec.limit]
-    if not limited:
+    bounds = [(at, name, limit, 0) for at in unit.queue.path for name, limit in at.spec.limit.items()]
+    bounds += quotas.reserved_bounds(unit)
+    if not bounds:
         return None
     asked = quotas.demand_of(each for each in unit.pods if cluster.nominations.info_of(each.uid) is None)
     amounts = Counter[Hashable]()
-    for at in limited:
-        for name in unit.demand.keys() & at.spec.limit.keys():
-            amounts[at, name] = at.use.amounts.get(name, 0) + asked.get(name, 0) - at.spec.limit[name]
-    for placed in filter(None, map(cluster.placed, cluster.preemptions.leaving)) if +amounts else ():
+    for at, name, limit, of_others in bounds:
+        if name in unit.demand:
+            amounts |= Counter({(at, name): at.use.amounts.get(name, 0) + of_others + asked.get(name, 0) - limit})
+    for placed in filter(None, map(cluster.placed, cluster.preemptions.leaving)) if amounts else ():
         amounts.subtract(_counted(quotas, placed.info))
     return Shortfall(+amounts, partial(_freed_by, cluster)) if +amounts else None
 
 
 def _is_over_limit(refusal: Refusal) -> bool:
     excess = refusal.excess
-    return excess is not None and excess.rule is Rule.LIMIT and excess.asked <= excess.limit and not refusal.held
+    return excess is not None and excess.rule is not Rule.TOTAL and excess.asked <= excess.limit and not refusal.held
 
 
 def _freed_by(cluster: Cache, pod: PodInfo) -> Counter[Hashable]:
@@ -85,4 +87,5 @@ def _counted(quotas: Quotas, pod: PodInfo) -> Counter[Hashable]:
     """Return the amounts with which a placed pod counts in the use of its queues, by queue and resource."""
     queue = None if pod.pod.metadata.deletion_timestamp else quotas.queue_of(pod.pod)
     demand = quotas.demand_of((pod,))
-    return Counter({(at, name): amount for at in (queue.path if queue else ()) for name, amount in demand.items()})
+    levels = (*queue.path, quotas.root) if queue else ()
+    return Counter({(at, name): amount for at in levels for name, amount in demand.items()})

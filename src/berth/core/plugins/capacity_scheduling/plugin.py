@@ -82,8 +82,10 @@ class CapacityScheduling:
             refusal = access_refusal(self._quotas, (pod,))
         else:
             refusal = self._cluster.held_quota.refusal((pod,), self._clock()) or self._refusal(pod)
-        if refusal is None or refusal.is_for_lack_of_nodes or may_preempt(self._cluster, refusal):
-            return SUCCESS  # its cycle marks it for autoscalers, or preempts
+        if refusal is None or may_preempt(self._cluster, refusal):
+            return SUCCESS
+        if refusal.is_for_lack_of_nodes and not self._cluster.nominations.node_of(pod.uid):
+            return SUCCESS  # its cycle marks it for autoscalers
         if not self._cluster.in_question:
             self._checks.gated[pod.uid] = refusal
         return unresolvable(refusal.explanation)  # without the pod's name, so that tools can list equal pods together
