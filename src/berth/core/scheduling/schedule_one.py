@@ -215,9 +215,10 @@ class Attempts:
         else:
             self._waiting.note_rejection(attempt)
             decision = self._listener.group_failed(entry, decision)
-        has_new_victims = preemption is not None and preemption.victims and not preemption.is_ongoing
-        if not (decision.status.ok or has_new_victims):
-            search_s = self._observer.stopwatch() - attempt.run_start_s
+        search_s = self._observer.stopwatch() - attempt.run_start_s
+        if preemption is not None and preemption.is_ongoing:
+            self._queue.delay(entry, self._budgets.after_wait_for_victims(search_s))
+        elif not (decision.status.ok or (preemption and preemption.victims)):
             self._queue.delay(entry, self._budgets.charge_failure(attempt.namespace, search_s))
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
         self._listener.returned(entry)

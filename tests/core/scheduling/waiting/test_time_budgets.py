@@ -111,3 +111,15 @@ def test_failing_gangs_take_a_tenth_of_the_time_and_start_when_room_appears(gang
         world.tick(1)
         world.work(1)
     assert world.cluster.counts()["assumed_pods"] == 2 * gangs
+
+
+def test_the_debts_of_a_namespace_do_not_delay_a_gang_that_has_evicted():
+    world = TimedWorld()
+    world.add(*(a_pod(f"victim-{i}", cpu="500m", on="n1") for i in range(2)))
+    world.put(POD_GROUP, a_group("urgent", 2, priority=9))
+    world.add(*members_of("urgent", 2, cpu="500m", priority=9, labels={"takes": "0.02"})).settle(1)
+    world.add_gang("hopeless", 6, cpu="2")
+    world.settle(1)
+    for name in world.evicted():
+        world.delete(world.pod(name)).settle(2)
+    assert world.pod("urgent-0").spec.node_name == "n1"

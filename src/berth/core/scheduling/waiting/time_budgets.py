@@ -48,6 +48,13 @@ class TimeBudgets:
         self._add(namespace, spent_s / FAILURE_SHARE, _MOST_DEBT_S)
         return self.in_credit_at_s(namespace)
 
+    def after_wait_for_victims(self, spent_s: float) -> float:
+        """Return the time of the next attempt of a group whose victims still run.
+
+        The debts of its namespace do not count, because its room would stay idle meanwhile.
+        """
+        return self._clock() + (spent_s / FAILURE_SHARE if spent_s > QUICK_S else 0.0)
+
     def _add(self, namespace: str, cost_s: float, most_s: float) -> None:
         now_s = self._clock()
         debt_s = self.debt_s(namespace)
