@@ -195,6 +195,14 @@ def test_a_pod_starts_once_its_sibling_uses_the_reserve_that_kept_it_out():
     assert cluster.arrive(*job("b", "b", 2, size=2)).end_victims().bound("new")
 
 
+@each_form
+def test_a_pod_over_its_limit_preempts_once_another_queue_has_freed_a_node(make):
+    cluster = Cluster(4, queues=[queue("a", limit=4), queue("b", 2)])
+    cluster.arrive(*make("low", "a", 2), *make("other", "b", 2)).arrive(*make("urgent", "a", 4, priority=5))
+    cluster.delete(cluster.listed("pods")["other-0"])
+    assert cluster.settle(11).evicted == ["low-0"]
+
+
 def test_no_pod_is_evicted_if_the_limit_stays_out_of_reach():
     cluster = Cluster(8, queues=[queue("a", limit=3)]).arrive(*job("low", "a"), *job("high", "a", 2, priority=5))
     assert cluster.arrive(*job("urgent", "a", 2, priority=5)).evicted == []

@@ -17,6 +17,7 @@ from berth.core.cluster.quotas.limits import Refusal
 from berth.core.cluster.quotas.shortfall import awaits_only_victims, may_preempt
 from berth.core.framework.events import Action, ClusterEvent, Resource
 from berth.core.framework.handle import QuotaChecks
+from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.over_quota.due_pods import DuePods
 from berth.core.queueing.over_quota.marks import Marks
@@ -127,17 +128,21 @@ class OverQuota:
         for first in self._refused.firsts():
             pod = first.pods[0]
             entry = self._moves.entry_of(pod.key)
-            if entry is None or (not entry.gated and self._tried_with.get(pod.uid) == self._running(first)):
+            if entry is None or (not entry.gated and not self._is_worth_another_try(entry, first)):
                 continue
             if may_preempt(self._cluster, first) and not self._held.refusal(first.pods, self._clock()):
                 self._wake(pod.pod)
 
+    def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:
+        has_changed = self._tried_with.get(refusal.pods[0].uid) != self._running(refusal)
+        return has_changed and self._places.backoff.expiration_s(entry) <= self._clock()
+
     def _running(self, refusal: Refusal) -> object:
-        """Return a value that changes with the pods whose eviction could help a refused unit."""
+        """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes."""
         own = self._quotas.queue_of(refusal.pods[0].pod)
-        if own is None or refusal.excess is None:
-            return None
-        return dict(own.priorities), dict(own.use.amounts), dict(refusal.excess.queue.use.amounts)
+        table = self._cluster.table
+        of_queue = own and (dict(own.priorities), dict(own.use.amounts))
+        return of_queue, dict(self._quotas.root.use.amounts), len(table), int(table.pod_count.sum())
 
     # -- refusals -------------------------------------------------------------------------------------------------
 
@@ -189,7 +194,7 @@ class OverQuota:
         pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
         if len(pods) == len(entries):
             lasting = self._refused.refusal(pods)
-            self._tried_with[pods[0].uid] = self._running(lasting or refusal)
+            self._tried_with[pods[0].uid] = self._running(refusal)
             self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
         elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
             self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims
