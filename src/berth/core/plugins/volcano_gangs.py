@@ -16,6 +16,7 @@ from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal
+from berth.core.cluster.quotas.loans import reclaimable_now
 from berth.core.cluster.quotas.ownership import is_covered
 from berth.core.cluster.quotas.quotas import Excess
 from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
@@ -63,12 +64,14 @@ class VolcanoGangs(CustomGangs):
         if not members or all(each <= least_requests(group, members, name) for name, each in wanted.items()):
             return SUCCESS  # to place the members is proof enough, and may reclaim or preempt
         queue = self._cluster.quotas.queue_of(members[0].pod)
-        if gaps := self._gaps_on_nodes(wanted, queue, {}):  # most fail here, without the slow sum over all groups
+        if gaps := self._gaps_on_nodes(
+            members, wanted, queue, {}
+        ):  # most fail here, without the slow sum over all groups
             return unschedulable(gap_message(gaps))
         unused = self._unused()
         if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
             return unresolvable(gap_message(gaps))
-        gaps = self._gaps_on_nodes(wanted, queue, unused)
+        gaps = self._gaps_on_nodes(members, wanted, queue, unused)
         return unschedulable(gap_message(gaps)) if gaps else SUCCESS
 
     def _gaps_in_queues(
@@ -86,13 +89,21 @@ class VolcanoGangs(CustomGangs):
                 return gaps
         return []
 
-    def _gaps_on_nodes(self, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused) -> list[str]:
-        if queue is not None:
-            used = Counter(queue.use.amounts) + unused.get(queue, Counter())
-            if is_covered(wanted, queue.guarantee, used, wanted, self._cluster.quotas.root.guarantee):
-                return []  # its pods can ask the room back
-        everywhere = unused.get(None, Counter())
-        return _described(wanted, {name: self.free(name) - everywhere[name] for name in wanted}, "free", everywhere)
+    def _gaps_on_nodes(
+        self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
+    ) -> list[str]:
+        """Check the room of all nodes. Within its guarantee, a group may count on what its pods can ask back later."""
+        quotas = self._cluster.quotas
+        free = {name: self.free(name) for name in wanted}
+        taken = unused.get(None, Counter())
+        gaps = _described(wanted, {name: free[name] - taken[name] for name in wanted}, "free", taken)
+        if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:
+            return gaps
+        own = unused.get(queue, Counter())
+        if not is_covered(wanted, queue.guarantee, Counter(queue.use.amounts) + own, wanted, quotas.root.guarantee):
+            return gaps
+        lent = reclaimable_now(quotas, self._cluster.table, unit, self._clock())
+        return _described(wanted, {it: free[it] + lent[it] - own[it] for it in wanted}, "free or borrowed", own)
 
     def _unused(self) -> _Unused:
         found: dict[QuotaQueue | None, Counter[str]] = {}

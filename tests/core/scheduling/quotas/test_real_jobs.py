@@ -272,6 +272,15 @@ def test_an_urgent_job_preempts_once_for_all_its_min_resources(nodes, limit):
     assert (len(cluster.evicted), list(cluster.bound("ray"))) == (3, ["ray-0"])
 
 
+@pytest.mark.parametrize(("is_reclaimable", "drivers"), [(True, 2), (False, 1)])
+def test_drivers_start_within_the_guarantee_only_if_their_executors_can_get_room(is_reclaimable, drivers):
+    cluster = Cluster(8, queues=[queue("a", 4, reclaimable=is_reclaimable), queue("b", 4)])
+    cluster.arrive(*(each for number in range(6) for each in job(f"a{number}", "a")))
+    for name in ("spark0", "spark1"):
+        cluster.arrive(*job(name, "b", spec={"minResources": quantities(2)}))
+    assert (len(cluster.bound("spark")), cluster.evicted) == (drivers, [])
+
+
 def test_nothing_is_evicted_for_min_resources_that_the_cluster_lacks():
     cluster = Cluster(2, queues=[queue("a")]).arrive(*job("low", "a", 2))
     assert cluster.arrive(*job("ray", "a", spec={"minResources": quantities(3)}, priority=5)).evicted == []

@@ -6,6 +6,7 @@ the queue keeps just as much if any 8 of the equal pods go. So `substitutes` off
 """
 
 import math
+from collections import Counter
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from itertools import compress
 from operator import attrgetter
@@ -97,6 +98,16 @@ def _protected_until_s(unit: PlacedUnit) -> float:
     """Return the end of a unit's minimum run time. A gang's begins with its first member, so it ends some day."""
     min_run_s = unit.queue.spec.min_run_s
     return min(pod.scheduled_at_s for pod in unit.pods) + min_run_s if min_run_s else -math.inf
+
+
+def reclaimable_now(quotas: Quotas, table: NodeTable, unit: Unit, now_s: float) -> Counter[str]:
+    """Add up the requests of the pods that a unit may reclaim. Those that a what-if has taken off are left out."""
+    total = Counter[str]()
+    units = (each for _, borrowed in quotas.reclaimable(unit) for each in borrowed)
+    for pod in (pod for each in units if _protected_until_s(each) <= now_s for pod in each.pods):
+        if (row := table.row_of(pod.pod.spec.node_name)) is not None and pod.uid in table.pods(row):
+            total.update(pod.taken)
+    return total
 
 
 def exceeded_by(unit: Unit, queue: QuotaQueue) -> set[str]:

@@ -92,6 +92,7 @@ class GroupCycle(NamedTuple):
         if not result.status.ok:
             decision = replace(decision, obstacles=frozenset(what_if.obstacles))
         if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
+            result = result._replace(remark="")
             leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
             decision = replace(decision, leaves=tuple(leaves))
         return after_post_filter(decision, result), result
