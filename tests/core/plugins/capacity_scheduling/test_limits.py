@@ -348,6 +348,7 @@ def test_profiles_share_one_count():
 
 BAD_ARGUMENTS = {
     "an unknown source": ([{"queuesFrom": "Kueue"}], r'queuesFrom.*"Kueue".*"ElasticQuota", "Volcano"'),
+    "a negative half-life": ([{"halfLife": "-1s"}], r'halfLife: Invalid value: "-1s": must not be negative'),
     "profiles that disagree": ([{}, {"strict": True}], r"profiles\[1\].*must be those of profiles\[0\]"),
 }
 

@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 from itertools import count
 
 import pytest
+from testkit.builders.config import a_document
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.recordings import Tape
 from testkit.live.pod_groups import VolcanoGroups
@@ -194,9 +195,9 @@ def test_a_new_leader_goes_on_from_the_saved_pasts():
     assert cluster.order() == "abbbaa"
 
 
-def lenders():
+def lenders(half_life_s=4 * RUN_S):
     """`a` has borrowed all for long. Now it borrows less than `b`."""
-    cluster = Jobs(*EQUAL, FORM.queue("c", deserved={GPU: "4"}), half_life_s=4 * RUN_S)
+    cluster = Jobs(*EQUAL, FORM.queue("c", deserved={GPU: "4"}), half_life_s=half_life_s)
     tape = Tape(cluster.scheduler)
     cluster.submit("a", 16, run_s=4 * RUN_S)
     for _ in range(2 * RUN_S):
@@ -219,6 +220,14 @@ def test_a_recording_that_begins_later_has_the_past():
     cluster.submit("c", 4)
     assert cluster.evicted == ["a001-0"]
     tape.check()
+
+
+def test_a_recording_from_before_past_use_is_replayed_without_it():
+    cluster, tape = lenders(half_life_s=0)
+    cluster.submit("c", 4)
+    assert cluster.evicted[0].startswith("b")
+    replay = tape.replay(a_document(profiles=[profile(4 * RUN_S)]))
+    assert (replay.differences, replay.repeated.total()) == ([], len(tape.decisions()))
 
 
 def test_a_question_changes_no_turn():

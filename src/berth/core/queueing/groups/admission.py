@@ -153,7 +153,7 @@ class GroupAdmission:
 
     # -- attempts -------------------------------------------------------------------------------------------------
 
-    def fill(self, entry: GroupEntry) -> bool:
+    def fill(self, entry: GroupEntry, *, in_question: bool = False) -> bool:
         """Give an entry its present members, and open the room that is theirs. Returns False if too few wait."""
         tree = self._tree(entry.root.key)
         members = self.members.in_order(tree)
@@ -170,7 +170,7 @@ class GroupAdmission:
         entry.reported = None
         if incumbents := [group for group in tree if group.is_incumbent]:
             self._rooms.open_for({group.key for group in incumbents}, min(map(precedence_of, incumbents)), entry.pod)
-        self._held_room.open_for(entry)
+        self._held_room.open_for(entry, in_question=in_question)
         if not entry.planned and (hold := self._held_room.of(entry.key)):  # a search may miss what the hold has found
             entry.planned = {each.uid: each.pod.spec.node_name for each in hold.members}
         return True
@@ -182,7 +182,7 @@ class GroupAdmission:
         tree = self._tree(root.key)
         if entry is None or not (members := self.members.in_order(tree)):
             yield None
-        elif not self.fill(copy := replace(entry)):
+        elif not self.fill(copy := replace(entry), in_question=True):
             yield self._wait(self._quorum(entry, tree), members[0].profile)
         else:
             try:
