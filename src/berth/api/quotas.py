@@ -10,6 +10,7 @@ import msgspec
 from berth.api.meta import ApiStruct, ObjectMeta
 from berth.api.requests import DEVICE_CLASS_PREFIX
 
+_VOLCANO_CLASS_PREFIX: Final = "deviceclass/"
 CLASS_RESOURCE_SUFFIX: Final = ".deviceclass.resource.k8s.io/devices"
 
 Quantities = dict[str, Any]
@@ -37,5 +38,6 @@ def class_resource(device_class: str) -> str:
 
 
 def quota_resource(name: str) -> str:
-    """Return the name under which quotas count a resource. It differs only for the implicit resource of a class."""
-    return class_resource(name.removeprefix(DEVICE_CLASS_PREFIX)) if name.startswith(DEVICE_CLASS_PREFIX) else name
+    """Return the name under which quotas count a resource. It differs only for other names of a device class."""
+    prefix = next(filter(name.startswith, (DEVICE_CLASS_PREFIX, _VOLCANO_CLASS_PREFIX)), None)
+    return name if prefix is None else class_resource(name.removeprefix(prefix))

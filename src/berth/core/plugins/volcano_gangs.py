@@ -64,9 +64,7 @@ class VolcanoGangs(CustomGangs):
         if not members or all(each <= least_requests(group, members, name) for name, each in wanted.items()):
             return SUCCESS  # to place the members is proof enough, and may reclaim or preempt
         queue = self._cluster.quotas.queue_of(members[0].pod)
-        if gaps := self._gaps_on_nodes(
-            members, wanted, queue, {}
-        ):  # most fail here, without the slow sum over all groups
+        if gaps := self._gaps_on_nodes(members, wanted, queue, {}):  # most fail here, without the slow sum below
             return unschedulable(gap_message(gaps))
         unused = self._unused()
         if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):

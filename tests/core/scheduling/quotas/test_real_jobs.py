@@ -324,6 +324,12 @@ def test_a_pod_without_a_queue_joins_the_queue_that_lists_its_namespace():
     assert len(cluster.arrive(queue("team", limit=2, namespaces="other")).settle(2).bound("new")) == 2
 
 
+def test_the_default_queue_is_no_way_around_the_limit_of_a_listed_namespace():
+    cluster = Cluster(4, queues=[queue("default"), queue("team", limit=1, namespaces="a")])
+    cluster.arrive(*job("one", "a", spec={"queue": "default"}), *job("two", "a", spec={"queue": "default"}))
+    assert len(cluster.bound()) == 1
+
+
 def test_a_limit_holds_in_a_profile_without_the_plugin():
     profiles = [{"schedulerName": "first", **quota_profile()}, {"schedulerName": "second"}]
     cluster = Cluster(4, queues=[a_quota("a", None, 1)], config={"profiles": profiles})

@@ -262,12 +262,10 @@ class Quotas(Accounts):
         return self._standing(team, self.pasts.of(team), {})
 
     def _standing(self, team: Team, used: Means, past: Means) -> float:
-        contested = self.root.guarantee or self._sum_allocatable()
-        most = 0.0
-        for name in used.keys() | past.keys() if past else used:
-            if name in contested and (name != PODS or self.root.guarantee):
-                most = max(most, (used.get(name, 0) + PAST_FACTOR * past.get(name, 0)) / self.total(name))
         queue = None if team[1] else self.get(team[0])
+        most = 0.0
+        for name in self._measured(used.keys() | past.keys(), queue):
+            most = max(most, (used.get(name, 0) + PAST_FACTOR * past.get(name, 0)) / self.total(name))
         return most if queue is None else most / queue.spec.weight
 
     # -- placed units -----------------------------------------------------------------------------------------------
@@ -382,10 +380,18 @@ class Quotas(Accounts):
 
     def _share(self, queue: QuotaQueue, added: Demand) -> float:
         used = queue.use.amounts
-        contested = self.root.guarantee or self._sum_allocatable()  # without any guarantee, weights divide all
         most = 0.0
-        for name in contested if len(contested) < len(used) + len(added) else used.keys() | added.keys():
-            borrowed = used.get(name, 0) + added.get(name, 0) - queue.guarantee.get(name, 0)
-            if borrowed > 0 and name in contested and (name != PODS or self.root.guarantee):
+        for name in self._measured(used.keys() | added.keys(), queue):
+            if (borrowed := used.get(name, 0) + added.get(name, 0) - queue.guarantee.get(name, 0)) > 0:
                 most = max(most, borrowed / self.total(name))
         return most / queue.spec.weight
+
+    def _measured(self, used: set[str], queue: QuotaQueue | None) -> set[str]:
+        """Return those of the *used* resources that count for a share: the ones that some queue is guaranteed.
+
+        A team that neither has a guarantee nor uses such a resource is measured by all, or its weight would do nothing.
+        """
+        contested = used & self.root.guarantee.keys()
+        if contested or (queue and queue.guarantee):
+            return contested
+        return (used & self._sum_allocatable().keys()) - {PODS}

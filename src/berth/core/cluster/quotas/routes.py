@@ -73,8 +73,8 @@ class Routes:
             return leaf
         leaf = self.reader.leaf_of(pod, self._linked(pod))
         if home := self._homes.get(pod.metadata.namespace):
-            may_wait = leaf and not pod.spec.node_name and (leaf in self._queues or self.reader.needs_queue(leaf))
-            return leaf if may_wait or self.queue_named(leaf, pod) else home
+            is_chosen = leaf and self.reader.needs_queue(leaf)  # the default queue is no way around a limit
+            return leaf if is_chosen and (not pod.spec.node_name or self.queue_named(leaf, pod)) else home
         return leaf
 
     def keys_of(self, pod: Pod, leaf: str) -> tuple[Hashable, ...]:
@@ -106,6 +106,7 @@ class Routes:
         elif not (leaf := pod.metadata.annotations.get(ADMITTED_ANNOTATION, "")):
             linked = self._linked(pod)
             leaf = reader.leaf_of(pod, linked) if linked or not reader.link_of(pod) else ""
+            leaf = leaf if reader.needs_queue(leaf) else ""  # the queue of its namespace may be still to come
         if self.queue_named(leaf, pod):
             self._admitted[pod.uid] = leaf
 
