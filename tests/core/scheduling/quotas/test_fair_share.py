@@ -102,11 +102,13 @@ TREE = (
 EQUAL = FORM.queue("a"), FORM.queue("b")
 
 
-@pytest.mark.parametrize("queues", [FLAT, TREE], ids=["flat", "in a tree"])
+@pytest.mark.parametrize(
+    ("queues", "half_life_s"), [(FLAT, 4 * 3600), (TREE, 24 * RUN_S)], ids=["flat, with a young history", "in a tree"]
+)
 @pytest.mark.parametrize("gpus", [1, 8, 16])
 @pytest.mark.timeout(300)
-def test_weights_of_three_to_one_give_three_quarters_of_the_gpu_time(queues, gpus):
-    cluster = Jobs(*queues).keep_busy(100, a=gpus, b=gpus)
+def test_weights_of_three_to_one_give_three_quarters_of_the_gpu_time(queues, half_life_s, gpus):
+    cluster = Jobs(*queues, half_life_s=half_life_s).keep_busy(100, a=gpus, b=gpus)
     assert 0.7 <= cluster.part_of("a") <= 0.8
     assert (cluster.evicted, cluster.audit()) == ([], [])
 

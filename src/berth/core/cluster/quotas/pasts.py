@@ -31,6 +31,7 @@ Means = Mapping[str, Annotated[float, msgspec.Meta(ge=0, le=1e30)]]
 PAST_FACTOR: Final = 5
 MOST_IDLE: Final = 4000  # pasts of teams that use nothing; users can invent any number of namespaces
 _STEPS_PER_HALF_LIFE: Final = 100  # a past changes by less than 1 % of the cluster in one step
+_LEAST_PRESENT_FACTOR: Final = 1 / _STEPS_PER_HALF_LIFE  # about the part of a use that one step adds to the past
 _LEAST_STEP_S: Final = 1.0  # each step visits all teams
 _NEGLIGIBLE: Final = 1e-9  # of the cluster; one of 10,000 GPUs reaches that in a second, with a half-life of 4 hours
 _NOTHING: Final[Demand] = {}
@@ -69,6 +70,7 @@ class Pasts:
         now_s: the time of the present event.
         step: changes when time or a new setting may have changed the order of teams whose use is as before.
         at_step: the pasts of the queues at the last step. Cycles read only these, so a recording needs no others.
+        present_factor: below 1 while the pasts are still far below the present use, which would else outweigh them.
         is_frozen: True in a replay, where only the recording changes the pasts.
         version: grows with each change of the use of a namespace.
     """
@@ -80,6 +82,7 @@ class Pasts:
         self.now_s = -math.inf
         self.step = 0
         self.at_step: Mapping[str, Means] = {}
+        self.present_factor = _LEAST_PRESENT_FACTOR
         self.is_frozen = False
         self.version = 0
         self._next_step_s = -math.inf
@@ -160,6 +163,9 @@ class Pasts:
         kept = heapq.nlargest(MOST_IDLE, ((size, team) for team, size in sizes.items() if size >= _NEGLIGIBLE))
         for team in sizes.keys() - {team for _, team in kept}:
             del self._accounts[team]
+        if present := sum(self._size(each.use) for each in self._accounts.values()):
+            past = sum(self._size(self.of(team)) for team in self._accounts)
+            self.present_factor = min(1.0, max(_LEAST_PRESENT_FACTOR, past / present))
         if self._accounts or self.at_step:  # a recording gets a line for each new mapping
             self.at_step = {team[0]: past for team in self.teams() if not team[1] and (past := self.of(team))}
 

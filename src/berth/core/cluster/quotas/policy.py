@@ -116,7 +116,8 @@ class QuotaPolicy(PriorityPolicy):
             _offer(answer, pods.cells.cells_of(loans.uids)[chosen], ranks[loans.unit_of[chosen]])
         queues = [unit.queue] * bool(may_evict.any()) + [queue for each in lenders for queue in each.loans.queues]
         vital = pods.cells.cells_of([uid for queue in queues for uid in self._quotas.irreplaceable(queue)])
-        vital = vital[(vital >= 0) & may_evict.take(vital)] if len(vital) else vital
+        vital = vital[vital >= 0]
+        vital = vital[may_evict.take(vital)]
         _withdraw(may_evict, vital)
         if uses_freed_room:
             _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)

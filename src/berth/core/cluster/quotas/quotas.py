@@ -235,7 +235,8 @@ class Quotas(Accounts):
             charges = (it for it in self._placed_among(without) if it.stage is Stage.RUNNING and queue in it.queue.path)
             gone = demand_of([it.load for it in charges if team[1] in ("", it.info.pod.metadata.namespace)])
             used = {name: amount - gone.get(name, 0) for name, amount in used.items() if amount > gone.get(name, 0)}
-        return self._standing(team, used, self.pasts.of(team))
+        factor = self.pasts.present_factor
+        return self._standing(team, {name: factor * amount for name, amount in used.items()}, self.pasts.of(team))
 
     def rivals(self, one: Pod, other: Pod) -> tuple[Team, Team] | None:
         """Return the teams of two pods, at the level where they part. None if no standing decides between them."""
@@ -392,6 +393,6 @@ class Quotas(Accounts):
         A team that neither has a guarantee nor uses such a resource is measured by all, or its weight would do nothing.
         """
         contested = used & self.root.guarantee.keys()
-        if contested or (queue and queue.guarantee):
+        if contested or (queue and queue.guarantee and self.root.guarantee):
             return contested
         return (used & self._sum_allocatable().keys()) - {PODS}
