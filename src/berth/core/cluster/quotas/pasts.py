@@ -164,8 +164,8 @@ class Pasts:
         for team in sizes.keys() - {team for _, team in kept}:
             del self._accounts[team]
         if present := sum(self._size(each.use) for each in self._accounts.values()):
-            past = sum(self._size(self.of(team)) for team in self._accounts)
-            self.present_factor = min(1.0, max(_LEAST_PRESENT_FACTOR, past / present))
+            of_pasts = sum(self._size(self.of(team)) for team in self._accounts)
+            self.present_factor = min(1.0, max(_LEAST_PRESENT_FACTOR, of_pasts / present))
         if self._accounts or self.at_step:  # a recording gets a line for each new mapping
             self.at_step = {team[0]: past for team in self.teams() if not team[1] and (past := self.of(team))}
 
