@@ -14,7 +14,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves beside kueue volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
+.PHONY: help env runtime demo sandbox test test-all check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
@@ -134,6 +134,9 @@ reload: env ## 1000 good and bad reloads under load: no pod lost, no mixed decis
 
 moves: env ## 100 plans of moves on a real control plane: each pod is placed, no budget is broken
 	@$(BIN)/python -m suites.moves --seed $(SEED) --kubernetes $(K8S) $(ARGS)
+
+stories: env ## seeded stories of quotas, gangs and failures in virtual time, for MINUTES; `make stories SEED=7000`
+	@$(BIN)/python -m suites.stories --seed $(SEED) --minutes $(MINUTES) $(ARGS)
 
 beside: env ## Berth and kube-scheduler on the same full nodes: no room is given twice
 	@$(BIN)/python -m suites.beside --kubernetes $(K8S) $(ARGS)

@@ -15,6 +15,7 @@ from berth.core.cluster.group_kinds import SUCCEEDED_POD
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.config.types import KubeSchedulerConfiguration
+from berth.core.framework.profile import PluginRegistry
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import (
@@ -44,6 +45,8 @@ class GroupSimulation(CoreDriver):
         trace: all instructions, with their times.
     """
 
+    registry: PluginRegistry = IN_TREE
+
     def __init__(
         self,
         minor: str = "1.37",
@@ -71,7 +74,7 @@ class GroupSimulation(CoreDriver):
     def reload(self, **fields: Any) -> None:
         """Replace top-level fields of the configuration. The kinds to watch must stay the same."""
         self._document |= fields
-        for event in (ConfigProposed(self._config(), IN_TREE), Reconfigured()):
+        for event in (ConfigProposed(self._config(), self.registry), Reconfigured()):
             self.send(event)
             while self.scheduler.is_reconfiguring:
                 self.send(ReconfigureStep())

@@ -1,10 +1,11 @@
-"""The order between the queues of teams. `tests/core/scheduling/quotas/` compares it with a twin."""
+"""The order between the queues of teams. `tests/core/scheduling/quotas/` checks it for random teams."""
 
 import msgspec
 import pytest
-from testkit.drivers.quota_simulation import QuotaSimulation
-from testkit.generators.team_clusters import CPU, NO_QUEUE, End, Job, Queue, Restart, Story, Wait
-from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.drivers.teams import Teams
+from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile
+from testkit.stories.story import CPU, NO_QUEUE, End, Job, Queue, Wait
 
 from berth.api.pod import Pod
 from berth.core.queueing.fair_order import Place, Turn
@@ -15,7 +16,7 @@ FITS_NOWHERE = {GPU: 1, CPU: 1000}
 
 def teams(gpus=16, **guarantees):
     queues = tuple(Queue(name, {GPU: amount}, {}) for name, amount in guarantees.items())
-    return QuotaSimulation(Story(({GPU: gpus, CPU: 64},), queues, ()))
+    return Teams([{GPU: gpus, CPU: 64}], queues)
 
 
 def jobs(team, count, asked=ONE, prefix="", **fields):
@@ -60,7 +61,8 @@ def test_a_gang_counts_with_all_members_that_it_needs():
 def test_a_new_leader_completes_a_partly_bound_gang_before_due_pods():
     world = teams(4, a=0, b=2).take(Job("gang", "a", ONE, size=3), Job("due", "b", ONE))
     world.put({**world.listed("pods")["gang-0"], "spec": {"nodeName": "n0"}, "status": _scheduled()})
-    assert world.take(Restart(), Wait(0)).attempts == ["gang", "due"]
+    world.restart()
+    assert world.take(Wait(0)).attempts == ["gang", "due"]
 
 
 def _scheduled():
@@ -128,14 +130,15 @@ def test_the_pods_of_deleted_quotas_go_by_priority(others):
 
 
 def test_a_pod_with_a_bad_request_keeps_no_other_waiting():
-    world = teams(a=8).take(Job("bad", "a", {GPU: "many"}), Job("good", "a", ONE))
-    assert world.take(Wait(0)).bound().keys() == {"good-0"}
+    world = GroupSimulation("1.37", **quota_profile())
+    world.put(a_gpu_node("n0"), a_quota("a", 8), a_team_pod("a", "bad", {GPU: "many"}), a_team_pod("a", "good"))
+    assert world.settle().bound().keys() == {"good"}
 
 
 def test_turns_show_the_queues_and_the_place_of_each_waiting_unit():
     world = teams(4, a=0, b=2).take(Job("full", NO_QUEUE, {GPU: 4}, priority=9), Wait(0))
     world.take(*jobs("a", 2), Job("b", "b", ONE), Job("gang", "b", ONE, size=2, priority=1), Wait(1))
-    world.put(a_team_pod("a", "gated-0", schedulingGates=[{"name": "later"}]))
+    world.put(a_team_pod("a", "gated-0", schedulerName="volcano", schedulingGates=[{"name": "later"}]))
     world.run()
     first, second = world.queue.turns()
     assert first == Turn("b", True, 0.0, (first.units[0], "b/b-0"))

@@ -2,10 +2,10 @@
 
 import pytest
 from testkit.drivers.group_simulation import GroupSimulation
-from testkit.drivers.quota_simulation import QuotaSimulation
 from testkit.drivers.recordings import Tape
-from testkit.generators.team_clusters import CPU, Job, Queue, Rest, Story, Wait
+from testkit.drivers.teams import Teams
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile, team_pods
+from testkit.stories.story import CPU, Job, Queue, Rest, Wait
 
 from berth.core.scheduling.instructions import PatchPodStatus
 
@@ -55,11 +55,11 @@ def test_it_evicts_nothing_in_vain(asked, spec):
 @pytest.mark.parametrize("pause_s", [0, 1])
 def test_several_pods_evict_one_each_at_once_and_replacements_do_not_get_the_quota(pause_s):
     queues = Queue("team", guarantee={GPU: 6}, limit={GPU: 6}), Queue("other", guarantee={GPU: 2}, limit={GPU: 2})
-    world = QuotaSimulation(Story(({GPU: 8, CPU: 40},) * 2, queues, ()))
+    world = Teams([{GPU: 8, CPU: 40}] * 2, queues)
     world.take(*(Job(f"low{n}", "team", {GPU: 1}, grace_s=10) for n in range(6)))
     world.take(Job("least", "other", {GPU: 1}, priority=-1), Wait(1))
     for number in range(4):
         world.take(Job(f"urgent{number}", "team", {GPU: 1}, priority=9), *[Wait(1)] * pause_s)
-    assert len(world.take(Wait(2)).evictions) == 4
+    assert len(world.take(Wait(2)).evicted) == 4
     assert len(world.take(Wait(12)).bound("urgent")) == 4
-    assert (len(world.take(Rest()).evictions), world.violations) == (4, [])
+    assert (len(world.take(Rest()).evicted), world.judge.violations) == (4, [])

@@ -1,0 +1,131 @@
+"""`JobController`: creates and replaces the pods of one job, and plays their kubelets."""
+
+import math
+from collections import Counter
+from typing import Final
+
+from testkit.stories.leader import Leader
+from testkit.stories.manifests import timestamp
+from testkit.stories.shapes import Plan, Role, plan_of
+from testkit.stories.story import CPU, GPU, EditGroups, Job
+
+from berth.api import volcano
+from berth.api.json_objects import JsonObject, merge_patch
+
+_INFLATED: Final = {CPU: "1000", GPU: "1000"}
+
+
+class JobController:
+    """The objects of a job. They are created at once.
+
+    Attributes:
+        is_over: True once all of them are deleted.
+    """
+
+    def __init__(self, job: Job, api: Leader) -> None:
+        self.job = job
+        self.is_over = False
+        self._api = api
+        self._plan = plan_of(job)
+        self._made = Counter[str]()
+        self._roles: dict[str, Role] = {}  # by the name of each pod that exists
+        self._owned: dict[str, list[JsonObject]] = {}  # the objects that go with a pod; with the job under ""
+        self._gone_at_s: dict[str, float] = {}  # of the terminating pods
+        self._end_s = math.inf
+        self._group = job.name if self._plan.min_member and job.scheduler == "first" else ""
+        groups = [api.manifests.group(job, self._group, self._plan)] if self._group else []
+        self._create("", *groups, *([api.manifests.budget(job)] if job.has_budget else []))
+        self._add_pods()
+
+    @property
+    def wake_at_s(self) -> float:
+        return min([self._end_s, *self._gone_at_s.values()])
+
+    def pods(self) -> list[JsonObject]:
+        return [self._api.pod(self.job.team, name) for name in self._roles]
+
+    def running(self) -> list[JsonObject]:
+        return [pod for pod in self.pods() if "nodeName" in pod["spec"] and "deletionTimestamp" not in pod["metadata"]]
+
+    def work(self) -> bool:
+        """Do all that is due now. Returns True if an object has changed."""
+        now_s = self._api.now_s
+        if now_s >= self._end_s:
+            self.end()
+            return True
+        has_changed = False
+        for pod in self.pods():
+            name = pod["metadata"]["name"]
+            if "deletionTimestamp" in pod["metadata"]:
+                if now_s >= self._gone_at_s.setdefault(name, now_s + self.job.grace_s):
+                    self.lose(pod)
+                    has_changed = True
+            elif "nodeName" in pod["spec"] and "startTime" not in pod.get("status", {}):
+                self._api.put(merge_patch(pod, {"status": {"phase": "Running", "startTime": timestamp(now_s)}}))
+                self._end_s = min(self._end_s, now_s + (self.job.run_s or math.inf))
+                has_changed = True
+            if self.is_over:
+                return True
+        return self._add_pods() or has_changed
+
+    def lose(self, pod: JsonObject) -> None:
+        name = pod["metadata"]["name"]
+        if name in self._roles and self._remove(name).ends_job:
+            self.end()
+
+    def end(self) -> None:
+        for name in list(self._roles):
+            self._remove(name)
+        self._api.delete(*self._owned.pop("", ()))
+        self._end_s = math.inf
+        self.is_over = True
+
+    def edit_groups(self, step: EditGroups) -> None:
+        groups = [each for owned in self._owned.values() for each in owned if each["kind"] == "PodGroup"]
+        for group in groups if self.running() else ():
+            if step.edit == "delete":
+                self._api.delete(group)
+            elif group["apiVersion"] == volcano.GROUP_VERSION and self._api.exists(group):
+                spec = {"queue": step.queue} if step.edit == "queue" else {"minResources": _INFLATED}
+                self._api.put({**group, "spec": spec})
+
+    def edit_pods(self, queue: str) -> None:
+        annotations = dict.fromkeys(volcano.GROUP_ANNOTATIONS) | {volcano.QUEUE_ANNOTATION: queue}
+        patch = {"metadata": {"annotations": annotations | {"berth.dev/queue": queue}}}
+        for pod in self.running():
+            self._api.replace(merge_patch(pod, patch))
+
+    def _add_pods(self) -> bool:
+        """Create the missing pods. Returns True if there were any."""
+        names = [name for name in self._roles if not (self._plan.replaces_early and name in self._gone_at_s)]
+        present = Counter(self._roles[name].name for name in names)
+        missing = [role for role in self._plan.roles for _ in range(role.count - present[role.name])]
+        if any(role.is_late for role in missing):
+            running = Counter(self._roles[pod["metadata"]["name"]].name for pod in self.running())
+            if any(running[role.name] < role.needed for role in self._plan.roles):
+                missing = [role for role in missing if not role.is_late]
+        for role in missing:
+            self._add_pod(role)
+        return bool(missing)
+
+    def _add_pod(self, role: Role) -> None:
+        job = self.job
+        manifests = self._api.manifests
+        name = "-".join(filter(None, (job.name, role.name, str(self._made[role.name]))))
+        self._made[role.name] += 1
+        self._roles[name] = role
+        group = self._group
+        owned = manifests.claims(job, role, name)
+        if not group and self._api.features.groups_for_all and job.scheduler == "first":
+            group = f"podgroup-{name}"
+            owned.append(manifests.group(job, group, Plan((Role("", role.asked, needed=1, reserved=1),))))
+        self._create(name, *owned, manifests.pod(job, role, name, group, self._api.now_s))
+
+    def _create(self, owner: str, *objects: JsonObject) -> None:
+        self._owned[owner] = list(objects)
+        self._api.put(*objects)
+
+    def _remove(self, name: str) -> Role:
+        self._gone_at_s.pop(name, None)
+        self._api.delete(*reversed(self._owned.pop(name)))
+        return self._roles.pop(name)

@@ -1,0 +1,43 @@
+"""The rules for a binding. Each function gets the snapshot before it."""
+
+from collections.abc import Iterator
+
+from testkit.stories.judge.room import idle_reserves
+from testkit.stories.judge.snapshot import REFUSED, Amounts, Pod, Snapshot, total
+from testkit.stories.judge.units import fits, is_covered
+from testkit.stories.judge.violation import Violation
+
+
+def judge_node(snapshot: Snapshot, pod: Pod, node_name: str) -> Iterator[Violation]:
+    node = snapshot.nodes.get(node_name)
+    if node is None:  # Berth may not know yet that it is gone
+        return
+    others = [each for each in snapshot.bound if each.node == node_name]
+    if not total([pod, *others]) <= node.offered:
+        yield Violation("overfilled", f"{pod.name} does not fit on {node_name}")
+    if pod.is_picky and node.refuses_picky:
+        yield Violation("plugin", f"{pod.name} is bound to {node_name}, which the user's plugin refuses")
+    taken = {device for each in others for device in each.devices}
+    if pod.has_claim and ({pool for pool, _ in pod.devices} != {node_name} or taken & set(pod.devices)):
+        yield Violation("overfilled", f"{pod.name} on {node_name} has the devices {pod.devices}")
+
+
+def judge_quota(snapshot: Snapshot, pod: Pod) -> Iterator[Violation]:
+    if pod.queue == REFUSED:
+        yield Violation("Q1 access", f"{pod.name} is bound, but may not use the queue that it names")
+    path = snapshot.path(pod.queue)
+    for queue in path:
+        if not fits(pod.demand, total(snapshot.below(queue, snapshot.bound)), queue.limit):
+            yield Violation("Q1 limit", f"{pod.name} takes {queue.name} over its limit of {queue.limit}")
+    if not path or is_covered(pod.demand, total(snapshot.below(path[0], snapshot.running)), path[0].guarantee):
+        return  # reserves do not keep a queue from its guarantee
+    in_queues = [each for each in snapshot.running if each.queue]
+    offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())
+    for level in (*path[1:], None):
+        idle = idle_reserves(snapshot, level, pod.queue, snapshot.bound)
+        beyond = pod.demand - (Amounts(path[0].reserved) - total(snapshot.below(path[0], in_queues)))
+        bound = {
+            name: each for name, each in (level.limit if level else offered).items() if idle[name] and beyond[name]
+        }
+        if not fits(pod.demand, total(snapshot.below(level, in_queues)) + idle, bound):
+            yield Violation("Q1 reserve", f"{pod.name} takes room that is never lent: {dict(idle)}")

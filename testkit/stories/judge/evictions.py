@@ -1,0 +1,98 @@
+"""The rules for one preemption. They go by the amounts that a queue keeps, since equal pods may go for each other."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from testkit.stories.judge.room import could_start, waiting_units
+from testkit.stories.judge.snapshot import CRITICAL, Amounts, Pod, Queue, Snapshot, names, total
+from testkit.stories.judge.units import ORDERS, Order, Unit, is_covered, is_named, is_within, minimum_of, units_of
+from testkit.stories.judge.violation import Violation
+
+
+@dataclass
+class Preemption:
+    """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims."""
+
+    before: Snapshot
+    takers: Sequence[Pod]
+    victims: list[Pod]
+
+    def __str__(self) -> str:
+        return f"{names(self.takers)} evicts {names(self.victims)}"
+
+
+def judge_preemption(it: Preemption, *, is_room_promised: bool) -> Iterator[Violation]:
+    taker = it.takers[0]
+    by_priority_alone = not taker.queue and taker.priority >= CRITICAL
+    for queue in dict.fromkeys(victim.queue for victim in it.victims):
+        if queue == taker.queue or by_priority_alone:
+            if any(victim.priority >= taker.priority for victim in it.victims if victim.queue == queue):
+                yield Violation("Q5 priority", f"{it}, which is not less important")
+        elif not (queue and taker.queue):
+            yield Violation("Q2 no queue", f"{it}, but only one side has a queue")
+        else:
+            yield from _judge_reclaim(it, queue)
+    if taker.queue:
+        yield from _judge_gangs(it, is_room_promised=is_room_promised)
+
+
+def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
+    before = it.before
+    mine, theirs = before.branches(it.takers[0].queue, giver)
+    used = total(pod for pod in before.below(mine, before.running) if pod not in it.victims)
+    if not any(is_covered(demand, used, mine.guarantee) for demand in _demands(it.takers)):
+        yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
+    path = before.path(giver)
+    for level in path[: path.index(theirs) + 1]:
+        if all(_takes_owned(it, giver, level, order) for order in ORDERS):
+            yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
+
+
+def _demands(takers: Sequence[Pod]) -> list[Amounts]:
+    """Return what Berth may count for a preemptor."""
+    group = takers[0].group
+    if group is None or group.running:
+        return [pod.demand for pod in takers]
+    least = total(minimum_of(group, takers, ORDERS[0]))
+    return [
+        least,
+        least | group.min_resources,
+        total(sorted(takers, key=lambda pod: pod.demand.total())[: group.minimum]),
+        total(sorted(takers, key=lambda pod: -pod.demand.total())[: group.minimum]),
+    ]
+
+
+def _takes_owned(it: Preemption, giver: str, level: Queue, order: Order) -> bool:
+    """Say whether the guarantee could still cover one of the evicted units, beside all that stays."""
+    pods = it.before.below(level, it.before.running)
+    kept = total(pod for pod in pods if pod not in it.victims)
+
+    def is_taken(unit: Unit) -> bool:
+        return unit.pods[0].queue == giver and all(pod in it.victims for pod in unit.pods)
+
+    for unit in filter(is_taken, units_of(pods, order)):
+        minimum = unit.minimum.demand if unit.minimum and is_taken(unit.minimum) else Amounts()
+        if is_named(unit.demand, level.guarantee) and is_within(kept + minimum + unit.demand, level.guarantee):
+            return True
+    return False
+
+
+def _judge_gangs(it: Preemption, *, is_room_promised: bool) -> Iterator[Violation]:
+    for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
+        minimums = [minimum_of(group, group.running, order) for order in ORDERS]
+        staying = Counter(_role(pod) for pod in group.running if pod not in it.victims)
+        if staying and not any(Counter(map(_role, minimum)) <= staying for minimum in minimums):
+            yield Violation("gang victim", f"{it}, which {group.key} needs, and leaves its other members")
+        if staying or is_room_promised or len(group.running) <= group.minimum or len(it.takers) > 1:
+            continue
+        leaving = [pod for pod in it.before.bound if pod.is_leaving]
+        spare = [[pod for pod in it.victims if pod not in minimum] + leaving for minimum in minimums]
+        units = [unit for unit in waiting_units(it.before) if unit.pods == list(it.takers)]
+        if units and all(could_start(it.before, units[0], without) for without in spare):
+            yield Violation("spare first", f"{it}, although the minimum of {group.key} could stay")
+
+
+def _role(pod: Pod) -> object:
+    """What tells members apart. Without `minTaskMember`, Berth cannot know what a task means."""
+    return pod.task if pod.group and pod.group.tasks else "", frozenset(pod.demand.items())

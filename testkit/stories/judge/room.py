@@ -1,0 +1,97 @@
+"""Says whether a waiting unit could start. Where the rules leave a choice, the answer is no."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from testkit.stories.judge.snapshot import REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
+from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of
+
+
+@dataclass(eq=False)
+class Waiting:
+    """Pods that must start together.
+
+    Attributes:
+        demand: the most that Berth may count for them, since it may choose other members.
+        min_resources: the room that their group asks for, if it does not run yet.
+    """
+
+    pods: list[Pod]
+    demand: Amounts
+    min_resources: Amounts
+
+    @property
+    def first(self) -> Pod:
+        return self.pods[0]
+
+
+def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
+    """Yield the units that have their PodGroup, enough members, and a queue that they may use."""
+    pods = [pod for pod in snapshot.pods.values() if not (pod.node or pod.lacks_group or pod.queue == REFUSED)]
+    for pod in pods:
+        if pod.group is None or pod.group.running:
+            yield Waiting([pod], pod.demand, Amounts())
+    for group in snapshot.groups.values():
+        members = [pod for pod in group.members if pod in pods]
+        if (
+            not group.running
+            and len(members) >= group.minimum
+            and Amounts(it.task for it in members) >= Amounts(group.tasks)
+        ):
+            largest = {
+                resource: sum(sorted((pod.demand[resource] for pod in members), reverse=True)[: group.minimum])
+                for resource in total(members)
+            }
+            yield Waiting(
+                minimum_of(group, members, ORDERS[0]), Amounts(largest) | group.min_resources, group.min_resources
+            )
+
+
+def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue) -> bool:
+    used = total(snapshot.below(at, snapshot.running)) + unused_room(snapshot, at, snapshot.running, unit.first.group)
+    return is_named(total(unit.pods), at.guarantee) and is_within(used + unit.demand, at.guarantee)
+
+
+def idle_reserves(snapshot: Snapshot, level: Queue | None, own: str, staying: Sequence[Pod]) -> Amounts:
+    """Return the room that is never lent, and that the queues below *level* other than *own* do not use."""
+    idle = Amounts()
+    for queue in snapshot.queues.values():
+        if queue.reserved and queue.name != own and (level is None or level in snapshot.path(queue.name)):
+            idle += Amounts(queue.reserved) - total(snapshot.below(queue, staying))
+    return idle
+
+
+def unused_room(snapshot: Snapshot, level: Queue | None, staying: Sequence[Pod], asker: Group | None) -> Amounts:
+    """Return what running groups have yet to use of their `minResources`. It counts only against other groups."""
+    unused = Amounts()
+    for group in snapshot.groups.values() if asker and asker.min_resources else ():
+        members = snapshot.below(level, (pod for pod in group.members if pod in staying))
+        if members and group.keeps_room and group is not asker:
+            rest = group.min_resources - total(members)
+            for queue in snapshot.path(members[0].queue):
+                rest = Amounts({name: min(each, queue.limit.get(name, each)) for name, each in rest.items()})
+            unused += rest
+    return unused
+
+
+def could_start(snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = ()) -> bool:
+    """Say whether limits, reserves and nodes let a unit start, once the pods *without* are gone."""
+    staying = [pod for pod in snapshot.bound if pod not in without]
+    offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())
+    for level in (*snapshot.path(unit.first.queue), None):
+        used = total(snapshot.below(level, staying)) + idle_reserves(snapshot, level, unit.first.queue, staying)
+        used += unused_room(snapshot, level, staying, unit.first.group)
+        if not fits(unit.demand, used, level.limit if level else {name: offered[name] for name in unit.demand}):
+            return False
+    free = {
+        node: node.offered - total(pod for pod in staying if pod.node == node.name) for node in snapshot.nodes.values()
+    }
+    return _can_place(unit.pods, free)
+
+
+def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts]) -> bool:
+    if not pods:
+        return True
+    pod = pods[0]
+    nodes = (node for node, left in free.items() if pod.demand <= left and not (pod.is_picky and node.refuses_picky))
+    return any(_can_place(pods[1:], free | {node: free[node] - pod.demand}) for node in nodes)

@@ -1,0 +1,243 @@
+"""`Snapshot`: what the API objects say at one moment, in whole units."""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from berth.api.json_objects import JsonObject, items, section
+
+GPU: Final = "nvidia.com/gpu"
+CRITICAL: Final = 2_000_000_000
+REFUSED: Final = "(refused)"  # in place of a queue that is missing, or that the pod's namespace may not use
+
+_DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
+_PICKY: Final = "example.com/picky"
+_VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
+
+Amounts = Counter[str]
+
+
+@dataclass(eq=False)
+class Node:
+    name: str
+    offered: Amounts
+    refuses_picky: bool
+
+
+@dataclass(eq=False)
+class Queue:
+    """A queue. Its bounds are plain mappings, since 0 differs from a resource that is not named."""
+
+    name: str
+    parent: str
+    guarantee: Mapping[str, int]
+    limit: Mapping[str, int]
+    reserved: Mapping[str, int]
+    namespaces: list[str] | None
+    reported: Amounts
+
+
+@dataclass(eq=False)
+class Group:
+    """A PodGroup. *keeps_room* is True if its `minResources` count while it runs, as Volcano's do."""
+
+    key: str
+    uid: str
+    minimum: int
+    tasks: Mapping[str, int]
+    min_resources: Amounts
+    queue: str
+    keeps_room: bool
+    members: list["Pod"] = field(default_factory=list)
+
+    @property
+    def running(self) -> list["Pod"]:
+        return [pod for pod in self.members if pod.runs]
+
+    @property
+    def is_short(self) -> bool:
+        return 0 < len(self.running) < self.minimum
+
+
+@dataclass(eq=False)
+class Pod:
+    """A pod.
+
+    Attributes:
+        queue: empty for a pod without one.
+        lacks_group: True if it names a PodGroup that does not exist.
+        devices: those that are allocated to its claim, as node and name.
+        is_leaving: True if it terminates, or is marked as a victim.
+    """
+
+    uid: str
+    name: str
+    job: str
+    scheduler: str
+    priority: int
+    demand: Amounts
+    task: str
+    queue: str
+    group: Group | None
+    lacks_group: bool
+    has_claim: bool
+    devices: list[tuple[str, str]]
+    node: str
+    nominated: str
+    created: str
+    scheduled: str
+    is_leaving: bool
+    is_preemptable: bool
+    is_picky: bool
+
+    @property
+    def runs(self) -> bool:
+        return bool(self.node) and not self.is_leaving
+
+
+def total(pods: Iterable[Pod]) -> Amounts:
+    summed = Amounts()
+    for pod in pods:
+        summed.update(pod.demand)
+    return summed
+
+
+def names(pods: Iterable[Pod]) -> str:
+    return ", ".join(sorted(pod.name for pod in pods))
+
+
+class Snapshot:
+    """Nodes, queues, groups and pods. A bound pod is in the queue that has *admitted* it, by its uid."""
+
+    def __init__(self, objects: Iterable[JsonObject], admitted: Mapping[str, str]) -> None:
+        kinds: dict[str, list[JsonObject]] = {}
+        for obj in objects:
+            kinds.setdefault(obj.get("kind", ""), []).append(obj)
+        self.nodes = {node.name: node for node in map(_node, kinds.get("Node", ()))}
+        for each in kinds.get("ResourceSlice", ()):
+            if node := self.nodes.get(each["spec"]["nodeName"]):
+                node.offered[GPU] += len(each["spec"]["devices"])
+        self._by_namespace = "ElasticQuota" in kinds
+        queues = (*map(_elastic_quota, kinds.get("ElasticQuota", ())), *map(_volcano_queue, kinds.get("Queue", ())))
+        self.queues = {queue.name: queue for queue in queues}
+        self.groups = {group.key: group for group in map(_group, kinds.get("PodGroup", ()))}
+        self._claims = {_key(each, each["metadata"]["name"]): each for each in kinds.get("ResourceClaim", ())}
+        real = (each for each in kinds.get("Pod", ()) if not each["spec"].get("schedulingGates"))  # no placeholders
+        self.pods = {each["metadata"]["uid"]: self._pod(each, admitted) for each in real}
+
+    def path(self, name: str) -> list[Queue]:
+        """A queue and its ancestors. Empty if there is no such queue."""
+        queue = self.queues.get(name)
+        return [] if queue is None else [queue, *self.path(queue.parent)]
+
+    def below(self, queue: Queue | None, pods: Iterable[Pod]) -> list[Pod]:
+        """Those of the *pods* that count in a queue. None stands for the cluster."""
+        return [pod for pod in pods if queue is None or queue in self.path(pod.queue)]
+
+    def branches(self, one: str, other: str) -> tuple[Queue, Queue]:
+        """The two queues below the common parent of two leaves."""
+        pairs = zip(reversed(self.path(one)), reversed(self.path(other)), strict=False)
+        return next((mine, theirs) for mine, theirs in pairs if mine is not theirs)
+
+    @property
+    def bound(self) -> list[Pod]:
+        return [pod for pod in self.pods.values() if pod.node]
+
+    @property
+    def running(self) -> list[Pod]:
+        return [pod for pod in self.pods.values() if pod.runs]
+
+    def _pod(self, obj: JsonObject, admitted: Mapping[str, str]) -> Pod:
+        meta = obj["metadata"]
+        spec = obj["spec"]
+        status = section(obj, "status")
+        annotations = section(meta, "annotations")
+        conditions = {each["type"]: each for each in items(status, "conditions") if each["status"] == "True"}
+        group_name = (
+            section(spec, "schedulingGroup").get("podGroupName")
+            or meta["labels"].get("scheduling.x-k8s.io/pod-group")
+            or annotations.get("scheduling.k8s.io/group-name", "")
+        )
+        group = self.groups.get(_key(obj, group_name))
+        claims = [self._claims[_key(obj, each["resourceClaimName"])] for each in items(spec, "resourceClaims")]
+        demand = _amounts(spec["containers"][0]["resources"]["requests"])
+        for claim in claims:
+            demand[GPU] += claim["spec"]["devices"]["requests"][0]["exactly"]["count"]
+        allocations = (section(section(section(claim, "status"), "allocation"), "devices") for claim in claims)
+        named = (group and group.queue) or annotations.get("scheduling.volcano.sh/queue-name", "")
+        pod = Pod(
+            uid=meta["uid"],
+            name=meta["name"],
+            job=meta["labels"].get("job", ""),
+            scheduler=spec["schedulerName"],
+            priority=spec["priority"],
+            demand=demand,
+            task=annotations.get("volcano.sh/task-spec", ""),
+            queue=admitted[meta["uid"]] if meta["uid"] in admitted else self._queue_for(meta["namespace"], named),
+            group=group,
+            lacks_group=bool(group_name) and group is None,
+            has_claim=bool(claims),
+            devices=[(it["pool"], it["device"]) for each in allocations for it in items(each, "results")],
+            node=spec.get("nodeName", ""),
+            nominated=status.get("nominatedNodeName", ""),
+            created=meta["creationTimestamp"],
+            scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", ""),
+            is_leaving="deletionTimestamp" in meta or "DisruptionTarget" in conditions,
+            is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
+            is_picky=_PICKY in meta["labels"],
+        )
+        if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
+            pod.queue = ""
+        if group:
+            group.members.append(pod)
+        return pod
+
+    def _queue_for(self, namespace: str, named: str) -> str:
+        if self._by_namespace or not self.queues:
+            return namespace if namespace in self.queues else ""
+        if not named:
+            return min((name for name, it in self.queues.items() if namespace in (it.namespaces or ())), default="")
+        path = self.path(named)
+        return named if path and all(it.namespaces is None or namespace in it.namespaces for it in path) else REFUSED
+
+
+def _key(obj: JsonObject, name: str) -> str:
+    return f"{obj['metadata']['namespace']}/{name}"
+
+
+def _amounts(quantities: Mapping[str, str]) -> Amounts:
+    """Read whole numbers. A GPU counts alike, whether a claim or a request asks for it."""
+    known = ((GPU if name == _DEVICES else name, each) for name, each in quantities.items())
+    return Amounts({name: int(each) for name, each in known if name in ("cpu", GPU)})
+
+
+def _node(obj: JsonObject) -> Node:
+    return Node(obj["metadata"]["name"], _amounts(obj["status"]["allocatable"]), _PICKY in obj["metadata"]["labels"])
+
+
+def _elastic_quota(obj: JsonObject) -> Queue:
+    guarantee, limit = (dict(_amounts(obj["spec"][name])) for name in ("min", "max"))
+    reported = _amounts(section(section(obj, "status"), "used"))
+    return Queue(obj["metadata"]["namespace"], "", guarantee, limit, {}, None, reported)
+
+
+def _volcano_queue(obj: JsonObject) -> Queue:
+    spec = obj["spec"]
+    bounds = (dict(_amounts(each)) for each in (spec["deserved"], spec["capability"], spec["guarantee"]["resource"]))
+    namespaces = obj["metadata"]["annotations"].get("berth.dev/namespaces")
+    reported = _amounts(section(section(obj, "status"), "allocated"))
+    return Queue(obj["metadata"]["name"], spec["parent"], *bounds, namespaces and namespaces.split(","), reported)
+
+
+def _group(obj: JsonObject) -> Group:
+    spec = obj["spec"]
+    return Group(
+        key=_key(obj, obj["metadata"]["name"]),
+        uid=obj["metadata"]["uid"],
+        minimum=spec.get("minMember") or spec["schedulingPolicy"]["gang"]["minCount"],
+        tasks=section(spec, "minTaskMember"),
+        min_resources=_amounts(section(spec, "minResources")),
+        queue=spec.get("queue", ""),
+        keeps_room=obj["apiVersion"] == _VOLCANO,
+    )

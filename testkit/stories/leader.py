@@ -1,0 +1,186 @@
+"""`Leader`: the scheduler of a story, with an API server that shows each of its writes to the judge."""
+
+from typing import Any, Final
+
+import msgspec
+from testkit.builders.config import features_of, row_of
+from testkit.drivers.core_driver import parts_of
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.stories.judge.judge import Judge
+from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
+from testkit.stories.story import Features, KillLeader
+
+from berth.api.json_objects import JsonObject, merge_patch, section
+from berth.api.pod import Pod
+from berth.core.config.faults import Fault
+from berth.core.config.load import decode_config
+from berth.core.config.types import KubeSchedulerConfiguration
+from berth.core.config.validation import validated
+from berth.core.extending.plugin_class import describe
+from berth.core.plugins.registry import IN_TREE
+from berth.core.scheduling.assembly import Parts, SchedulerSettings
+from berth.core.scheduling.core_events import Answered, CoreEvent, WriteResult
+from berth.core.scheduling.extenders.extender_calls import FilterReply
+from berth.core.scheduling.instructions import (
+    BindPod,
+    CallExtender,
+    CancelWrite,
+    CreateObject,
+    DeletePod,
+    PatchPodStatus,
+    RecordEvent,
+    Write,
+)
+from berth.testing.world_api import ObjectKey, key_of
+from berth.v1 import Plugin
+
+_WRITES: Final = {"any": object, "binding": BindPod, "deletion": DeletePod}
+_BINDING_LAG_S: Final = 2.0  # beside another scheduler, a binding follows its decision by at most this time
+
+
+class Picky(Plugin):
+    """A user's plugin."""
+
+    looks_at = "node"
+
+    def filter(self, pod, node):
+        is_refused = PICKY_LABEL in pod.metadata.labels and PICKY_LABEL in node.metadata.labels
+        return "node(s) were not good enough" if is_refused else None
+
+
+class _KilledError(Exception):
+    """The leader has died before a write."""
+
+
+class Leader(GroupSimulation):
+    """A scheduler that can be killed, and its slow extender.
+
+    Attributes:
+        objects: all API objects.
+        kill: the coming death of the leader.
+        back_at_s: the time at which the next leader starts. None while there is a leader.
+    """
+
+    registry = {**IN_TREE, "Picky": describe(Picky)}  # noqa: RUF012 - it is never changed
+
+    def __init__(self, features: Features) -> None:
+        self.features = features
+        self.manifests = Manifests(features)
+        self.kill: KillLeader | None = None
+        self.back_at_s: float | None = None
+        self._answers_s: dict[int, float] = {}  # by the id of the extender's call
+        super().__init__("1.37", config=self.manifests.configuration())
+        self.objects = self._store.objects
+        self.judge = Judge(
+            self.objects.values(),
+            lambda: self.now_s,
+            lag_s=_BINDING_LAG_S if features.other_scheduler else 0.0,
+            judges_turns=not (features.extender_ms or features.other_scheduler),
+        )
+
+    def _config(self) -> KubeSchedulerConfiguration:
+        row = row_of(self.built_in.minor)
+        gates = features_of(row, self._gates).gates
+        faults: list[Fault] = []
+        config = decode_config(self._document, row, gates, faults, None, {"Picky": self.registry["Picky"].args_type})
+        return validated(config, row, gates, faults)
+
+    def _new_parts(self) -> Parts:
+        shares = self.features.other_scheduler
+        settings = SchedulerSettings(shares_nodes=shares, placeholder_namespace=PLACEHOLDERS if shares else "")
+        return parts_of(self._config(), gates=self._gates, settings=settings, registry=self.registry)
+
+    # -- time -----------------------------------------------------------------------------------------------------
+
+    @property
+    def wake_at_s(self) -> float:
+        if self.back_at_s is not None:
+            return self.back_at_s
+        return min([self.scheduler.wake_at_s, *self._answers_s.values()])
+
+    def work(self) -> None:
+        """Do all that is due now, or die on the way."""
+        if self.back_at_s is not None:
+            if self.now_s < self.back_at_s:
+                return
+            self.back_at_s = None
+            self._answers_s.clear()
+            self.restart()
+        try:
+            self.settle()
+            for call_id in [call_id for call_id, at_s in self._answers_s.items() if at_s <= self.now_s]:
+                if self._answers_s.pop(call_id, None):
+                    names = [node.metadata.name for node in self.calls.pop(call_id).nodes]
+                    self.send(Answered(call_id, object=FilterReply(names)))
+                    self.settle()
+        except _KilledError:
+            self.judge.leader_died()
+
+    def send(self, event: CoreEvent) -> None:
+        super().send(event)
+        for instruction in self.instructions:
+            match instruction:
+                case CallExtender(call_id):
+                    self._answers_s[call_id] = self.now_s + self.features.extender_ms / 1000
+                case CancelWrite(call_id):
+                    self._answers_s.pop(call_id, None)
+                case RecordEvent(regarding=Pod() as pod):
+                    self.judge.event(pod.uid, instruction.reason, instruction.note)
+
+    # -- the API server -------------------------------------------------------------------------------------------
+
+    def apply(self, write: Write) -> Answered:
+        request = write.request
+        self._die_if_due(request)
+        if isinstance(request, CreateObject) and request.kind.plural == "pods":
+            return self._store.write(Write(write.id, CreateObject(request.kind, self._admitted(request.object))))
+        if not isinstance(request, BindPod | DeletePod | PatchPodStatus):
+            return self._store.write(write)
+        pod = self.pod(request.pod.metadata.namespace, request.pod.metadata.name)
+        if pod is None:
+            return Answered(write.id, WriteResult.GONE, "not found")
+        if isinstance(request, DeletePod):
+            self._terminate(pod)
+            return Answered(write.id)
+        if isinstance(request, BindPod):
+            if "nodeName" in pod["spec"] or "deletionTimestamp" in pod["metadata"]:
+                return Answered(write.id, WriteResult.CONFLICT, "the pod is bound, or being deleted")
+            self.judge.binding(request.pod.uid, request.node_name)
+        elif request.condition and (request.condition.type, request.condition.status) == ("DisruptionTarget", "True"):
+            self.judge.marking(request.pod.uid)
+        return self._store.write(write)
+
+    def pod(self, namespace: str, name: str) -> JsonObject | None:
+        return self.objects.get(ObjectKey("v1", "pods", namespace, name))
+
+    def exists(self, obj: JsonObject) -> bool:
+        return key_of(obj) in self.objects
+
+    def replace(self, obj: JsonObject) -> None:
+        """Create or replace an object, but for its status. `put` would merge, and keep a field that is gone."""
+        key = key_of(obj)
+        self._store.put(key, {**obj, "status": section(self.objects.get(key, {}), "status")})
+
+    def _die_if_due(self, request: object) -> None:
+        if self.kill is None:
+            return
+        if self.kill.after == 0:
+            self.back_at_s = self.now_s + self.kill.gap_s
+            self.kill = None
+            raise _KilledError
+        if isinstance(request, _WRITES[self.kill.of]):
+            self.kill = msgspec.structs.replace(self.kill, after=self.kill.after - 1)
+
+    def _admitted(self, placeholder: Any) -> JsonObject:
+        """Give a placeholder the priority of its pod, as admission does by the PriorityClass."""
+        made = msgspec.json.decode(msgspec.json.encode(placeholder))
+        pod = self.pod(*made["metadata"]["annotations"]["berth.dev/placeholder-for"].split("/"))
+        spec = {"priority": pod["spec"]["priority"] if pod else 0}
+        return msgspec.convert(merge_patch(made, {"metadata": {"uid": f"p{len(self.requests)}"}, "spec": spec}), Pod)
+
+    def _terminate(self, pod: JsonObject) -> None:
+        if "deletionTimestamp" not in pod["metadata"]:
+            self.judge.deletion(pod["metadata"]["uid"])
+            self.evicted.append(pod["metadata"]["name"])
+            end_s = self.now_s + pod["spec"]["terminationGracePeriodSeconds"]
+            self.put(merge_patch(pod, {"metadata": {"deletionTimestamp": timestamp(end_s)}}))

@@ -1,0 +1,141 @@
+"""`Manifests`: the API objects and the configuration of a story, in the forms that its features ask for."""
+
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
+from testkit.live.pod_groups import BuiltInGroups, CustomGroups, VolcanoGroups
+from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, quantities
+from testkit.stories.shapes import Plan, Role
+from testkit.stories.story import GPU, NO_QUEUE, Counts, Features, Job, Node, Queue
+
+from berth.api import volcano
+from berth.api.json_objects import JsonObject, merge_patch, rfc3339
+
+SCHEDULERS: Final = {"first": "volcano", "second": "berth", "other": "default-scheduler"}
+DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
+PICKY_LABEL: Final = "example.com/picky"  # pods with it stay off nodes with it
+PLACEHOLDERS: Final = "berth-placeholders"
+
+_FORMS: Final = {"built-in": BuiltInGroups(), "custom": CustomGroups(), "volcano": VolcanoGroups()}
+_GANG_PLUGINS: Final = {"built-in": [], "custom": ["Coscheduling"], "volcano": ["VolcanoGangs"]}
+_SOON: Final = {"forGangsAfter": "4s", "forPodsAfter": "8s", "giveUpAfter": "25s"}  # within the time of a story
+_NEVER: Final = {"forGangsAfter": "0s", "forPodsAfter": "0s"}
+
+
+def timestamp(time_s: float) -> str:
+    return rfc3339(datetime.fromtimestamp(time_s, UTC))
+
+
+class Manifests:
+    def __init__(self, features: Features) -> None:
+        self._features = features
+        self._form = _FORMS[features.gangs]
+
+    def configuration(self, *, packs: bool = False) -> JsonObject:
+        """The top-level fields of the scheduler's configuration."""
+        features = self._features
+        gangs = _GANG_PLUGINS[features.gangs]
+        quotas = [] if features.quotas == "none" else ["CapacityScheduling"]
+        users = ["Picky"] if features.plugin else []
+        strategy = {"type": "MostAllocated" if packs else "LeastAllocated"}
+        args = {"NodeResourcesFit": {"scoringStrategy": strategy}}
+        memory = {"halfLife": "0s"} if features.forgets_use else {}
+        first = _profile(
+            SCHEDULERS["first"],
+            [*(gangs + quotas if features.gangs_first else quotas + gangs), *users],
+            args | {name: {"queuesFrom": features.quotas, **memory} for name in quotas},
+        )
+        extender = {"urlPrefix": "http://extender.invalid", "filterVerb": "filter"}
+        return {
+            "profiles": [first, _profile(SCHEDULERS["second"], gangs + users, args)],
+            "heldRoom": _SOON if features.holds else _NEVER,
+            "extenders": [extender] if features.extender_ms else [],
+        }
+
+    def of_node(self, node: Node) -> list[JsonObject]:
+        """A node, after the objects that it needs."""
+        labels = {PICKY_LABEL: "true"} if node.name == "n0" else {}
+        made = a_gpu_node(node.name, self._requests(node.offered), labels=labels)
+        devices = (f"gpu-{number}" for number in range(node.offered.get(GPU, 0)))
+        return [a_device_class(), a_slice(node.name, *devices), made] if self._features.claims else [made]
+
+    def queue(self, queue: Queue, *, is_leaf: bool) -> JsonObject:
+        guarantee, limit, reserved = map(self._quota, (queue.guarantee, queue.limit, queue.reserved))
+        if self._features.quotas != "Volcano":
+            return a_quota(queue.name, guarantee, limit)
+        is_guarded = is_leaf and self._features.guards_namespaces
+        return VolcanoGroups().queue(
+            queue.name,
+            {volcano.NAMESPACES_ANNOTATION: queue.name} if is_guarded else {},
+            parent=queue.parent,
+            weight=queue.weight,
+            deserved=guarantee,
+            capability=limit,
+            guarantee={"resource": reserved},
+        )
+
+    def group(self, job: Job, name: str, plan: Plan) -> JsonObject:
+        spec: dict[str, Any] = {}
+        if self._features.gangs == "built-in":
+            spec["priority"] = job.priority
+        elif resources := self._requests(plan.min_resources):
+            spec["minResources"] = quantities(resources)
+        if self._features.gangs == "volcano" and plan.names_tasks:
+            spec["minTaskMember"] = {role.name: role.needed for role in plan.roles}
+        if self._features.gangs == "volcano" and self._names_queue(job):
+            spec["queue"] = job.team
+        return in_namespace(job.team, self._form.group(name, plan.min_member, **spec))
+
+    def pod(self, job: Job, role: Role, name: str, group: str, now_s: float) -> JsonObject:
+        spec: dict[str, Any] = {
+            "schedulerName": SCHEDULERS[job.scheduler],
+            "priority": job.priority,
+            "terminationGracePeriodSeconds": job.grace_s,
+        }
+        if self._features.deadlines and job.run_s:
+            spec["activeDeadlineSeconds"] = job.run_s + 1
+        if self._has_claim(role):
+            spec["resourceClaims"] = [{"name": "gpu", "resourceClaimName": name}]
+        annotations = {volcano.TASK_KEY: role.name} if role.name else {}
+        if self._names_queue(job) and not (group and self._features.gangs == "volcano"):
+            annotations[volcano.QUEUE_ANNOTATION] = job.team
+        if not job.is_preemptable:
+            annotations["volcano.sh/preemptable"] = "false"
+        labels = {"job": job.name} | ({PICKY_LABEL: "true"} if job.is_picky and self._features.plugin else {})
+        pod = a_team_pod(job.team, name, self._requests(role.asked), labels=labels, **spec)
+        pod["metadata"] |= {"creationTimestamp": timestamp(now_s), "annotations": annotations}
+        return self._form.join(pod, group) if group else pod
+
+    def claims(self, job: Job, role: Role, name: str) -> list[JsonObject]:
+        return [in_namespace(job.team, a_device_claim(name, count=role.asked[GPU]))] if self._has_claim(role) else []
+
+    def budget(self, job: Job) -> JsonObject:
+        return {
+            "apiVersion": "policy/v1",
+            "kind": "PodDisruptionBudget",
+            "metadata": {"name": job.name, "namespace": job.team},
+            "spec": {"selector": {"matchLabels": {"job": job.name}}, "maxUnavailable": 0},
+            "status": {"disruptionsAllowed": 0},
+        }
+
+    def _names_queue(self, job: Job) -> bool:
+        return self._features.quotas == "Volcano" and job.team != NO_QUEUE and job.scheduler == "first"
+
+    def _has_claim(self, role: Role) -> bool:
+        return self._features.claims and GPU in role.asked
+
+    def _requests(self, asked: Counts) -> Counts:
+        return {name: each for name, each in asked.items() if not (self._features.claims and name == GPU)}
+
+    def _quota(self, amounts: Counts) -> dict[str, str]:
+        names = {GPU: DEVICES} if self._features.claims else {}
+        return quantities({names.get(name, name): each for name, each in amounts.items()})
+
+
+def _profile(name: str, plugins: list[str], args: JsonObject) -> JsonObject:
+    points: JsonObject = {"multiPoint": {"enabled": [{"name": each} for each in plugins]}}
+    if "Coscheduling" in plugins:
+        points = merge_patch(points, {"multiPoint": {"disabled": [{"name": "PrioritySort"}]}})
+    config = [{"name": plugin, "args": each} for plugin, each in args.items()]
+    return {"schedulerName": name, "plugins": points, "pluginConfig": config}

@@ -1,0 +1,168 @@
+"""`Player`: plays the steps of a story on the whole core. Time jumps from one timer to the next."""
+
+import logging
+import traceback
+from typing import Final, Self
+
+from testkit.stories.controller import JobController
+from testkit.stories.judge.judge import EndlessEvictionsError, Judge
+from testkit.stories.judge.violation import Violation
+from testkit.stories.leader import Leader
+from testkit.stories.other_scheduler import schedule_foreign_pod
+from testkit.stories.story import (
+    EditGroups,
+    EditPods,
+    End,
+    Features,
+    Job,
+    KillLeader,
+    Node,
+    NodeGoes,
+    PodFails,
+    Queue,
+    Reload,
+    Rest,
+    Step,
+    Story,
+    Wait,
+)
+
+# The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
+# five minutes after which Berth retries pods without an event.
+_QUIET_S: Final = (11.0, 70.0)
+_LEAST_STEP_S: Final = 1e-6  # time moves on even if a timer is overdue
+
+
+class Player(Leader):
+    """A leader among users, controllers and kubelets. They act once the scheduler has done all that is due."""
+
+    def __init__(self, features: Features) -> None:
+        super().__init__(features)
+        self.jobs: dict[str, JobController] = {}
+        self._nodes: dict[str, Node] = {}
+        self._packs = False
+        self._moved_s = 0.0
+
+    def take(self, *steps: Step) -> Self:
+        """Take steps. The scheduler runs only in `Wait` and `Rest`."""
+        for step in steps:
+            if isinstance(step, Wait):
+                self._wait(step.seconds)
+            elif isinstance(step, Rest):
+                self._rest()
+            else:
+                with self.judge.outside_change():
+                    self._happen(step)
+        return self
+
+    def _happen(self, step: Step) -> None:
+        match step:
+            case Node():
+                self._nodes[step.name] = step
+                self.put(*self.manifests.of_node(step))
+            case NodeGoes(name) if name in self._nodes:
+                self._remove_node(self._nodes.pop(name))
+            case Queue():
+                self.replace(self.manifests.queue(step, is_leaf=step.name.startswith("team")))
+            case Job():
+                self.jobs[step.name] = JobController(step, self)
+            case End() | PodFails() | EditGroups() | EditPods() if step.job in self.jobs:
+                self._happen_to(self.jobs[step.job], step)
+            case Reload() if self.back_at_s is None:
+                self._packs = not self._packs
+                self.reload(**self.manifests.configuration(packs=self._packs))
+            case KillLeader():
+                self.kill = step
+        self._forget_ended_jobs()
+
+    def _happen_to(self, job: JobController, step: Step) -> None:
+        match step:
+            case End():
+                job.end()
+            case PodFails() if job.running():
+                job.lose(job.running()[0])
+            case EditGroups():
+                job.edit_groups(step)
+            case EditPods():
+                job.edit_pods(step.queue)
+
+    def _remove_node(self, node: Node) -> None:
+        self.delete(*(each for each in self.manifests.of_node(node) if each["kind"] != "DeviceClass"))
+        for job in self.jobs.values():
+            for pod in job.pods():
+                if pod["spec"].get("nodeName") == node.name:
+                    job.lose(pod)
+
+    def _forget_ended_jobs(self) -> None:
+        self.jobs = {name: job for name, job in self.jobs.items() if not job.is_over}
+
+    # -- time -----------------------------------------------------------------------------------------------------
+
+    def _wait(self, seconds: float) -> None:
+        end_s = self.now_s + seconds
+        self._act()
+        while self.now_s < end_s:
+            self._advance(end_s)
+
+    def _rest(self) -> None:
+        """Wait for a short quiet time, and for a long one only if the judge objects."""
+        self._moved_s = self.now_s
+        self._act()
+        for quiet_s in _QUIET_S:
+            while self.now_s < self._moved_s + quiet_s:
+                self._advance(self._moved_s + quiet_s)
+            found = [*self.judge.at_rest(), *(Violation("audit", str(each)) for each in self.audit())]
+            if not found:
+                return
+        self.judge.note(found)
+
+    def _advance(self, at_most_s: float) -> None:
+        next_s = min(at_most_s, self.wake_at_s, *(job.wake_at_s for job in self.jobs.values()))
+        self.now_s = max(self.now_s + _LEAST_STEP_S, next_s)
+        self._act()
+
+    def _act(self) -> None:
+        """Let all take turns until none has anything to do at this instant."""
+        while True:
+            evicted = len(self.evicted)
+            was_dead = self.back_at_s is not None
+            self.work()
+            self.judge.writes_ended()
+            has_changed = [job.work() for job in self.jobs.values()]
+            self._forget_ended_jobs()
+            if self.features.other_scheduler:
+                has_changed.append(schedule_foreign_pod(self))
+            if not (any(has_changed) or len(self.evicted) > evicted or was_dead != (self.back_at_s is not None)):
+                return
+            self._moved_s = self.now_s
+
+
+class _Errors(logging.Handler):
+    """Tells the judge of the exceptions that the core catches and logs."""
+
+    def __init__(self, judge: Judge) -> None:
+        super().__init__(logging.ERROR)
+        self._judge = judge
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.exc_info:
+            self._judge.note([Violation("crash", self.format(record))])
+
+
+def played(story: Story, until: str = "") -> Player:
+    """Play a story, at most *until* this rule is broken. An exception is a violation, so that its story can shrink."""
+    player = Player(story.features)
+    errors = _Errors(player.judge)
+    logger = logging.getLogger("berth")
+    logger.addHandler(errors)
+    try:
+        for step in story.steps:
+            if any(each.rule == until for each in player.take(step).judge.violations):
+                break
+    except EndlessEvictionsError as error:
+        player.judge.note([Violation("Q5 loop", str(error))])
+    except Exception:  # noqa: BLE001 - it is reported
+        player.judge.note([Violation("crash", traceback.format_exc())])
+    finally:
+        logger.removeHandler(errors)
+    return player

@@ -1,0 +1,177 @@
+"""`Story`: a small cluster, its features, and what happens in it. A story is plain data, and has a YAML form."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+
+Counts = Mapping[str, int]
+"""Whole units by resource."""
+
+CPU: Final = "cpu"
+GPU: Final = "nvidia.com/gpu"
+NO_QUEUE: Final = "free"  # the namespace without a quota
+CRITICAL: Final = 2_000_000_000  # the priority of system-cluster-critical
+
+Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi"]
+
+
+class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """What is switched on.
+
+    Attributes:
+        quotas: the API of the queues. With "none", no profile has CapacityScheduling.
+        gangs: the API of the PodGroups.
+        gangs_first: True if the profile lists the plugin for gangs before CapacityScheduling.
+        groups_for_all: True if each plain pod has a PodGroup, as Volcano's controllers arrange it.
+        guards_namespaces: True if each of Volcano's leaves allows only the namespace of its own name.
+        forgets_use: True if the past use of a queue does not count for its turn.
+        claims: True if GPUs are devices of ResourceClaims.
+        deadlines: True if the pods of jobs with a run time have `activeDeadlineSeconds`.
+        holds: True if room is held after seconds. Otherwise it never is.
+        extender_ms: the time that an extender needs for each answer. With 0 there is none.
+        plugin: True if a user's plugin keeps some jobs off the first node.
+        other_scheduler: True if Berth shares the nodes, and so creates placeholders.
+    """
+
+    quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
+    gangs: Literal["built-in", "custom", "volcano"] = "built-in"
+    gangs_first: bool = False
+    groups_for_all: bool = False
+    guards_namespaces: bool = False
+    forgets_use: bool = False
+    claims: bool = False
+    deadlines: bool = False
+    holds: bool = False
+    extender_ms: int = 0
+    plugin: bool = False
+    other_scheduler: bool = False
+
+
+class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
+    pass
+
+
+class Node(_Step, frozen=True):
+    """A node joins."""
+
+    name: str
+    offered: Counts
+
+
+class NodeGoes(_Step, frozen=True):
+    """A node is deleted, with its pods."""
+
+    name: str
+
+
+class Queue(_Step, frozen=True):
+    """A queue is created or changed. A leaf's name is also that of its team's namespace."""
+
+    name: str
+    guarantee: Counts = {}
+    limit: Counts = {}
+    weight: int = 1
+    parent: str = ""
+    reserved: Counts = {}
+
+
+class Job(_Step, frozen=True):
+    """A job is submitted. `shapes.py` says which pods it has.
+
+    Attributes:
+        asked: the requests of each worker.
+        size: the number of workers.
+        spare: how many of the workers the job can do without.
+        run_s: the job ends this long after its first pod has started. With 0 it runs until it is ended.
+        scheduler: "second" names Berth's profile without CapacityScheduling, and "other" another scheduler. The pods
+            of both name no queue and no group.
+        has_budget: True if a PodDisruptionBudget allows no disruption.
+        is_preemptable: False to ask Volcano's way that the pods go last.
+        is_picky: True if the user's plugin keeps the pods off the first node.
+    """
+
+    name: str
+    team: str
+    asked: Counts
+    size: int = 1
+    priority: int = 0
+    grace_s: int = 0
+    shape: Shape = "batch"
+    spare: int = 0
+    run_s: int = 0
+    scheduler: Literal["first", "second", "other"] = "first"
+    has_budget: bool = False
+    is_preemptable: bool = True
+    is_picky: bool = False
+
+
+class End(_Step, frozen=True):
+    """A job is deleted."""
+
+    job: str
+
+
+class PodFails(_Step, frozen=True):
+    """A job loses its oldest running pod."""
+
+    job: str
+
+
+class EditGroups(_Step, frozen=True):
+    """The tenant of a running job deletes its PodGroups, names another *queue* in them, or inflates `minResources`."""
+
+    job: str
+    edit: Literal["delete", "queue", "inflate"]
+    queue: str = ""
+
+
+class EditPods(_Step, frozen=True):
+    """A tenant takes the running pods of a job out of their group, and names *queue* in all their annotations."""
+
+    job: str
+    queue: str
+
+
+class Reload(_Step, frozen=True):
+    """The configuration changes between spreading and packing."""
+
+
+class KillLeader(_Step, frozen=True):
+    """The leader is killed once it has made *after* more writes *of* a kind, and the next one starts *gap_s* later."""
+
+    after: int = 0
+    of: Literal["any", "binding", "deletion"] = "any"
+    gap_s: int = 0
+
+
+class Wait(_Step, frozen=True):
+    seconds: float
+
+
+class Rest(_Step, frozen=True):
+    """Time passes until nothing moves. Then the judge looks at what waits."""
+
+
+Step = Node | NodeGoes | Queue | Job | End | PodFails | EditGroups | EditPods | Reload | KillLeader | Wait | Rest
+
+
+class Story(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A step about a job or a node that does not exist does nothing, so any step can be left out."""
+
+    features: Features = Features()
+    steps: tuple[Step, ...] = ()
+
+
+def read_story(path: Path) -> Story:
+    return msgspec.yaml.decode(path.read_bytes(), type=Story)
+
+
+def text_of(story: Story) -> str:
+    """Return a story as YAML, with one line for each step."""
+
+    def line(value: object) -> str:
+        return msgspec.json.format(msgspec.json.encode(value), indent=0).decode()
+
+    return "".join([f"features: {line(story.features)}\nsteps:\n", *(f"- {line(step)}\n" for step in story.steps)])

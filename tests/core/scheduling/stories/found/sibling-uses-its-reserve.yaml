@@ -1,0 +1,13 @@
+# Q4: j11-0 waits, and fits (at 1071.0 s)
+features: {"quotas": "Volcano"}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Queue", "name": "west", "guarantee": {"nvidia.com/gpu": 6}, "limit": {"nvidia.com/gpu": 6}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 4}, "parent": "west", "reserved": {"nvidia.com/gpu": 2}}
+- {"do": "Queue", "name": "team-d", "guarantee": {"nvidia.com/gpu": 2}, "parent": "west"}
+- {"do": "Job", "name": "j07", "team": "team-d", "asked": {"nvidia.com/gpu": 4, "cpu": 1}}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j11", "team": "team-d", "asked": {"nvidia.com/gpu": 2, "cpu": 1}}
+- {"do": "Job", "name": "j12", "team": "team-b", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 2}
+- {"do": "Rest"}
