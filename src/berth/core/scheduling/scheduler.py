@@ -162,6 +162,7 @@ class Scheduler:
             case ScheduleOne() if self._unsent_reports:
                 self._reporter.send_next()
             case ScheduleOne():
+                self._evictions.take_over()
                 self._attempts.schedule_one()
             case Answered():
                 self._tasks.answered(event)

@@ -11,6 +11,7 @@ from berth.api.json_objects import merge_patch
 from berth.core.scheduling.instructions import DeletePod
 
 CRITICAL = 2_000_000_000
+ON_FIRST_NODE = {"kubernetes.io/hostname": "n0"}
 
 
 def queue(name, deserved=None, limit=None, namespaces=None, **spec):
@@ -93,7 +94,7 @@ def test_an_owned_job_goes_in_place_of_an_equal_borrowed_one_to_free_a_node(size
 
 def spark():
     cluster = Cluster({"cpu": 2}, {"cpu": 2}, queues=[queue("a", {"cpu": 0}), queue("b", {"cpu": 4})])
-    cluster.arrive(group("spark", "a"), member("spark-driver", "a", {"cpu": 2}, nodeName="n0"))
+    cluster.arrive(group("spark", "a"), member("spark-driver", "a", {"cpu": 2}, nodeSelector=ON_FIRST_NODE))
     return cluster.arrive(*(member(f"spark-exec{number}", "a", {"cpu": 1}) for number in (1, 2)))
 
 
@@ -102,7 +103,7 @@ def test_executors_go_before_their_driver():
 
 
 def test_a_driver_that_must_go_takes_its_executors_along():
-    cluster = spark().arrive(*job("b", "b", {"cpu": 2}, nodeSelector={"kubernetes.io/hostname": "n0"}))
+    cluster = spark().arrive(*job("b", "b", {"cpu": 2}, nodeSelector=ON_FIRST_NODE))
     assert len(cluster.evicted) == 3
 
 
@@ -115,6 +116,19 @@ def test_the_only_master_stays_although_it_is_the_youngest():
     cluster.arrive(*job("b", "b", 2))
     assert len(cluster.evicted) == 2
     assert "train-master" not in cluster.evicted
+
+
+def test_a_head_that_was_created_again_goes_after_the_workers():
+    cluster = Cluster({"cpu": 4}, queues=[queue("a", {"cpu": 0}), queue("b", {"cpu": 4})])
+    cluster.arrive(group("ray", "a"), *(member(f"ray-{number}", "a", {"cpu": 1}) for number in range(2)))
+    cluster.arrive(member("ray-head", "a", {"cpu": 2}))
+    assert cluster.arrive(*job("b", "b", {"cpu": 1})).evicted == ["ray-1"]
+
+
+def test_a_gang_that_waits_for_a_lost_member_goes_whole():
+    cluster = Cluster(3, queues=[queue("a", 0), queue("b", 3)]).arrive(*job("big", "a", size=3))
+    cluster.delete(cluster.listed("pods")["big-0"])
+    assert sorted(cluster.arrive(*job("b", "b", 2)).evicted) == ["big-1", "big-2"]
 
 
 @pytest.mark.parametrize("guarantee", [0, 1])

@@ -12,7 +12,7 @@ member is, because that member would end with it.
 """
 
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -39,7 +39,9 @@ class PlacedUnit(msgspec.Struct, eq=False):
         minimum: for a further member of a gang, the unit of its minimum.
         is_minimum: True for the unit of a gang's minimum.
         further: for a minimum, the number of its gang's further members in each role.
-        irreplaceable: the pods of such a minimum that no further member equals, like a driver beside its executors.
+        irreplaceable: for such a minimum, the members that go last, each with True if the job cannot lose it. Those are
+            the pods of the minimum that no further member equals, like a driver. The others are further members
+            without an equal, like a head that was created again.
     """
 
     queue: QuotaQueue
@@ -50,7 +52,7 @@ class PlacedUnit(msgspec.Struct, eq=False):
     minimum: "PlacedUnit | None" = None
     is_minimum: bool = False
     further: Counter[Hashable] | None = None
-    irreplaceable: tuple[PodUid, ...] = ()
+    irreplaceable: dict[PodUid, bool] = {}
 
     @property
     def priority(self) -> int:
@@ -68,14 +70,14 @@ class _Division(NamedTuple):
         epoch: that of the groups when it was made. None if no pod in it has a group.
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
-        irreplaceable: the pods that their jobs cannot lose, without those of the children.
+        irreplaceable: as in `PlacedUnit`, without the pods of the children.
     """
 
     epoch: int | None
     units: dict[PodUid, PlacedUnit]
     owned: list[Load]
     borrowed: dict[PodUid, PlacedUnit]
-    irreplaceable: dict[PodUid, None]
+    irreplaceable: dict[PodUid, bool]
 
 
 def fits(demand: Demand, guarantee: Demand, used: Demand, added: Demand) -> bool:
@@ -123,7 +125,7 @@ class Ownership:
     def units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         return sorted(dict.fromkeys(self._division(queue).units.values()), key=_order)
 
-    def irreplaceable(self, queue: QuotaQueue) -> Collection[PodUid]:
+    def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
         return self._division(queue).irreplaceable
 
     def has_excess_minimum(self, queue: QuotaQueue, group: Group) -> bool:
@@ -170,7 +172,7 @@ class Ownership:
         unit = self._unit_of(charge)
         if unit and unit.minimum and (roles := unit.minimum.further):
             roles[role := _role(charge)] -= 1
-            if roles[role] <= 1:  # the gang may need other members for its minimum
+            if roles[role] <= 1:  # other members may be irreplaceable now
                 unit = None
         for queue in charge.queue.path:
             division = self._divisions.get(queue)
@@ -212,7 +214,7 @@ class Ownership:
             else:
                 borrowed[unit] = None
         epoch = self._groups.epoch if grouped or any(each.epoch is not None for each in below) else None
-        irreplaceable = dict.fromkeys(uid for unit in units for uid in unit.irreplaceable)
+        irreplaceable = dict(each for unit in units for each in unit.irreplaceable.items())
         return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), irreplaceable)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
@@ -243,28 +245,35 @@ class Ownership:
             else:
                 count = group.spec.min_count if group.spec.is_gang or group is not whole else 0
             charges.sort(key=_importance)
-            ordered = _minimum_first(charges, group.spec.task_minimums) if 0 < count < len(charges) else charges
+            ordered = _tasks_first(charges, group.spec.task_minimums) if group.spec.task_minimums else charges
             needed += ordered[:count]
             further += ordered[count:]
         minimum = _unit(sorted(needed, key=_importance)) if needed else None
         if minimum is not None:
             minimum.is_minimum = True
-            roles = minimum.further = Counter(map(_role, further))
-            minimum.irreplaceable = tuple(each.info.uid for each in needed if further and _role(each) not in roles)
+            minimum.further = Counter(map(_role, further))
+            minimum.irreplaceable = _irreplaceable(needed, further, minimum.further) if further else {}
             yield minimum
         yield from (_unit([each], minimum) for each in further)
 
 
-def _minimum_first(charges: list[Charge], task_minimums: Mapping[str, int]) -> list[Charge]:
-    """Sort the members of a gang: first those that its tasks need, then those that have no equal, then the others."""
-    counts = Counter(map(_role, charges))
+def _tasks_first(charges: list[Charge], task_minimums: Mapping[str, int]) -> list[Charge]:
+    """Sort the members of a gang, so that those come first that the minimums of its tasks need."""
     lacking = Counter(task_minimums)
-    positions = {}
+    is_spare = {}
     for each in charges:
         task = task_of(each.info.pod.metadata)
         lacking[task] -= 1
-        positions[each.info.uid] = lacking[task] < 0, counts[_role(each)] > 1
-    return sorted(charges, key=lambda each: positions[each.info.uid])
+        is_spare[each.info.uid] = lacking[task] < 0
+    return sorted(charges, key=lambda each: is_spare[each.info.uid])
+
+
+def _irreplaceable(needed: list[Charge], further: list[Charge], spare: Counter[Hashable]) -> dict[PodUid, bool]:
+    found = {each.info.uid: True for each in needed if _role(each) not in spare}
+    counts = spare + Counter(map(_role, needed))
+    if max(counts.values()) > 1:  # otherwise the only executor would count as a head
+        found.update((each.info.uid, False) for each in further if counts[_role(each)] == 1)
+    return found
 
 
 def _role(charge: Charge) -> Hashable:

@@ -8,7 +8,7 @@ A terminating pod counts for limits until it is gone, since it still takes its r
 """
 
 import enum
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -284,9 +284,9 @@ class Quotas(Accounts):
         """Return the running units of a queue, owned or borrowed, without those of its children."""
         return self._ownership.units(queue)
 
-    def irreplaceable(self, queue: QuotaQueue) -> Collection[PodUid]:
-        """Return the pods of a queue whose jobs have further members, but cannot go on without these pods."""
-        return self._ownership.irreplaceable(queue) if self._cache.groups.is_on else ()
+    def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
+        """Return the pods of a queue that go after the spare members of their jobs. With True, the job goes too."""
+        return self._ownership.irreplaceable(queue) if self._cache.groups.is_on else {}
 
     def reclaimable(self, unit: Unit) -> Iterator[tuple[QuotaQueue, Sequence[PlacedUnit]]]:
         """Yield the branches from which a unit may ask back room, nearest first, each with the units that may go."""

@@ -124,7 +124,7 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
         if len(lost) > spare:
             return True
         queue = cluster.quotas.queue_of(lost[0].pod) if lost else None
-        if queue and any(pod.uid in cluster.quotas.irreplaceable(queue) for pod in lost):
+        if queue and any(cluster.quotas.irreplaceable(queue).get(pod.uid) for pod in lost):
             return True
         staying = Counter(_task_of(pod) for pod in gang.scheduled_members() if pod.uid not in going)
         return any(staying[task] < gang.spec.task_minimums.get(task, 0) for task in map(_task_of, lost))
@@ -133,10 +133,17 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
         if victim.uid not in found:
             _, _, whole, gang, spare = membership(groups, victim)
             is_new = victim.uid not in leaving and victim.pod.metadata.deletion_timestamp is None
+            gang = gang or (_broken_gang(groups, victim) if takes_gangs else None)
             if takes_gangs and is_new and gang and not whole and breaks(gang, spare):
                 whole = _falling_with(groups, gang)
             found.update((pod.uid, pod) for pod in (members_of(groups, whole) if whole else (victim,)))
     return tuple(found.values())
+
+
+def _broken_gang(groups: Groups, pod: PodInfo) -> Group | None:
+    """Return the gang of a pod if it has run, and waits for a lost member. A gang that is finishing waits for none."""
+    group = groups.of(pod.pod)
+    return group if group and group.spec.is_gang and group.runs and group.missing and not group.succeeded else None
 
 
 def _task_of(pod: PodInfo) -> str:

@@ -128,9 +128,10 @@ class OverQuota:
         for first in self._refused.firsts():
             pod = first.pods[0]
             entry = self._moves.entry_of(pod.key)
-            if entry is None or (not entry.gated and not self._is_worth_another_try(entry, first)):
+            refusal = self._refused.refusal(first.pods) if entry and first.excess else None  # a hold may have ended
+            if entry is None or refusal is None or not may_preempt(self._cluster, refusal):
                 continue
-            if may_preempt(self._cluster, first) and not self._held.refusal(first.pods, self._clock()):
+            if entry.gated or self._is_worth_another_try(entry, refusal):
                 self._wake(pod.pod)
 
     def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:
@@ -142,7 +143,7 @@ class OverQuota:
         own = self._quotas.queue_of(refusal.pods[0].pod)
         table = self._cluster.table
         of_queue = own and (dict(own.priorities), dict(own.use.amounts))
-        return of_queue, dict(self._quotas.root.use.amounts), len(table), int(table.pod_count.sum())
+        return refusal.held, of_queue, dict(self._quotas.root.use.amounts), len(table), int(table.pod_count.sum())
 
     # -- refusals -------------------------------------------------------------------------------------------------
 

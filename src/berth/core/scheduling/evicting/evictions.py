@@ -88,6 +88,12 @@ class Evictions:
         self._has_led = False
         self.running = 0
 
+    def take_over(self) -> None:
+        """Finish the evictions of an earlier leader. Only the first call counts, and must precede the first cycle."""
+        if not self._has_led:
+            self._has_led = True
+            finish_evictions(self._parts)
+
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
         """If there are victims to evict, take over the failed attempt and return True."""
         eviction = failure.eviction or failure.awaited
@@ -325,9 +331,7 @@ class Evictions:
         """Give up nominations whose victims take too long, and retry the pods that may preempt again."""
         cluster = self._cluster
         now_s = self._tasks.now_s
-        if not self._has_led:
-            self._has_led = True
-            finish_evictions(self._parts)
+        self.take_over()
         for uid, terminating in list(self._terminating.items()):
             eviction = terminating.eviction
             left = [victim for victim in eviction.victims if cluster.placed(victim.uid) is not None]
