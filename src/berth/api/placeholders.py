@@ -35,8 +35,8 @@ _RESTRICTED: Final = {
 class NewPlaceholder(ApiStruct, frozen=True):
     """The body that creates a placeholder. It is no `Pod`, because it has fields that a scheduler does not read."""
 
-    metadata: ObjectMeta
-    spec: dict[str, Any]
+    metadata: ObjectMeta = ObjectMeta()
+    spec: dict[str, Any] = {}
 
 
 def is_placeholder(pod: Pod) -> bool:
