@@ -184,4 +184,6 @@ class _Author:
             limited = [resource for resource in guarantee if self._odds(odds_of_limit)]
             limit = {it: min(guarantee[it] + chance.choice((0, 0, 1, 3)), parent.limit.get(it, 99)) for it in limited}
             reserved: Counts = {it: each // 2 for it, each in guarantee.items() if is_volcano and self._odds(0.1)}
+            if self._features.claims:  # the manual says that the cluster's devices from claims are not reserved
+                reserved = {it: each for it, each in reserved.items() if it != GPU}
             yield Queue(name, guarantee, limit, chance.choice((1, 1, 3)) if is_volcano else 1, parent.name, reserved)

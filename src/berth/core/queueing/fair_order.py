@@ -325,4 +325,9 @@ def _urgency(entry: QueueEntry, unit: Unit | None) -> int:
 
 
 def _spec_of(entry: QueueEntry) -> Hashable:
-    return entry.key if entry.is_group else entry.info.spec_template
+    """Return a key that is equal for entries that fail alike. Of groups, only jobs of one pod can be compared."""
+    if not isinstance(entry, GroupEntry):
+        return entry.info.spec_template
+    if len(entry.members) != 1 or not entry.root.form.is_custom:
+        return entry.key
+    return entry.info.spec_template, frozenset(entry.root.spec.min_resources.items())
