@@ -53,6 +53,13 @@ class ScatteredPods:
         )
         self.api.wait_for(self.budget_path, lambda it: it["status"]["disruptionsAllowed"] == 1, deadline_s=_DEADLINE_S)
 
+    def until_schedulable(self, node_number: int) -> None:
+        """Returns when the scheduler knows a node. Pods that come earlier would all go to the other nodes."""
+        self.create(a_pod("probe", nodeSelector={"kubernetes.io/hostname": f"{self.name}-{node_number}"}))
+        self.wait(lambda pods: all(map(serves, pods)))
+        self.api.delete(f"{self.pods_path}/probe")
+        self.wait(lambda pods: not pods)
+
     def too_large(self, name: str, by_milli: int) -> JsonObject:
         """A manifest of a pod that asks for more than any node has free."""
         used = Counter[str]()

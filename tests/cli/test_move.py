@@ -45,6 +45,7 @@ class Mover(ScatteredPods):
         self._capsys = capsys
         self._flags = (f"--kubeconfig={kubeconfig}", "--no-leader", "-n", self.name)
         self._file = kubeconfig.with_name("plan.json")
+        self.until_schedulable(1)
         self.create(BuiltInGroups().group("db", 3))
         self.start(("StatefulSet", "db", 4, 900), schedulingGroup={"podGroupName": "db"})
         self.create(self.too_large("big", 1000))
