@@ -61,6 +61,12 @@ def test_with_backlogs_both_sides_get_about_half_of_the_slots_that_open_anywhere
     assert 40 <= share_of_slots(full(), random.Random(1).choices(NODES, k=100), 30) <= 50
 
 
+def test_single_pods_get_half_of_the_slots_if_the_oldest_pods_end_first():
+    world = SharedNodes(*[1] * len(NODES))
+    world.add(*(theirs(f"old-{number}", on=name) for number, name in enumerate(reversed(NODES))))
+    assert share_of_slots(world, reversed(NODES), 1) >= 4
+
+
 def test_a_single_pod_keeps_one_node_and_gets_the_next_slot_there():
     world = passed_over()
     (name,) = world.kept()
@@ -144,12 +150,12 @@ def test_a_placeholder_gives_way_to_the_pod_of_a_daemon_set_that_fits():
 
 
 def test_a_placeholder_stays_on_a_node_on_which_room_has_begun_to_gather():
-    world = SharedNodes(2, 2).add(theirs("a", on="n1"), theirs("b", on="n1"), theirs("old", "2", on="n2"))
+    world = SharedNodes(2, 2).add(theirs("a", on="n1"), theirs("b", on="n1"), theirs("youngest", "2", on="n2"))
     world.add(a_pod("own", cpu="2"), *(theirs(f"new-{i}") for i in range(5))).run(1)
     assert world.end("a").they_bind("new-0", "n1").run(1).end("b", "new-0").they_bind("new-1", "n1").run(5).kept()
     (name,) = world.kept()
     assert name == "n1"
-    assert world.end("old").they_bind("new-2", "n2").run(5).kept() == [name]
+    assert world.end("youngest").they_bind("new-2", "n2").run(5).kept() == [name]
 
 
 def test_no_room_is_kept_for_a_pod_whose_binding_is_refused():

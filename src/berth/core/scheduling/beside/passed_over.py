@@ -208,17 +208,12 @@ class PassedOver:
         for row in np.roll(rows, zlib.crc32(pod.uid.encode()))[:_MOST_COMPARED].tolist():  # each pod begins elsewhere
             lacking = lacks(self._cluster, free_on(self._table, row), pod)
             ends = sorted(
-                (
-                    latest_end_s(it.pod, now_s),
-                    not self._may_end(it.pod),
-                    it.pod.metadata.creation_timestamp or "",
-                    it.uid,
-                )
+                (latest_end_s(it.pod, now_s), not self._may_end(it.pod), _age(it.pod), it.uid)
                 for it in self._table.pods(row).values()
                 if _frees(it, lacking)
             )
             if ends:
-                key = self._table.name(row) in taken, *ends[0][:2], -len(ends), [each[2] for each in ends], row
+                key = self._table.name(row) in taken, *ends[0][:2], -len(ends), ends[0][2], row
                 yield key, self._table.pods(row)[ends[0][3]]
 
     def _may_end(self, pod: Pod) -> bool:
@@ -238,6 +233,12 @@ class PassedOver:
                 return finder.schedule(CycleState(progress=Progress((), {})), pod, 0, within=within)
         except (CycleError, MustWait):  # without a reason to think that the pod fits, no room is kept for it
             return None
+
+
+def _age(pod: Pod) -> tuple[str, int, str]:
+    """Return a key that is least for the oldest pod. The time has whole seconds, so numbered names break ties."""
+    meta = pod.metadata
+    return meta.creation_timestamp or "", len(meta.name), meta.name
 
 
 def _frees(pod: PodInfo, lacking: dict[str, int]) -> bool:
