@@ -14,6 +14,7 @@ from typing import Any
 from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group
+from berth.core.cluster.min_resources import needs_min_resources
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal, access_refusal, refusal_of
@@ -93,7 +94,7 @@ class CapacityScheduling:
     def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int) -> Status:
         """Check the *needed* members together. If it is open which of them will be placed, PreFilter checks each."""
         is_open = len(members) > needed and any(each.spec_template != members[0].spec_template for each in members)
-        if not members or (is_open and not group.spec.min_resources):
+        if not members or (is_open and not needs_min_resources(group, members)):
             return SUCCESS
         if (refusal := refusal_of(self._quotas, members[: 1 if is_open else needed])) is None:
             return SUCCESS
