@@ -55,3 +55,30 @@ def test_a_hint_gets_no_object_of_a_wider_watch():
 def test_a_limit_that_is_no_name_is_refused(limit):
     with pytest.raises(UsageError, match=f"cannot watch the {next(iter(limit))} '"):
         Watch("v1", "configmaps", **limit)
+
+
+@pytest.mark.parametrize("looks", ["node", "pods"])
+def test_an_object_by_node_concerns_only_its_node(looks):
+    asked = []
+
+    class Doors(Plugin):
+        looks_at = looks
+        doors = Watch("example.com/v1", "doors", by_node=True)
+
+        def filter(self, _pod, node):
+            asked.append(node.metadata.name)
+            door = self.doors.get(node.metadata.name)
+            return None if door and door.spec["open"] else "closed"
+
+    def a_door(name, *, is_open):
+        return an_object("example.com/v1", "Door", name, spec={"open": is_open})
+
+    world = a_world(a_node("n1"), a_node("n2"), a_pod(), plugins=[Doors])
+    asked.clear()
+    world.update(a_door("n2", is_open=False), a_door("no-node", is_open=True))
+    world.advance(11)
+    assert asked == ["n2"]  # by the hint: the pod sleeps on
+    world.update(a_door("n2", is_open=True))
+    assert (world.outcome(a_pod()).node, set(asked)) == ("n2", {"n2"})
+    world.delete(a_door("n2", is_open=True))
+    assert world.place(a_pod()).node is None

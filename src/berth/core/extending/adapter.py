@@ -87,7 +87,8 @@ class Adapter:
 
     def follows(self) -> Sequence[Follow]:
         followers = self._link.views.inventory, self._link.demand
-        return [follow for each in followers if each for follow in each.follows()]
+        by_node = [Follow(kind, self._link.views.object_of_node_changed) for kind in self._link.by_node]
+        return by_node + [follow for each in followers if each for follow in each.follows()]
 
     def events_to_register(self) -> Sequence[Registration]:
         return self._registrations

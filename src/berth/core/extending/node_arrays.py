@@ -19,6 +19,7 @@ from berth.core.extending.demand import Shape, example_of
 from berth.core.extending.device_views import Device
 from berth.core.extending.views import (
     Node,
+    Object,
     Pod,
     UsageError,
     devices_are_hidden,
@@ -83,6 +84,13 @@ class NodeViews:
             self._follow_details_of_pods()
         if self._other_devices:
             self._follow_devices()
+
+    def object_of_node_changed(self, old: Object | None, new: Object) -> None:
+        """Drop the cached answers about the node that a watched object is named after, also those of the core."""
+        row = self.table.row_of((old or new).metadata.name)
+        if row is not None:
+            self._objects.pop(row, None)
+            self.table.changes.touch(row)
 
     def _follow_nodes(self) -> None:
         table = self.table

@@ -58,18 +58,30 @@ class PluginLink:
     """The parts of the scheduler that one plugin object uses.
 
     Attributes:
+        by_node: those of the *watched* kinds whose objects concern only the node of their name.
         changes: the number of the plugin's calls of `Plugin.changed`.
         methods: the methods that the plugin defines. They are known once its `__init__` has run.
     """
 
     def __init__(
-        self, name: str, handle: Handle, watched: Sequence[Kind[Any]], *, with_pods: bool, with_devices: bool = False
+        self,
+        name: str,
+        handle: Handle,
+        watched: Sequence[Kind[Any]],
+        *,
+        by_node: Sequence[Kind[Any]] = (),
+        with_pods: bool,
+        with_devices: bool = False,
     ) -> None:
         if handle.user_calls is None or handle.clock is None or handle.stopwatch is None:
             raise ValueError("a plugin of berth.v1 needs the handle of a Scheduler")
         self.name = name
         self.handle = handle
         self.watched = watched
+        self.by_node = by_node
+        self._for_all_nodes = list(watched)
+        for kind in by_node:  # another Watch may have the same kind
+            self._for_all_nodes.remove(kind)
         self.changes = 0
         self.methods = Methods()
         self.calls = handle.user_calls
@@ -79,7 +91,7 @@ class PluginLink:
         self.demand = Demand(handle.cluster) if with_devices else None
 
     def epoch(self) -> Hashable:
-        return self.changes, *map(self.handle.cluster.objects.version, self.watched)
+        return self.changes, *map(self.handle.cluster.objects.version, self._for_all_nodes)
 
     def nodes(self, view: NodeView) -> Nodes:
         return Nodes(self.views, lambda: view)

@@ -15,7 +15,7 @@ from berth.core.extending.guard import fault_message
 from berth.core.extending.plugin_base import Args, Methods, Plugin, PluginLink
 from berth.core.extending.protection import ProtectingAdapter
 from berth.core.extending.views import frozen
-from berth.core.extending.watches import Watch, connected, kind_of
+from berth.core.extending.watches import Watch, connected, is_by_node, kind_of
 from berth.core.framework.handle import Handle
 from berth.core.framework.user_calls import Limits
 
@@ -93,7 +93,12 @@ class PluginClass(msgspec.Struct, frozen=True):
 
     def _build(self, args: Any, handle: Handle) -> Adapter:
         link = PluginLink(
-            self.name, handle, self.kinds, with_pods=self.cls.looks_at != "node", with_devices=self.cls.reads_devices
+            self.name,
+            handle,
+            self.kinds,
+            by_node=[kind_of(watch) for _, watch in self._watches() if is_by_node(watch)],
+            with_pods=self.cls.looks_at != "node",
+            with_devices=self.cls.reads_devices,
         )
         plugin: Any = object.__new__(self.cls)
         watches = {name: connected(watch, handle.cluster.objects) for name, watch in self._watches()}

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
+from hashlib import blake2b
 from types import MappingProxyType
 from typing import Any, Final, NoReturn, cast
 
@@ -176,6 +177,13 @@ class Pod(ReadOnly):
         return MappingProxyType(
             Counter({name: amount(name, nano) for name, nano in pod_limits(self._info.pod).items()})
         )
+
+    @cached_property
+    def template(self) -> bytes:
+        """A short key that is equal for pods with the same `spec`, apart from node name and volumes."""
+        if self._reads is not None:
+            self._reads.add(("spec_template",))
+        return blake2b(self._info.spec_template, digest_size=16).digest()
 
     @cached_property
     def whole(self) -> Mapping[str, Any]:

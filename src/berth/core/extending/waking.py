@@ -120,13 +120,15 @@ class Waking:
             return [changed, *map(_any_change, (*DEFAULT_RESOURCES, *watched))]
         hint = _SharedHint(self._may_accept_now, link, self._guard)
         resources = [*watched, Resource.ASSIGNED_POD] if link.views.with_pods else watched
+        by_node = _SharedHint(partial(self._may_accept_now, by_node=True), link, self._guard)
+        hints = {kind.event_resource: by_node for kind in link.by_node if link.watched.count(kind) == 1}
         if link.views.inventory:
             resources = [*resources, *filter(None, (kind.event_resource for kind in link.views.inventory.kinds()))]
         return [
             changed,
             Registration(ClusterEvent(own_pod(link.handle.behaviours), Action.UPDATE), _was_edited, by_spec=True),
             hint.registration(Resource.NODE, Action.ADD | Action.UPDATE),
-            *(hint.registration(resource, Action.ALL) for resource in resources),
+            *(hints.get(resource, hint).registration(resource, Action.ALL) for resource in resources),
         ]
 
     def _declared(self, event: object) -> Registration:
@@ -166,17 +168,18 @@ class Waking:
             return Pod(self._link.handle.cluster.info(obj))
         return self._link.views.of(obj) if isinstance(obj, node_api.Node) else frozen(obj)
 
-    def _may_accept_now(self, pod: Pod, old: Any, new: Any) -> bool:
+    def _may_accept_now(self, pod: Pod, old: Any, new: Any, *, by_node: bool = False) -> bool:
         plugin = self._plugin
         changed = new or old
         answer = plugin.pre_filter(pod) if self._link.methods.pre_filter else None
         if answer is not None and not isinstance(answer, Only):
             return answer is SKIP
         is_node = isinstance(changed, node_api.Node)
-        name = changed.metadata.name if is_node else changed.spec.node_name if isinstance(changed, pod_api.Pod) else ""
+        name = changed.spec.node_name if isinstance(changed, pod_api.Pod) else ""
+        name = changed.metadata.name if is_node or by_node else name
         row = self._link.views.table.row_of(name)
-        if row is None:  # a watched object or a nomination, which may concern any node
-            return True
+        if row is None:  # another watched object or a nomination may concern any node
+            return not by_node
         if answer is not None and name not in answer.node_names:
             return False
         if not (self._link.methods.filter or self._link.methods.filter_nodes):

@@ -22,7 +22,7 @@ def watch_kind(group_version: str, plural: str) -> Kind[Object]:
         raise UsageError(f'cannot watch {group_version!r}, {plural!r}: want names such as "apps/v1", "deployments"')
     group, _, version = group_version.rpartition("/")
     name = f"{plural}.{version}.{group}".removesuffix(".")
-    return Kind(name, Object, group_version, plural, name)
+    return Kind(name, Object, group_version, plural, name, may_come_later=True)
 
 
 def _limited(kind: Kind[Object], namespace: str, name: str) -> Kind[Object]:
@@ -41,10 +41,16 @@ def _limited(kind: Kind[Object], namespace: str, name: str) -> Kind[Object]:
 
 
 class Watch:
-    """The objects of a resource, kept up to date. The keywords `namespace` and `name` limit them."""
+    """The objects of a resource, kept up to date. The keywords `namespace` and `name` limit them.
 
-    def __init__(self, group_version: str, plural: str, *, namespace: str = "", name: str = "") -> None:
+    With `by_node`, each object concerns only the node of its name. Its change drops only that node's cached answers.
+    """
+
+    def __init__(
+        self, group_version: str, plural: str, *, namespace: str = "", name: str = "", by_node: bool = False
+    ) -> None:
         self._kind = _limited(watch_kind(group_version, plural), namespace, name)
+        self._by_node = by_node
         self._objects: Objects | None = None
 
     def get(self, name: str, namespace: str = "") -> Object | None:
@@ -66,6 +72,10 @@ class Watch:
 
 def kind_of(watch: Watch) -> Kind[Object]:
     return watch._kind  # noqa: SLF001 - private only for plugins
+
+
+def is_by_node(watch: Watch) -> bool:
+    return watch._by_node  # noqa: SLF001 - private only for plugins
 
 
 def connected(watch: Watch, objects: Objects) -> Watch:
