@@ -1,5 +1,7 @@
 """Builds the scheduler of kubernetes-sigs/scheduler-plugins, with which `bench.groups` compares Berth.
 
+A second program gives the scores of its NodeResourceTopologyMatch to `suites.numa`.
+
 It stands on an older Kubernetes than the control plane, so it shares no compiled package with it. CI does not build it.
 To move the pins, edit the versions in go-MINOR.mod, and run ``go mod tidy -modfile=go-MINOR.mod`` here.
 """
@@ -12,8 +14,8 @@ HERE = Path(__file__).resolve().parent
 PROGRAM = "coscheduling"
 
 
-def ensure() -> Path:
-    """The program, built first if it is missing or out of date.
+def ensure(program: str = PROGRAM) -> Path:
+    """A program of the folder cmd, built first if it is missing or out of date.
 
     Raises:
         AssetsError: no Go, or a build that failed.
@@ -23,7 +25,7 @@ def ensure() -> Path:
         home=HERE,
         minor=gobuild.minors(HERE)[-1],
         command=("go", "build"),
-        packages=(f"./cmd/{PROGRAM}",),
-        binaries=(PROGRAM,),
+        packages=("./cmd/...",),
+        binaries=(PROGRAM, "numa-scores"),
     )
-    return gobuild.ensure(product) / PROGRAM
+    return gobuild.ensure(product) / program

@@ -30,6 +30,7 @@ from berth.core.scheduling.core_events import (
 )
 from berth.core.scheduling.instructions import BindPod, DeletePod, PatchPodStatus, Write
 from berth.testing.world_api import ObjectKey, ObjectStore, key_of
+from berth.v1 import Object
 
 REFUSAL: Final = "this pod may not run"
 
@@ -168,7 +169,9 @@ class GroupSimulation(CoreDriver):
             if (kind.group_version, kind.plural) != (key.group_version, key.plural):
                 continue
             if not (is_gone or unselected.get(kind)):
-                store[key.namespace, key.name] = new = msgspec.convert(obj, kind.type)
+                store[key.namespace, key.name] = new = (
+                    Object(obj) if kind.type is Object else msgspec.convert(obj, kind.type)
+                )
                 self.watch(ObjectUpdated(kind, new))
             elif (old := store.pop((key.namespace, key.name), None)) is not None:
                 self.watch(ObjectDeleted(kind, old))

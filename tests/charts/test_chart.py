@@ -157,6 +157,13 @@ def test_one_value_turns_on_the_score_for_devices(render: Any) -> None:
     assert faults_of(config) == []
 
 
+def test_numa_reports_are_read_only_with_their_plugin(render: Any) -> None:
+    plugins = {"multiPoint": {"enabled": [{"name": "NodeResourceTopologyMatch"}]}}
+    moves = {"packing": {"moves": {"enabled": True}}}
+    assert "noderesourcetopologies" not in render(moves)
+    assert render(moves | {"config": {"profiles": [{"plugins": plugins}]}}).count("[noderesourcetopologies]") == 2
+
+
 def test_scheduled_moves_are_off_by_default_and_run_valid_commands_with_few_rights(render: Any) -> None:
     assert "CronJob" not in render({})
     found = objects(render({"packing": {"moves": {"enabled": True, "maxMoves": 7}}}))

@@ -234,8 +234,8 @@ REFUSED = {
         'ScorePlugin "NodeResourceFit" does not exist',
     ),
     "a plugin of elsewhere": (
-        "profiles: [{schedulerName: gang, plugins: {multiPoint: {enabled: [{name: NodeResourceTopologyMatch}]}}}]",
-        'creating profile for scheduler name gang: PreFilterPlugin "NodeResourceTopologyMatch" does not exist',
+        "profiles: [{schedulerName: gang, plugins: {multiPoint: {enabled: [{name: NetworkOverhead}]}}}]",
+        'creating profile for scheduler name gang: PreFilterPlugin "NetworkOverhead" does not exist',
     ),
     "a plugin at a point where it has nothing to do": (
         "profiles: [{plugins: {filter: {enabled: [{name: ImageLocality}]}}}]",

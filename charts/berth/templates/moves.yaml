@@ -120,6 +120,11 @@ rules:
     resources: [{{ $resources }}]
     verbs: [list]
   {{- end }}
+  {{- if has "NodeResourceTopologyMatch" (include "berth.enabledPlugins" (include "berth.config" . | fromYaml).profiles | fromJsonArray) }}
+  - apiGroups: [topology.node.k8s.io]
+    resources: [noderesourcetopologies]
+    verbs: [list]
+  {{- end }}
   {{- if has "KueueGangs" (include "berth.enabledPlugins" (include "berth.config" . | fromYaml).profiles | fromJsonArray) }}
   - apiGroups: [kueue.x-k8s.io]
     resources: [workloads]

@@ -117,6 +117,12 @@ rules:
     resources: [workloads]
     verbs: [list, watch]
   {{- end }}
+  {{- if has "NodeResourceTopologyMatch" $plugins }}
+  # Only with NodeResourceTopologyMatch: what is free in each NUMA zone.
+  - apiGroups: [topology.node.k8s.io]
+    resources: [noderesourcetopologies]
+    verbs: [list, watch]
+  {{- end }}
   {{- if eq $queues "ElasticQuota" }}
   # Only with ElasticQuotas: reading them, and writing their use.
   - apiGroups: [scheduling.x-k8s.io]

@@ -6,6 +6,7 @@ PLUGINS: Final = {
     "DevicePacking": "berth.contrib.device_packing",
     "LoadVariationRiskBalancing": "berth.contrib.load_variation_risk_balancing",
     "LowRiskOverCommitment": "berth.contrib.low_risk_over_commitment",
+    "NodeResourceTopologyMatch": "berth.contrib.numa.plugin",
     "NodeResourcesAllocatable": "berth.contrib.node_resources_allocatable",
     "PodState": "berth.contrib.pod_state",
     "PreemptionToleration": "berth.contrib.preemption_toleration",

@@ -15,6 +15,10 @@ class QOSSort(Plugin):
         return -(pod.spec.priority or 0), _qos_class(pod), queued_s
 
 
+def is_guaranteed(pod: Pod) -> bool:
+    return _qos_class(pod) == _GUARANTEED
+
+
 def _qos_class(pod: Pod) -> int:
     spec = pod.spec
     if spec.resources is not None and (spec.resources.requests or spec.resources.limits):

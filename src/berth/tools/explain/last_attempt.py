@@ -34,6 +34,7 @@ _RULES: Final = (
     _Rule("NodeVolumeLimits", "max volume count", "have a node added"),
     _Rule("VolumeRestrictions", "no available disk", "end the other pod that uses its disk"),
     _Rule("DynamicResources", "(?i)resourceclaim|allocate all claims|device class", "check its device claims"),
+    _Rule("NodeResourceTopologyMatch", "cannot align (pod|container)", "ask for no more than a NUMA zone has free"),
     _Rule("NodePorts", "free ports", "end the pod that has its host port"),
     _Rule("InterPodAffinity", "pods? (anti-)?affinity", "check its pod affinity and anti-affinity"),
     _Rule("PodTopologySpread", "topology spread", "check its spread constraints"),

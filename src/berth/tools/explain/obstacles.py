@@ -20,7 +20,7 @@ from berth.core.cluster.columns import ABSENT, Rows, distinct
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
-from berth.core.framework.status import Status
+from berth.core.framework.status import Code, Status
 from berth.core.plugins import (
     node_affinity,
     node_ports,
@@ -46,6 +46,7 @@ from berth.tools.explain.words import HOSTNAME, Share, Viewer, domain_noun, list
 
 _MOST_READ: Final = 32  # rules of a pod, nodes, or values of a label; there may be thousands
 _MOST_PODS_READ: Final = 5000  # a question must not hold up the leader
+_NUMA: Final = "NodeResourceTopologyMatch"
 _POOL_LABELS: Final = (
     "karpenter.sh/nodepool",
     "eks.amazonaws.com/nodegroup",
@@ -113,6 +114,8 @@ class Obstacles:
         is_in_tree = not (traits and traits.is_users)
         if describe and is_in_tree and (found := describe(rows, nodes)):
             return found
+        if status.plugin == _NUMA and status.message.startswith("cannot align "):
+            return _numa_zones(nodes, is_hopeless=status.code is not Code.UNSCHEDULABLE)
         clause = f"the plugin {status.plugin} rejects {nodes}: {status.message}"
         return Obstacle(
             Because("plugin", subject=status.plugin), clause, f"provide a node that {status.plugin} accepts"
@@ -354,6 +357,17 @@ class Obstacles:
         return Obstacle(
             Because("devices", subject=names.strip('"')), clause, "free or add such devices, or ask for others"
         )
+
+
+def _numa_zones(nodes: Share, *, is_hopeless: bool) -> Obstacle:
+    because = Because("plugin", subject=_NUMA)
+    if is_hopeless:
+        clause = f"its requests do not suit the NUMA zones of {nodes}, so the kubelet would refuse it even when idle"
+        advice = "ask for no more than one zone has, or change the kubelet's topologyManagerPolicy"
+        return Obstacle(because, clause, advice, "does not suit the NUMA zones")
+    clause = f"on {nodes}, too little is known to be free within the NUMA zones, so the kubelet might refuse it"
+    advice = "wait until other pods end and the zones are reported again, or ask for less"
+    return Obstacle(because, clause, advice, "too little is free within a NUMA zone")
 
 
 def _volume_limit(_rows: Rows, nodes: Share) -> Obstacle:

@@ -21,7 +21,7 @@ NEEDED: Final = WITH_PODS | {
     *(kind for group, kind in BUILT_IN if group in ("scheduling.k8s.io", "storage.k8s.io", "resource.k8s.io")),
 }
 _OWN_GROUPS: Final = {group for group, _ in BUILT_IN} | {
-    *("autoscaling", "extensions", "scheduling.x-k8s.io", "scheduling.volcano.sh"),
+    *("autoscaling", "extensions", "scheduling.x-k8s.io", "scheduling.volcano.sh", "topology.node.k8s.io"),
     *(
         f"{name}.k8s.io"
         for name in (

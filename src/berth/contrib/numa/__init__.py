@@ -1,0 +1,1 @@
+"""NodeResourceTopologyMatch: keeps pods off nodes whose kubelet would refuse them for their NUMA zones."""

@@ -1,0 +1,161 @@
+"""Plays the admission of pods by the kubelet's topology manager. Source of the rules: k8s pkg/kubelet/cm."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from itertools import accumulate, combinations
+from math import prod
+from operator import add
+from typing import Final, NamedTuple
+
+from berth.contrib.numa.needs import Needs
+from berth.contrib.numa.reports import SINGLE, Machine, Table, is_memory
+
+_CACHED: Final = 8192  # nodes and pods are much alike, so few questions differ
+_MOST_STAGES: Final = 64  # sets of pods that may be admitted first: those of six different pods, or of 63 equal ones
+
+
+class Step(NamedTuple):
+    """Amounts that are aligned together, by the resources of a `Machine`: those of a container, or of a whole pod."""
+
+    amounts: tuple[int, ...]
+    ends: bool = False
+
+
+Steps = tuple[Step, ...]
+
+
+@lru_cache(maxsize=_CACHED)
+def steps_of(needs: Needs, machine: Machine) -> Steps:
+    """Return the steps in which a kubelet admits a pod. There are none if it aligns nothing of the pod."""
+    steps = [
+        Step(tuple(dict(each.aligned).get(name, 0) for name in machine.resources), each.ends)
+        for each in needs.containers
+    ]
+    if machine.is_by_pod:
+        kept = peak = (0,) * len(machine.resources)
+        for step in steps:
+            running = tuple(map(add, kept, step.amounts))
+            peak = tuple(map(max, peak, running))
+            kept = kept if step.ends else running
+        steps = [Step(peak)]
+    return tuple(step for step in steps if any(step.amounts))
+
+
+@lru_cache(maxsize=_CACHED)
+def admitted(machine: Machine, free: Table, steps: Steps) -> Table | None:
+    """Return what is surely free once a pod is admitted, or None if the kubelet refuses the pod.
+
+    A request that spans zones leaves nothing sure in them, because a device plugin may split it in any way.
+    """
+    left = [list(row) for row in free]
+    reusable = [[0] * len(row) for row in free]
+    spanned = set[tuple[int, int]]()
+    for step in steps:
+        asked = [(index, amount) for index, amount in enumerate(step.amounts) if amount]
+        zones = _zones_for(machine, asked, left, reusable)
+        if zones is None:
+            return None
+        for index, amount in asked:
+            order = zones
+            if len(zones) > 1:
+                spanned.update((index, zone) for zone in zones)
+                if machine.resources[index] == "cpu":
+                    order = _packed(zones, list(map(add, left[index], reusable[index])), machine.sizes[index])
+            taken = _take(amount, order, reusable[index])
+            taken += _take(amount - taken.total(), order, left[index])
+            for zone in taken if step.ends else ():
+                reusable[index][zone] += taken[zone]
+    for index, zone in spanned:
+        left[index][zone] = 0
+    return tuple(map(tuple, left))
+
+
+def _zones_for(
+    machine: Machine, asked: Sequence[tuple[int, int]], left: list[list[int]], reusable: list[list[int]]
+) -> Sequence[int] | None:
+    """Return the lowest set of zones that has all amounts, and is for each of them as small as a set can ever be."""
+    (width, *others) = {_width(machine.sizes[index], amount) for index, amount in asked}
+    if others or not width or (machine.policy == SINGLE and width > 1):
+        return None
+    # The CPUs and devices of an init container tie the later containers to its zones.
+    tied = {
+        zone
+        for index, _ in asked
+        for zone, amount in enumerate(reusable[index])
+        if amount and not is_memory(machine.resources[index])
+    }
+    for zones in _sets(len(left[0]), width):
+        if tied.issubset(zones) and all(sum(left[i][z] + reusable[i][z] for z in zones) >= it for i, it in asked):
+            return zones
+    return None
+
+
+def _width(sizes: Iterable[int], amount: int) -> int:
+    return next((count for count, total in enumerate(accumulate(sorted(sizes, reverse=True)), 1) if total >= amount), 0)
+
+
+@lru_cache(maxsize=256)  # enough for all numbers of zones
+def _sets(count: int, width: int) -> list[tuple[int, ...]]:
+    """Return the sets of *width* zones, in the order of their bit masks."""
+    return sorted(combinations(range(count), width), key=lambda zones: zones[::-1])
+
+
+def _packed(zones: Sequence[int], free: Sequence[int], sizes: Sequence[int]) -> Sequence[int]:
+    """Return zones in the order in which the CPU manager fills them: the idle ones, then the fullest."""
+    return sorted(zones, key=lambda zone: (free[zone] < sizes[zone], free[zone]))
+
+
+def _take(amount: int, zones: Iterable[int], pool: list[int]) -> Counter[int]:
+    taken = Counter[int]()
+    for zone in zones:
+        taken[zone] = min(amount - taken.total(), pool[zone])
+        pool[zone] -= taken[zone]
+    return taken
+
+
+@lru_cache(maxsize=_CACHED)
+def fits(machine: Machine, free: Table, freed: frozenset[Table], late: tuple[Steps, ...], pod: Steps) -> bool:
+    """Say whether a kubelet admits *pod* in every order, and refuses no other pod for it.
+
+    Args:
+        machine: the node.
+        free: the amounts in its report.
+        freed: what the pods that are gone since may have freed. One of these tables is true.
+        late: the pods that the report does not cover.
+        pod: the new pod.
+    """
+    if prod(count + 1 for count in Counter((*late, pod)).values()) <= _MOST_STAGES:
+        if not any(_may_refuse(machine, free, each, late, (pod,)) for each in freed):
+            return True
+        if not any(_may_refuse(machine, free, each, late, ()) for each in freed):
+            return False
+    # There are too many orders, or a late pod may be refused anyway. So each may be in every zone.
+    rows = enumerate(free)
+    taken = tuple((-sum(step.amounts[i] for steps in late for step in steps),) * len(row) for i, row in rows)
+    return all(admitted(machine, _plus(_plus(free, each), taken), pod) for each in freed)
+
+
+def _may_refuse(machine: Machine, free: Table, freed: Table, late: tuple[Steps, ...], new: tuple[Steps, ...]) -> bool:
+    """Say whether some order of admission refuses a pod.
+
+    A *late* pod may have got its zone before *freed* came back, if it fitted then. The *new* ones come afterwards.
+    """
+    unseen = [(free, late, False)]
+    seen = set(unseen)
+    while unseen:
+        left, waiting, is_back = unseen.pop()
+        nexts = set() if is_back else {(_plus(left, freed), tuple(sorted(waiting + new)), True)}
+        for index in map(waiting.index, set(waiting)):
+            if after := admitted(machine, left, waiting[index]):
+                nexts.add((after, waiting[:index] + waiting[index + 1 :], is_back))
+            elif is_back:
+                return True
+        unseen += nexts - seen
+        seen |= nexts
+    return False
+
+
+def _plus(one: Table, other: Table) -> Table:
+    """Return the sum of two tables, with no amount below 0."""
+    return tuple(tuple(max(a + b, 0) for a, b in zip(*rows, strict=True)) for rows in zip(one, other, strict=True))

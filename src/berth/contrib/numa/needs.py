@@ -1,0 +1,67 @@
+"""`Needs`: what a pod asks for, as the kubelet's resource managers see it."""
+
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from berth.contrib.numa.reports import is_memory
+from berth.contrib.qos_sort import is_guaranteed
+from berth.v1 import Pod, quantity
+
+_MOST_TEMPLATES: Final = 8192  # whose needs are kept; each takes about 1 kB
+
+Amounts = tuple[tuple[str, int], ...]
+"""Amounts by resource, in a form that can be hashed."""
+
+
+class Container(NamedTuple):
+    """One container's requests. If it *ends*, it is an init container whose resources the later ones may reuse."""
+
+    requests: Amounts
+    aligned: Amounts
+    is_init: bool
+    ends: bool
+
+
+class Needs(NamedTuple):
+    """A pod's containers, in the order of their admission. *is_aligned* is True if one has an aligned request."""
+
+    containers: tuple[Container, ...]
+    overhead: Amounts
+    is_guaranteed: bool
+    is_aligned: bool
+
+
+class Templates:
+    """Reads the needs of pods, once for all pods of a template."""
+
+    def __init__(self) -> None:
+        self._known: dict[bytes, Needs] = {}
+
+    def needs_of(self, pod: Pod) -> Needs:
+        if len(self._known) >= _MOST_TEMPLATES:
+            self._known.clear()
+        return self._known.get(pod.template) or self._known.setdefault(pod.template, _read(pod))
+
+
+def _read(pod: Pod) -> Needs:
+    spec = pod.spec
+    guaranteed = is_guaranteed(pod)
+    # The kubelet gives no exclusive CPUs or memory to a pod with pod-level resources.
+    is_exclusive = guaranteed and not (spec.resources and (spec.resources.requests or spec.resources.limits))
+    containers = []
+    for index, each in enumerate((*spec.init_containers, *spec.containers)):
+        requests = _amounts(each.resources.requests)
+        aligned = tuple(request for request in requests if _is_aligned(*request, is_exclusive=is_exclusive))
+        is_init = index < len(spec.init_containers)
+        containers.append(Container(requests, aligned, is_init, is_init and not each.is_sidecar))
+    return Needs(tuple(containers), _amounts(spec.overhead), guaranteed, any(each.aligned for each in containers))
+
+
+def _amounts(texts: Mapping[str, str]) -> Amounts:
+    return tuple((name, quantity(name, text)) for name, text in sorted(texts.items()))
+
+
+def _is_aligned(resource: str, amount: int, *, is_exclusive: bool) -> bool:
+    if resource == "cpu":
+        return is_exclusive and amount > 0 and amount % 1000 == 0
+    return amount > 0 and (is_exclusive if is_memory(resource) else "/" in resource)

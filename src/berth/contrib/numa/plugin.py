@@ -1,0 +1,162 @@
+"""NodeResourceTopologyMatch: its arguments, and its extension points."""
+
+import logging
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import Final, Literal
+
+from berth.contrib.numa.alignment import admitted, steps_of
+from berth.contrib.numa.ledger import Ledger, Resident, Residents
+from berth.contrib.numa.needs import Needs, Templates
+from berth.contrib.numa.reports import RESTRICTED, SINGLE, Report, pod_hash, read_report
+from berth.contrib.numa.scores import score_of
+from berth.v1 import SKIP, Answer, Args, Node, Nodes, Object, Plugin, Pod, Refusals, Watch, unresolvable
+
+_LOG = logging.getLogger(__name__)
+
+_TEXTS: Final = ("cannot align container", "cannot align pod")
+_REASONS: Final = (*_TEXTS, *map(unresolvable, _TEXTS))
+_MOST_JUDGES: Final = 256  # more than the functions whose results Berth keeps
+
+
+class ResourceWeight(Args, frozen=True):
+    """The weight of a resource in a zone's score. One below 1 counts as 1."""
+
+    name: str
+    weight: int = 1
+
+
+class ScoringStrategy(Args, frozen=True):
+    """How nodes are scored. A resource that *resources* leaves out has the weight 1."""
+
+    type: Literal["LeastAllocated", "MostAllocated", "BalancedAllocation", "LeastNUMANodes"] = "LeastAllocated"
+    resources: tuple[ResourceWeight, ...] = ()
+
+
+class Cache(Args, frozen=True):
+    """The settings of the original's cache."""
+
+    foreign_pods_detect: str = ""
+    resync_method: str = ""
+    informer_mode: str = ""
+    resync_scope: str = ""
+
+
+class NodeResourceTopologyMatchArgs(Args, frozen=True):
+    """The arguments of NodeResourceTopologyMatch. Only the first two have an effect."""
+
+    scoring_strategy: ScoringStrategy = ScoringStrategy()
+    ignored_resources: tuple[str, ...] = ()
+    cache_resync_period_seconds: int = 0
+    discard_reserved_nodes: bool = False
+    cache: Cache | None = None
+    preemption_mode: str = ""
+
+
+class NodeResourceTopologyMatch(Plugin):
+    """Keeps pods off the nodes whose kubelet would refuse them with TopologyAffinityError."""
+
+    looks_at = "pods"
+    args: NodeResourceTopologyMatchArgs
+    reports = Watch("topology.node.k8s.io/v1alpha2", "noderesourcetopologies", by_node=True)
+
+    def __init__(self) -> None:
+        self._weights = {each.name: max(each.weight, 1) for each in self.args.scoring_strategy.resources}
+        self._templates = Templates()
+        self._judges: dict[Needs, Callable[[Nodes], list[int]]] = {}  # pods that need the same share their verdicts
+        self._read: dict[str, tuple[Object, Report | None]] = {}  # by node; None if the object is malformed
+        self._ledgers: dict[str, Ledger] = {}  # of the nodes whose kubelet refuses pods
+
+    def pre_filter(self, pod: Pod) -> Answer:
+        return None if self._begin(pod).is_aligned else SKIP
+
+    def filter_nodes(self, pod: Pod, nodes: Nodes) -> Refusals:
+        needs = pod.memo.get(Needs) or self._begin(pod)
+        if needs not in self._judges:
+            if len(self._judges) >= _MOST_JUDGES:
+                self._judges.clear()
+            self._judges[needs] = partial(_verdicts, self._ledgers, self._templates, needs)
+        verdicts = nodes.cached(self._judges[needs])
+        return {reason: verdicts == number for number, reason in enumerate(_REASONS, 1)} if verdicts.any() else None
+
+    def score(self, pod: Pod, node: Node) -> float:
+        needs = pod.memo.get(Needs) or self._begin(pod)
+        _, report = self._read.get(node.metadata.name, (None, None))
+        return score_of(needs, report, self.args.scoring_strategy.type, self._weights)
+
+    def _begin(self, pod: Pod) -> Needs:
+        """Follow the nodes that have changed, and return the pod's needs.
+
+        The filter cannot do that for its node, since it may first see the node without the victims of a preemption.
+        """
+        nodes = self.nodes
+        nodes.cached(self._follow)
+        if len(self._read) > 2 * len(nodes):  # most of them are gone
+            for name in self._read.keys() - set(nodes.names):
+                self._forget(name)
+        pod.memo[Needs] = needs = self._templates.needs_of(pod)
+        return needs
+
+    def _follow(self, nodes: Nodes) -> list[int]:
+        for node in nodes:
+            name = node.metadata.name
+            report = self._report_of(name)
+            ledger = self._ledgers.get(name)
+            if report is None or report.machine.policy not in (SINGLE, RESTRICTED):
+                self._ledgers.pop(name, None)
+            elif ledger is None:  # after a start, the pods come in the order of their names
+                oldest_first = sorted(node.pods, key=lambda pod: pod.metadata.creation_timestamp or "")
+                self._ledgers[name] = Ledger(report, _residents(oldest_first, {}, self._templates))
+            else:
+                pods = _residents(node.pods, ledger.pods, self._templates)
+                ledger.follow(report, {**{uid: pods[uid] for uid in ledger.pods if uid in pods}, **pods})
+        return [0] * len(nodes)
+
+    def _report_of(self, name: str) -> Report | None:
+        found = self.reports.get(name)
+        if found is None:
+            self._forget(name)
+            return None
+        last, report = self._read.get(name, (None, None))
+        if found is not last:
+            try:
+                report = read_report(found.whole, self.args.ignored_resources)
+            except ValueError as fault:
+                if last is None or report is not None:
+                    _LOG.warning("the NodeResourceTopology %s is ignored: %s", name, fault)
+                report = None
+            self._read[name] = found, report
+        return report
+
+    def _forget(self, name: str) -> None:
+        self._read.pop(name, None)
+        self._ledgers.pop(name, None)
+
+
+def _verdicts(ledgers: Mapping[str, Ledger], templates: Templates, needs: Needs, nodes: Nodes) -> list[int]:
+    """Return for each node 0, or the number of its reason, from 1."""
+
+    def verdict(node: Node) -> int:
+        ledger = ledgers.get(node.metadata.name)
+        if ledger is None:
+            return 0
+        machine = ledger.latest.machine
+        steps = steps_of(needs, machine)
+        if not steps or ledger.admits(needs, _residents(node.pods, ledger.pods, templates)):
+            return 0
+        is_hopeless = admitted(machine, ledger.latest.allocatable, steps) is None
+        return 1 + machine.is_by_pod + 2 * is_hopeless
+
+    return list(map(verdict, nodes))
+
+
+def _residents(pods: Iterable[Pod], known: Residents, templates: Templates) -> Residents:
+    residents = {}
+    for pod in pods:
+        meta = pod.metadata
+        is_terminating = meta.deletion_timestamp is not None
+        resident = known.get(meta.uid)
+        if resident is None or resident.is_terminating != is_terminating:
+            resident = Resident(pod_hash(meta.namespace, meta.name), templates.needs_of(pod), is_terminating)
+        residents[meta.uid] = resident
+    return residents

@@ -1,0 +1,1 @@
+"""Records what the kubelet and scheduler-plugins answer about NUMA zones."""

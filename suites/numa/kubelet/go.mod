@@ -1,0 +1,4 @@
+// Marks the root of the module. It is built with the pins of e2e/nodes.
+module nodes
+
+go 1.26.0
