@@ -107,6 +107,20 @@ def test_an_error_names_place_rule_and_value(text: str, error: str, tmp_path: Pa
         SimulatedCluster(read_files([tmp_path / "a.yaml"]), world_config((), {}, None, None, {}))
 
 
+def test_gzip_data_that_passes_the_checksum_of_a_tar_header_is_no_archive(tmp_path):
+    data = bytearray(gzip.compress(TEXT.encode().ljust(2**20), mtime=0))
+    assert not any(data[148:156])  # tar reads this as a checksum of 0, and allows a sum of signed bytes
+    lacking = -256 - sum(memoryview(data[:512]).cast("b"))
+    for index in range(4, 10):  # the time, and two fields that readers ignore
+        old = int.from_bytes(data[index : index + 1], signed=True)
+        new = max(-128, min(127, old + lacking))
+        data[index] = new % 256
+        lacking -= new - old
+    assert lacking == 0
+    (tmp_path / "a.gz").write_bytes(data)
+    assert read_files([tmp_path / "a.gz"]).objects == PODS
+
+
 def test_a_small_archive_cannot_fill_the_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("berth.tools.sources.archives._MAX_UNPACKED_MIB", 1)
     (tmp_path / "a.gz").write_bytes(gzip.compress(TEXT.encode().ljust(2**20)))

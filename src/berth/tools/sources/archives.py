@@ -36,11 +36,12 @@ def files_in_folder(folder: Path) -> Iterator[Member]:
 def is_archive(file: IO[bytes]) -> bool:
     """Return True for a zip or tar file, also a compressed one. *file* must be at its start, and is left there."""
     try:
-        is_zip = file.read(len(_ZIP)) == _ZIP
-        file.seek(0)
-        return is_zip or tarfile.is_tarfile(file)
+        if not _starts_with(file, _ZIP):
+            _open_tar(file).close()
     except _DAMAGE:  # `unpacked` names it
         return False
+    else:
+        return True
     finally:
         file.seek(0)
 
@@ -65,19 +66,28 @@ def files_in_archive(file: IO[bytes], name: str) -> list[Member]:
 
 
 def _entries(file: IO[bytes]) -> Iterator[tuple[PurePath, IO[bytes]]]:
-    is_zip = file.read(len(_ZIP)) == _ZIP
-    file.seek(0)
-    if is_zip:
+    if _starts_with(file, _ZIP):
         with zipfile.ZipFile(file) as archive:
             for entry in archive.infolist():
                 if not entry.is_dir():
                     with archive.open(entry) as content:
                         yield PurePath(entry.filename.replace("\\", "/")), content
         return
-    with tarfile.open(fileobj=file) as tar:
+    with _open_tar(file) as tar:
         for member in tar:
             if member.isfile() and (opened := tar.extractfile(member)):
                 yield PurePath(member.name), opened
+
+
+def _starts_with(file: IO[bytes], start: bytes) -> bool:
+    found = file.read(len(start))
+    file.seek(0)
+    return found == start
+
+
+def _open_tar(file: IO[bytes]) -> tarfile.TarFile:
+    """Open a tar file. Gzip data is never tried as a plain one, because it can pass the checksum by chance."""
+    return tarfile.open(fileobj=file, mode="r:gz" if _starts_with(file, _GZIP) else "r")
 
 
 def unpacked(data: bytes, name: str) -> bytes:
