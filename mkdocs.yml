@@ -52,6 +52,7 @@ nav:
       - groups/use.md
       - groups/rules.md
   - Quotas: quotas.md
+  - Topology: topology.md
   - Plugins:
       - plugins/tutorial.md
       - plugins/points.md

@@ -35,7 +35,7 @@ def plugins() -> str:
     for name in (*defaults, *sorted(IN_TREE.keys() - defaults)):
         methods = dir(IN_TREE[name](None, a_handle(minor=row.minor)))
         points = [point for method, point in _POINTS.items() if method in methods]
-        weight = str(weights[name] or 1) if {"score", "placementScore"} & set(points) else ""
+        weight = str(weights.get(name) or 1) if {"score", "placementScore"} & set(points) else ""
         rows.append((f"[{name}](../reference/plugins.md#{name.lower()})", weight, ", ".join(points)))
     return table(("plugin", "weight", "extension points"), *rows)
 

@@ -11,6 +11,7 @@ import msgspec
 
 from berth.api.meta import ApiStruct, ObjectMeta
 from berth.api.quotas import Quantities
+from berth.api.topology import NetworkTopologySpec, SubGroupPolicy
 
 GROUP_VERSION: Final = "scheduling.volcano.sh/v1beta1"
 GROUP_ANNOTATIONS: Final = ("scheduling.k8s.io/group-name", "scheduling.volcano.sh/group-name")
@@ -44,8 +45,9 @@ class VolcanoPodGroupSpec(ApiStruct, frozen=True):
     min_resources: Quantities | None = None
     queue: str = ""
     priority_class_name: str = ""
-    network_topology: Any = None
-    sub_group_policy: Any = None
+    network_topology: NetworkTopologySpec | None = None
+    sub_group_policy: tuple[SubGroupPolicy, ...] | None = None
+    topology_affinity: Any = None
 
 
 class VolcanoPodGroupStatus(ApiStruct, frozen=True):

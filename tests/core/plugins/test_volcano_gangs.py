@@ -100,13 +100,13 @@ def test_the_quota_names_in_the_minimum_of_a_volcano_job_are_no_resources():
 
 
 def test_dropped_fields_are_named_once():
-    group = FORM.group("g", 1, networkTopology={"mode": "hard"}, subGroupPolicy=[{"name": "a"}])
+    group = FORM.group("g", 1, topologyAffinity={"podGroupAffinity": {}}, subGroupPolicy=[{"name": "a"}])
     first, second = members(FORM, "g", 2, cpu="5")
     simulation = settled(group, first)
     then(simulation, a_node("large", cpu="16"))
     assert len(then(simulation, second)) == 2
     assert [event.note for event in simulation.recorded if event.reason == "FieldsIgnored"] == [
-        "These fields have no effect: spec.networkTopology, spec.subGroupPolicy"
+        "These fields have no effect: spec.topologyAffinity, spec.subGroupPolicy[] without matchLabelKeys"
     ]
 
 

@@ -11,6 +11,7 @@ from berth.api.json_objects import parse_time
 from berth.api.meta import ObjectMeta
 from berth.api.pod import PodResourceClaim
 from berth.api.volcano import VolcanoPodGroup
+from berth.core.cluster.topology.limits import NO_TOPOLOGY, Topology, topology_of
 
 GroupKey = NewType("GroupKey", str)  # "form:namespace/name", so it is never the key of a pod
 
@@ -49,6 +50,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
         order_priority: the value of `priority_class`. It only orders the waiting groups, and never decides on a
             preemption, because no admission checks who may use the class.
         disrupts_all: the members can only be preempted together.
+        topology_key: the constraint of a built-in group. All others are in `topology`.
         task_minimums: the members that each task must have among the first `min_count`.
         dropped: the fields of the object that are set, but have no effect.
         is_elastic: False if the annotation asks for upstream's rules for a group that runs.
@@ -63,6 +65,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     preemption_policy: str | None = None
     disrupts_all: bool = False
     topology_key: str = ""
+    topology: Topology = NO_TOPOLOGY
     parent: GroupKey | None = None
     workload: str = ""
     resource_claims: tuple[PodResourceClaim, ...] = ()
@@ -76,7 +79,8 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def is_plain(self) -> bool:
         """True if the group asks nothing of the scheduler: no minimum, no topology, no parent and no claims."""
-        return not (self.is_gang or self.disrupts_all or self.topology_key or self.parent or self.resource_claims)
+        has_topology = self.topology_key or self.topology != NO_TOPOLOGY
+        return not (self.is_gang or self.disrupts_all or has_topology or self.parent or self.resource_claims)
 
 
 def has_scheduled_condition(obj: PodGroup | CustomPodGroup) -> bool:
@@ -97,6 +101,7 @@ def built_in_spec(obj: PodGroup, *, has_parents: bool) -> GroupSpec:
         preemption_policy=spec.preemption_policy,
         disrupts_all=mode.all is not None if isinstance(mode, DisruptionMode) else mode == "PodGroup",
         topology_key=topology[0].key if topology else "",
+        topology=topology_of(meta.annotations),
         parent=group_key(Form.COMPOSITE, meta.namespace, parent) if parent and has_parents else None,
         workload=spec.workload_ref.workload_name if spec.workload_ref else "",
         resource_claims=spec.resource_claims,
@@ -106,9 +111,13 @@ def built_in_spec(obj: PodGroup, *, has_parents: bool) -> GroupSpec:
 
 
 def gang_spec(meta: ObjectMeta, min_count: int) -> GroupSpec:
-    """Return the spec of a gang that has nothing but a minimum."""
+    """Return the spec of a gang that has nothing but a minimum and annotations."""
     return GroupSpec(
-        min_count=max(1, min_count), is_gang=True, is_elastic=_is_elastic(meta), created_s=_created_s(meta)
+        min_count=max(1, min_count),
+        is_gang=True,
+        topology=topology_of(meta.annotations),
+        is_elastic=_is_elastic(meta),
+        created_s=_created_s(meta),
     )
 
 
@@ -117,6 +126,7 @@ def custom_spec(obj: CustomPodGroup) -> GroupSpec:
         min_count=max(1, obj.spec.min_member),
         is_gang=True,
         min_resources={name: str(amount) for name, amount in obj.spec.min_resources.items()},
+        topology=topology_of(obj.metadata.annotations),
         timeout_s=obj.spec.schedule_timeout_seconds,
         is_elastic=_is_elastic(obj.metadata),
         created_s=_created_s(obj.metadata),
@@ -127,12 +137,18 @@ def volcano_spec(obj: VolcanoPodGroup) -> GroupSpec:
     spec = obj.spec
     tasks = {name: count for name, count in spec.min_task_member.items() if count > 0}
     resources = spec.min_resources or {}
-    dropped = {"spec.networkTopology": spec.network_topology, "spec.subGroupPolicy": spec.sub_group_policy}
+    policies = spec.sub_group_policy or ()
+    dropped = {
+        "spec.topologyAffinity": spec.topology_affinity,
+        "spec.subGroupPolicy[].topologyAffinity": any(each.topology_affinity for each in policies),
+        "spec.subGroupPolicy[] without matchLabelKeys": not all(each.match_label_keys for each in policies),
+    }
     return GroupSpec(
         min_count=max(1, spec.min_member),
         is_gang=True,
         min_resources={name: str(it) for name, it in resources.items() if not name.startswith(_QUOTA_PREFIXES)},
         priority_class=spec.priority_class_name,
+        topology=topology_of(obj.metadata.annotations, spec.network_topology, policies),
         task_minimums=tasks if sum(tasks.values()) <= spec.min_member else {},  # Volcano ignores them otherwise
         dropped=tuple(field for field, value in dropped.items() if value),
         is_elastic=_is_elastic(obj.metadata),

@@ -75,6 +75,13 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """Time after which past use counts half in the turn of queues and namespaces. 0s: only the present use counts."""
 
 
+class NetworkTopologyArgs(ArgsStruct, frozen=True):
+    """The arguments of NetworkTopology."""
+
+    levels: tuple[str, ...] = ()
+    """Node labels, from the widest level to the narrowest. Without any, Volcano's HyperNodes give the levels."""
+
+
 class CoschedulingArgs(ArgsStruct, frozen=True):
     """The arguments of Coscheduling, as kubernetes-sigs/scheduler-plugins defines them."""
 
@@ -162,6 +169,7 @@ ARGS_BY_PLUGIN: dict[str, type[ArgsStruct]] = {
     "DefaultPreemption": DefaultPreemptionArgs,
     "DynamicResources": DynamicResourcesArgs,
     "InterPodAffinity": InterPodAffinityArgs,
+    "NetworkTopology": NetworkTopologyArgs,
     "NodeAffinity": NodeAffinityArgs,
     "NodeResourcesBalancedAllocation": NodeResourcesBalancedAllocationArgs,
     "NodeResourcesFit": NodeResourcesFitArgs,

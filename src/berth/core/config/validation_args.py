@@ -26,6 +26,7 @@ from berth.core.config.plugin_args import (
     DefaultPreemptionArgs,
     DynamicResourcesArgs,
     InterPodAffinityArgs,
+    NetworkTopologyArgs,
     NodeAffinityArgs,
     NodeResourcesBalancedAllocationArgs,
     NodeResourcesFitArgs,
@@ -60,6 +61,16 @@ def _capacity_scheduling(args: CapacitySchedulingArgs, path: str) -> list[Fault]
         faults.append(not_supported(f"{path}.queuesFrom", args.queues_from, QUEUE_SOURCES))
     if args.half_life.ns < 0:
         faults.append(invalid(f"{path}.halfLife", str(args.half_life), "must not be negative"))
+    return faults
+
+
+def _network_topology(args: NetworkTopologyArgs, path: str) -> list[Fault]:
+    faults = []
+    for index, key in enumerate(args.levels):
+        if fault := label_key_fault(key):
+            faults.append(invalid(f"{path}.levels[{index}]", key, fault))
+        elif key in args.levels[:index]:
+            faults.append(duplicate(f"{path}.levels[{index}]", key))
     return faults
 
 
@@ -222,6 +233,7 @@ _CHECKS: dict[type, Callable[[Any, str], list[Fault]]] = {
     CoschedulingArgs: out_of_bounds,
     DefaultPreemptionArgs: _default_preemption,
     InterPodAffinityArgs: out_of_bounds,
+    NetworkTopologyArgs: _network_topology,
     NodeAffinityArgs: _node_affinity,
     NodeResourcesBalancedAllocationArgs: _balanced_allocation,
     PodTopologySpreadArgs: _topology_spread,

@@ -17,6 +17,7 @@ from berth.core.cluster.groups import Group, Groups, GroupWait
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy
+from berth.core.cluster.topology.tree import Level, NetworkTree
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import NodeStatuses, Plugin, Scores
 from berth.core.framework.status import Status
@@ -93,6 +94,17 @@ class PlacementGeneratePlugin(Plugin, Protocol):
 
 
 @runtime_checkable
+class TopologyPlugin(PlacementGeneratePlugin, Protocol):
+    """Knows the tree of the network. Each of its placements keeps all hard limits of the group."""
+
+    def tree(self) -> NetworkTree:
+        """Return the tree, which is valid until a node or a HyperNode changes."""
+
+    def required_level(self, group: Group, members: Sequence[PodInfo]) -> Level | None:
+        """Return the level of which a group must get one domain, if any. Raises `TopologyError`."""
+
+
+@runtime_checkable
 class PlacementScorePlugin(Plugin, Protocol):
     """Ranks the placements in which a group fits."""
 
@@ -159,6 +171,14 @@ class GroupFit(msgspec.Struct, frozen=True, eq=False):
     still_fits: Callable[[], bool]
 
 
+class Domains(NamedTuple):
+    """The domains of a level or a label, one of which must take *size* members. *codes* has the shape (capacity,)."""
+
+    name: str
+    codes: Indices
+    size: int
+
+
 class UnfitGroup(Protocol):
     """A group that did not fit. Its methods see the cluster as it is at the call, and leave it unchanged.
 
@@ -168,7 +188,7 @@ class UnfitGroup(Protocol):
         nominated: the nominated nodes of the members. They take no room during the cycle.
         round: the preemption under way.
         protected: the pods that must stay, because an extender has refused victims on their node.
-        topology_key: the node label whose value all members must share, or empty.
+        domains, segment_domains: the hard limit of the whole group, and that of its first segment, if any.
         failed_policies: the policies under which a plugin has found no victims in this attempt.
     """
 
@@ -182,7 +202,8 @@ class UnfitGroup(Protocol):
     nominated: dict[PodUid, str]
     round: PreemptionRound | None
     protected: set[PodUid]
-    topology_key: str
+    domains: Domains | None
+    segment_domains: Domains | None
     progress: Progress | None
     failed_policies: list[PreemptionPolicy]
 
@@ -194,7 +215,7 @@ class UnfitGroup(Protocol):
         """Add the plugin's own work to `steps`."""
 
     def serve_only(self, count: int) -> None:
-        """Leave out all but the first *count* members. A composite group keeps all."""
+        """Leave out all but the first *count* members, and the rest of their segments. A composite group keeps all."""
 
     def shapes(self) -> list[MemberShape]:
         """Return the members grouped by equal specs, for the most frequent specs only."""

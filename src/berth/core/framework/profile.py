@@ -23,6 +23,7 @@ from berth.core.framework.group_interface import (
     PodGroupPostFilterPlugin,
     PrePlacePlugin,
     SlotCountingPlugin,
+    TopologyPlugin,
 )
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import (
@@ -97,6 +98,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
         filter_for: the name of the enabled filter for each rule. Where several share a rule, it is the last one.
         gang_plugins: the plugin that enforces the minimum of groups, for each form that has one.
         quota_plugin: the plugin that enforces the limits of quotas, if there is one.
+        topology_plugin: the plugin that knows the network, if any. It replaces the generator for topology keys.
     """
 
     scheduler_name: str
@@ -130,6 +132,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     filter_for: Mapping[Checks, str]
     gang_plugins: Mapping[Form, GangPlugin]
     quota_plugin: PreEnqueuePlugin | None = None
+    topology_plugin: TopologyPlugin | None = None
 
     def checking(self, *rules: Checks) -> frozenset[str]:
         """Return the names of the plugins that enforce one of *rules*, at PreFilter or at Filter."""
@@ -170,6 +173,9 @@ def build_profile(
     quota_plugin = next((each for each in at["preEnqueue"] if traits[each.name].quotas), None)
     if quota_plugin in at["postFilter"] and quota_plugin not in at["podGroupPostFilter"]:
         at["podGroupPostFilter"] += (quota_plugin,)  # profiles written for scheduler-plugins do not list this point
+    keeping = [p for name, p in plugins.items() if traits[name].keeps_topology_key]
+    if topology_plugin := next((p for p in keeping if isinstance(p, TopologyPlugin)), None):
+        at["placementGenerate"] = (topology_plugin, *(p for p in at["placementGenerate"] if p not in keeping))
     # The quota plugin goes first, because quota is held only for a gang that it has refused.
     pre_place = (p for p in plugins.values() if isinstance(p, PrePlacePlugin))
     return Profile(
@@ -204,6 +210,7 @@ def build_profile(
         filter_for={traits[p.name].checks: p.name for p in at["filter"]},
         gang_plugins={form: p for p in plugins.values() if isinstance(p, GangPlugin) for form in p.traits.gang_forms},
         quota_plugin=quota_plugin,
+        topology_plugin=topology_plugin,
     )
 
 

@@ -20,6 +20,7 @@ from berth.core.plugins.gang_scheduling import GangScheduling
 from berth.core.plugins.image_locality import ImageLocality
 from berth.core.plugins.inter_pod_affinity.plugin import InterPodAffinity
 from berth.core.plugins.kueue_gangs import KueueGangs
+from berth.core.plugins.network_topology import NetworkTopology
 from berth.core.plugins.node_affinity import NodeAffinity
 from berth.core.plugins.node_declared_features import NodeDeclaredFeatures
 from berth.core.plugins.node_name import NodeName
@@ -61,6 +62,7 @@ IN_TREE: Final[PluginRegistry] = {
     ImageLocality.name: _without_arguments(ImageLocality),
     InterPodAffinity.name: InterPodAffinity,
     KueueGangs.name: _without_arguments(KueueGangs),
+    NetworkTopology.name: NetworkTopology,
     NodeAffinity.name: NodeAffinity,
     NodeDeclaredFeatures.name: _without_arguments(NodeDeclaredFeatures),
     NodeName.name: _without_arguments(NodeName),

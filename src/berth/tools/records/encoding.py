@@ -12,7 +12,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from berth.api import kueue, storage, volcano
+from berth.api import kueue, storage, topology, volcano
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
 from berth.api.meta import ApiStruct, Condition, ObjectMeta
 from berth.api.placeholders import FOR_POD
@@ -34,6 +34,7 @@ _KEPT_ANNOTATIONS: Final = frozenset(
         POLICY_ANNOTATION,
         FOR_POD,
         *kueue.READ_ANNOTATIONS,
+        *topology.READ_ANNOTATIONS,
         *volcano.READ_ANNOTATIONS,
         "cluster-autoscaler.kubernetes.io/safe-to-evict",
         "karpenter.sh/do-not-disrupt",

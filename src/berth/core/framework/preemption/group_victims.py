@@ -28,7 +28,8 @@ from berth.core.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, dis
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Allowance
-from berth.core.framework.group_interface import GroupFit, UnfitGroup
+from berth.core.cluster.topology.tree import by_domain, rows_of
+from berth.core.framework.group_interface import Domains, GroupFit, UnfitGroup
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.group_reprieve import Removal, Unit, reprieve
 from berth.core.framework.preemption.pick_node import RANK_OFFSET, losses_of
@@ -149,6 +150,25 @@ class VictimSearch:
                 positions[found.candidates[order]] = np.diff(losses[:, order], prepend=-1).any(axis=0).cumsum()
             positions[np.searchsorted(self._rows, shape.feasible)] = 0
             self._is_likely |= found.is_victim
+        if limit := self._group.segment_domains:
+            self._order_by_domain(limit)
+
+    def _order_by_domain(self, limit: Domains) -> None:
+        """Order the nodes in runs, because a segment cannot use the best nodes of several domains.
+
+        A run is the best remaining nodes of one domain that take a segment. It ranks by its worst node.
+        """
+        positions = self._node_positions.min(axis=0)
+        slots = self._slots.max(axis=0)
+        useful = np.argsort(positions, kind="stable")
+        runs: list[Indices] = []
+        for nodes in by_domain(limit.codes[self._rows], useful[slots[useful] > 0]).values():
+            ends = np.flatnonzero(np.diff(slots[nodes].cumsum() // limit.size, prepend=0)) + 1
+            runs += np.split(nodes, ends)[:-1]
+        if runs:
+            order = np.concatenate(sorted(runs, key=lambda each: positions[each[-1]]))
+            self._node_positions += len(order)
+            self._node_positions[:, order] = np.arange(len(order))
 
     def _plan_of_dry_run(self) -> VictimPlan | None:
         """Take the best node of the dry run for a job of one pod, which is what most of Volcano's jobs are.
@@ -162,11 +182,11 @@ class VictimSearch:
         return self._plan(units, self._fit_without(units, self._rows[best]))
 
     def _try_areas(self, everywhere: Indices, most: int) -> None:
-        if key := self._group.topology_key:
-            domains = self._domains(key)
+        if limit := self._group.domains:
+            domains = self._domains(limit)
             if not domains:
-                needed = self._group.needed
-                self._failure = unschedulable(f"no {key} takes {needed} members without the pods of lower priority")
+                lack = f"no {limit.name} takes {limit.size} members without the pods of lower priority"
+                self._failure = unschedulable(lack)
             for domain in domains[:_MOST_DOMAINS]:
                 if not self._must_stop():
                     self._try_area(self._best_nodes(domain), self._rows[domain])
@@ -179,18 +199,16 @@ class VictimSearch:
             if is_good or self._must_stop():
                 return
 
-    def _domains(self, key: str) -> list[Indices]:
+    def _domains(self, limit: Domains) -> list[Indices]:
         """Return the topology domains that may take the group, the best first. Scheduled members fix the domain."""
-        column = self._table.label(key)
-        codes = column.codes_of(self._rows)
+        codes = limit.codes[self._rows]
         positions = self._node_positions.min(axis=0)
         slots = self._slots.sum(axis=0)
         order = np.lexsort((positions, codes))
         order = order[(codes[order] != ABSENT) & (slots[order] > 0)]
         scheduled = (each for leaf in self._group.leaves for each in leaf.scheduled_members())
-        placed = (self._table.row_of(each.pod.spec.node_name) for each in scheduled)
-        if (row := next((each for each in placed if each is not None), None)) is not None:
-            order = order[codes[order] == codes[np.searchsorted(self._rows, row)]]
+        if len(used := rows_of(self._table, scheduled)):
+            order = order[np.isin(codes[order], limit.codes[used])]
         found = []
         for nodes in np.split(order, np.flatnonzero(np.diff(codes[order])) + 1):
             if len(nodes) and (most := self._most(self._slots, nodes)) >= self._group.needed:

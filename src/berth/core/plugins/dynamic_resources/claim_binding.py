@@ -212,7 +212,7 @@ def release_claims(
         k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``PodGroupPostFilter``.
     """
     root = group.root
-    if root.children or group.topology_key:
+    if root.children or group.domains:
         return unschedulable()
     # by claim, because members may share one
     writes = {}

@@ -1,7 +1,7 @@
 """The input and the result of a group's cycle, as values."""
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Callable, Mapping
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -12,11 +12,22 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Status
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.nodes.find_nodes import Found
 
 GREEDY: Final = "greedy"
 GROUP_UNSCHEDULABLE: Final = "pod group is unschedulable"
 NO_PLACEMENTS: Final = "no feasible placements found"
 NO_MERGED_PLACEMENTS: Final = "no feasible merged placements found"
+
+Pick = Callable[[PodInfo, Found], int]
+"""Chooses one of the feasible rows for a member."""
+
+
+class Proposals(NamedTuple):
+    """The nodes that members try first, and the choice for a member that has none or does not fit there."""
+
+    nodes: Mapping[PodUid, str]
+    pick: Pick
 
 
 class Leaf(msgspec.Struct, frozen=True, eq=False):
@@ -32,6 +43,7 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     members: tuple[PodInfo, ...]
     scheduled: int
     min_count: int
+    proposals: Proposals | None = None
 
 
 class Assignment(msgspec.Struct, frozen=True, eq=False):

@@ -6,7 +6,7 @@ finds none. With a minimum of 2 the run succeeds. With a minimum of 3 it is undo
 Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingDefaultAlgorithm``.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
@@ -23,7 +23,15 @@ from berth.core.framework.traits import SPEC_CHECKS
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure, failure_of_one_node
 from berth.core.scheduling.groups.causes import cause_of_member, lack_of_member
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.core.scheduling.groups.decision import (
+    GROUP_UNSCHEDULABLE,
+    Assignment,
+    Cause,
+    Decision,
+    Leaf,
+    Pick,
+    Proposals,
+)
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.shortlist import Shortlist, needs_shortlist
 from berth.core.scheduling.nodes.diagnosis import NO_NODES, FitError
@@ -31,9 +39,6 @@ from berth.core.scheduling.nodes.equal_pods import CACHED_SIGNATURES
 from berth.core.scheduling.nodes.filters import CycleError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.trial import Trial
-
-Pick = Callable[[PodInfo, Found], int]
-"""Chooses one of the feasible rows for a member."""
 
 # A step is the cycle of an ordinary pod. Budgets count steps, not time, so that the same cluster gives the same
 # decision. This many serve a gang of ten thousand. Beyond them, the attempt ends with the cause `size`.
@@ -114,7 +119,8 @@ class Greedy:
         full: dict[bytes, Failure] = {}  # by spec: a failure that holds for the later members too
         status = self.feasible(leaf, len(assigned), len(order), 0)
         lack = None
-        shortlist = Shortlist(self._finder) if not pick and needs_shortlist(len(order), len(rows)) else None
+        is_scored = not (pick or leaf.proposals)
+        shortlist = Shortlist(self._finder) if is_scored and needs_shortlist(len(order), len(rows)) else None
         for tried, member in enumerate(order, 1):
             has_enough = status.ok and assigned and (self.steps - first_step > _ENOUGH_STEPS or self.must_end)
             if has_enough or not (status.ok or status.code is Code.WAIT):
@@ -125,7 +131,9 @@ class Greedy:
             if member.spec_template in full:
                 failures[member.uid] = full[member.spec_template]
             else:
-                states[member.uid], outcome = self.place(member, rows, pick, alternative, shortlist)
+                states[member.uid], outcome = self.place(
+                    member, rows, pick, alternative, shortlist, proposals=leaf.proposals
+                )
                 if isinstance(outcome, Assignment):
                     assigned.append(outcome)
                 else:
@@ -176,9 +184,13 @@ class Greedy:
         pick: Pick | None = None,
         alternative: int = 0,
         shortlist: Shortlist | None = None,
+        *,
+        proposals: Proposals | None = None,
     ) -> tuple[CycleState, Assignment | Failure]:
         """Find a node, assume the member there, and run Reserve."""
-        early = None if pick else self._find_nominated(member, rows)
+        early = None if pick else self._find_nominated(member, rows, proposals)
+        if proposals and not early:
+            pick = pick or proposals.pick
         if not early and shortlist and shortlist.serves(member):
             state, found = self._find_by(shortlist, member, rows)
         else:
@@ -216,8 +228,11 @@ class Greedy:
             return state, Failure(unschedulable(outcome.message), outcome)
         return state, outcome if isinstance(outcome, Found) else Failure(unresolvable(NO_NODES))
 
-    def _find_nominated(self, member: PodInfo, rows: Rows) -> tuple[CycleState, Found] | None:
-        row = self.table.row_of(self.nominated.get(member.uid) or self.planned.get(member.uid, ""))
+    def _find_nominated(
+        self, member: PodInfo, rows: Rows, proposals: Proposals | None
+    ) -> tuple[CycleState, Found] | None:
+        proposed = proposals.nodes.get(member.uid) if proposals else None
+        row = self.table.row_of(self.nominated.get(member.uid) or proposed or self.planned.get(member.uid, ""))
         if row is None or len(rows) == 1 or row not in rows:
             return None
         state, found = self.find(member, np.array([row], dtype=np.intp))

@@ -118,8 +118,10 @@ class GroupSearch:
     def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
         """Place the group on *rows*, which ascend, or on all nodes. After a success, the members stay on the trial."""
         rows = self.cluster.table.live_rows() if rows is None else rows
-        if refusal := self.refusal(leaf):
-            return refusal
+        return self.refusal(leaf) or self.fit(leaf, rows)
+
+    def fit(self, leaf: Leaf, rows: Rows) -> Decision:
+        """Like `place`, for some members of a group that has passed `refusal`."""
         decision = self.greedy.run(leaf, leaf.members, rows) if len(leaf.members) <= FEW_STEPS else None
         if decision and (decision.status.code is not Code.UNSCHEDULABLE or not leaf.members):
             return decision
@@ -162,13 +164,17 @@ class GroupSearch:
         cause = Cause("quorum", f"{ready} of {leaf.min_count} members can be scheduled", leaf.scheduled, leaf.min_count)
         return Decision(leaf, self.greedy.unfit(*status.reasons).by(status.plugin), cause=cause)
 
-    def bounds(self, leaf: Leaf, rows: Rows) -> Bounds:
+    def specs(self, leaf: Leaf) -> list[list[PodInfo]]:
         if leaf not in self._specs:
             self._specs[leaf] = by_spec(leaf.members)
-        bounds = Bounds(self.finder.profile, self.cluster.table, self._specs[leaf], rows)
+        return self._specs[leaf]
+
+    def bounds(self, leaf: Leaf, rows: Rows, *, with_devices: bool = False) -> Bounds:
+        """Return the bounds on *rows*. For few members, claims are counted only *with_devices*, which is slower."""
+        bounds = Bounds(self.finder.profile, self.cluster.table, self.specs(leaf), rows)
         self.spend(len(bounds.shapes))
         for shape in bounds.shapes:
-            if len(shape.members) > FEW_STEPS and shape.members[0].pod.spec.resource_claims:
+            if (with_devices or len(shape.members) > FEW_STEPS) and shape.members[0].pod.spec.resource_claims:
                 bounds.count_devices(self.finder.profile, shape, self._progress)
                 self.spend(len(shape.members) // _CLAIMS_PER_STEP)
             count_pod_rules(self.finder.profile, bounds, shape)

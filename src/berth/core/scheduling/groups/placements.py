@@ -10,7 +10,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingPlacemen
 """
 
 from collections import defaultdict, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 from operator import attrgetter
 from typing import Any, Final, NamedTuple
@@ -18,13 +18,15 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from berth.core.cluster.columns import Mask, Rows
+from berth.core.cluster.columns import Mask, Rows, distinct
+from berth.core.cluster.topology.tree import Level
 from berth.core.framework.group_interface import Assignments, Placement, PlacementScorePlugin, as_one_reason
 from berth.core.framework.interface import Scores
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.status import Code, PluginError, error, unschedulable
 from berth.core.framework.timing import timed
 from berth.core.framework.traits import ROOM_CHECKS
+from berth.core.scheduling.groups.bounds import Bounds
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import (
     GROUP_UNSCHEDULABLE,
@@ -49,9 +51,22 @@ class _Tried(NamedTuple):
 
 
 class PlacementSearch:
-    """The state of one call of `decide`. *place* tries the group on some rows, and keeps a success on the trial."""
+    """The state of one call of `decide`. *place* tries the group on some rows, and keeps a success on the trial.
 
-    def __init__(self, search: GroupSearch, tree: Subtree, place: Callable[[Rows], RootDecision]) -> None:
+    *bounds* gives those of the group on all rows. If the group is to be placed close together, *area* gives the best
+    nodes among some rows for a number of members.
+    """
+
+    def __init__(
+        self,
+        search: GroupSearch,
+        tree: Subtree,
+        place: Callable[[Rows], RootDecision],
+        bounds: Callable[[], Bounds],
+        area: Callable[[Rows, int], Rows] | None,
+    ) -> None:
+        self._bounds = bounds
+        self._area = area
         self._search = search
         self._tree = tree
         self._place = place
@@ -111,7 +126,7 @@ class PlacementSearch:
         ]
 
     def _choose(self, placements: Sequence[Placement], rows: Rows) -> RootDecision:
-        bounds = self._search.bounds(self._tree.whole, rows)
+        bounds = self._bounds()
         needed = self._search.needed(self._tree.whole)
         self._plugins |= bounds.plugins
         most = dict(zip(placements, bounds.most([each.rows for each in placements]).tolist(), strict=True))
@@ -123,11 +138,24 @@ class PlacementSearch:
         pods = {count: self._group.pending[:count] for count in set(most.values())}
         hopes = [Assignments(placement, pods[count]) for placement, count in most.items() if count >= needed]
         order = [hopes[i].placement for i in np.argsort(-self._score(self._estimators, hopes), kind="stable").tolist()]
+        order = self._closest_first(order, most)
         if (nominated := self._nominated(order)) is not None:
             order.remove(nominated)
             if not _is_unfit(decision := self._try(nominated)) or not order:
                 return decision
         return self._best(deque(order), most[roomiest])
+
+    def _closest_first(self, order: list[Placement], most: Mapping[Placement, int]) -> list[Placement]:
+        """Start with the placement that takes the most members in the fewest racks."""
+        if self._area is None:
+            return order
+        order = sorted(order, key=lambda each: -most[each])
+        roomiest = [each for each in order if most[each] == most[order[0]]]
+        rows = np.concatenate([each.rows for each in roomiest])
+        is_in_area = np.isin(rows, self._area(distinct(rows), most[order[0]]))
+        owners = np.repeat(np.arange(len(roomiest)), [len(each.rows) for each in roomiest])
+        order.insert(0, order.pop(np.bincount(owners, is_in_area).argmax()))
+        return order
 
     def _rows_with_devices(self, rows: Rows) -> Mask | None:
         """Return a mask of the rows where the first member with claims fits. The bounds often ignore devices.
@@ -179,7 +207,10 @@ class PlacementSearch:
             return decision
         search.trial.undo_to(mark)
         fits = [Assignments(it.placement, tuple(each.pod for each in it.decision.assignments)) for it in fitting]
-        return self._redo(fitting[self._score(self._profile.placement_score, fits).argmax()].decision)
+        scorers = self._profile.placement_score
+        if self._area is None or any(self._profile.traits[each.name].is_users for each in scorers):
+            return self._redo(fitting[self._score(scorers, fits).argmax()].decision)
+        return self._redo(max(fitting, key=lambda each: len(each.decision.assignments)).decision)
 
     def _try(self, placement: Placement) -> RootDecision:
         steps = self._steps
@@ -231,15 +262,29 @@ class PlacementSearch:
         except FAULTS as fault:
             raise PluginError(fault_text(fault)) from fault
 
+    def _level(self) -> Level | None:
+        plugin = self._profile.topology_plugin
+        members = *self._group.pending, *self._group.scheduled
+        return plugin.required_level(self._tree.group, members) if plugin else None
+
+    def _key(self) -> str:
+        """Return the name of the level or the label that limits the group, if any."""
+        level = self._level()
+        return level.name if level else self._tree.group.spec.topology_key
+
     def _without_placements(self, offers: Sequence[Sequence[Placement]], num_nodes: int) -> RootDecision:
         names = [each.name for each in self._generators]
-        key = self._tree.group.spec.topology_key
+        key = self._key()
         if all(offers):
             status = unschedulable(NO_MERGED_PLACEMENTS)
             cause = Cause("topology", f"the placements of {' and '.join(names)} share 0 of {num_nodes} nodes")
             return overruled(self._tree.untried(), status, cause, self._plugins)
         name = next(name for name, offer in zip(names, offers, strict=True) if not offer)
-        if key and self._profile.traits[name].keeps_topology_key:
+        if self._level() and self._group.scheduled:
+            sentence = f"the scheduled members are in no {key} that has nodes for the others"
+        elif self._level():
+            sentence = f"0 of {num_nodes} nodes are in a domain of {key}"
+        elif key and self._profile.traits[name].keeps_topology_key:
             sentence = f"0 of {num_nodes} nodes have the label {key}"
         else:
             sentence = f"plugin {name} offers 0 placements on {num_nodes} nodes"
@@ -249,7 +294,7 @@ class PlacementSearch:
         status = best.decision.status
         cause = best.decision.cause
         name = best.placement.name
-        key = self._tree.group.spec.topology_key
+        key = self._key()
         if self._tree.missing and (name or not self._tree.group.form.is_custom):
             first = unschedulable(GROUP_UNSCHEDULABLE) if GROUP_UNSCHEDULABLE in status.reasons else status
             text = as_one_reason(first, f"0/{count} placements are available, first placement status: ")

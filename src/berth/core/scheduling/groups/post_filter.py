@@ -12,11 +12,11 @@ from msgspec.structs import replace
 
 from berth.api.groups import PodGroup
 from berth.core.cluster.columns import Amounts, Indices, Rows
-from berth.core.cluster.group_tasks import first_members
 from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.node_view import MovablePods, WhatIf
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor
+from berth.core.cluster.topology.segments import first_few
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import (
     GroupFit,
@@ -41,9 +41,10 @@ from berth.core.scheduling.groups.bounds import (
     names_of_rejecting,
     overcommitted_resource,
 )
-from berth.core.scheduling.groups.decision import Cause, Leaf, RootDecision
+from berth.core.scheduling.groups.close_groups import domains_of, segment_domains_of
+from berth.core.scheduling.groups.decision import Cause, RootDecision
 from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.root_search import place_root
+from berth.core.scheduling.groups.root_search import by_tasks, place_root
 from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.nodes.filters import FEASIBLE, numbered_filters, run_filters
 from berth.core.scheduling.nodes.find_nodes import Found
@@ -73,7 +74,7 @@ class GroupWhatIf:
         self.search = search
         self._table = search.cluster.table
         self._profile = search.finder.profile
-        self._leaves = [_by_tasks(each.leaf) for each in failed.leaves]
+        self._leaves = [by_tasks(each.leaf) for each in failed.leaves]
         self._first_step = search.greedy.steps
         self.groups = groups
         self.root = root
@@ -87,10 +88,8 @@ class GroupWhatIf:
         stated = root.object.spec.priority if isinstance(root.object, PodGroup) else None  # 1.36 needs a gate for it
         self.priority = Preemptor.of_group(self.members, stated).priority
         self.needed = min(search.needed(leaf) for leaf in self._leaves if leaf.members)
-        is_enforced = any(
-            self._profile.traits[each.name].keeps_topology_key for each in self._profile.placement_generate
-        )
-        self.topology_key = root.spec.topology_key if is_enforced else ""
+        self.domains = domains_of(search, root, self._leaves, self.needed)
+        self.segment_domains = segment_domains_of(self._profile, self._leaves)
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
         self.protected = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
         self.obstacles = {EXTENDER} if self.protected else set[str]()
@@ -106,7 +105,7 @@ class GroupWhatIf:
 
     def serve_only(self, count: int) -> None:
         if count < len(self.members) and len(self._leaves) == 1:
-            self.members = self.members[:count]
+            self.members = list(first_few(self.leaves[0], self.members, count))
             self._leaves = [replace(self._leaves[0], members=tuple(self.members))]
             self._specs = by_spec(self.members)
 
@@ -218,11 +217,6 @@ class GroupWhatIf:
 
     def _filter(self, member: PodInfo, node_name: str) -> Found | Failure:
         return self.search.greedy.find(member, np.array([self._table.row_of(node_name)], dtype=np.intp))[1]
-
-
-def _by_tasks(leaf: Leaf) -> Leaf:
-    """Return a group with only the members that its attempts try, if its tasks have minimums."""
-    return replace(leaf, members=first_members(leaf.group, leaf.members)) if leaf.group.spec.task_minimums else leaf
 
 
 def _negated_share(resource: str, pod: PodInfo) -> int:

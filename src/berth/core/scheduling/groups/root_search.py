@@ -11,7 +11,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingRecursiv
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -19,12 +19,18 @@ from msgspec.structs import replace
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.group_tasks import first_members
 from berth.core.cluster.groups import Group, GroupKey
-from berth.core.framework.status import SUCCESS, Code, Status, error, unschedulable
+from berth.core.cluster.topology.limits import TopologyError
+from berth.core.cluster.topology.segments import Segment, first_few, in_order, segments_of, with_whole_segments
+from berth.core.framework.profile import Profile
+from berth.core.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
 from berth.core.scheduling.groups.causes import cause_of_bounds, unproven
+from berth.core.scheduling.groups.close_groups import checked_segments, closeness_for, tree_of
+from berth.core.scheduling.groups.closeness import Closeness
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
 from berth.core.scheduling.groups.group_search import FEW_STEPS, GroupSearch
 from berth.core.scheduling.groups.group_tree import Subtree, overruled, subtree_of
 from berth.core.scheduling.groups.placements import PlacementSearch
+from berth.core.scheduling.groups.segment_search import SegmentSearch
 
 _FURTHER_RUNS: Final = 2  # each may walk the whole tree again, and all share one budget
 
@@ -33,12 +39,16 @@ def place_root(search: GroupSearch, root: Group, leaves: Sequence[Leaf], rows: R
     """Place *root* on *rows*, or on all nodes. After a success, the members stay on the trial."""
     rows = search.cluster.table.live_rows() if rows is None else rows
     tree = subtree_of(search.cluster.groups, root, {leaf.group.key: leaf for leaf in leaves})
-    run = _Run(search, Counter())
+    try:
+        segments = {each: checked_segments(search.finder.profile, each.whole) for each in tree.walk()}
+    except TopologyError as fault:
+        return _refused(search.finder.profile, tree, str(fault))
+    run = _Run(search, segments, Counter())
     decision = run.place(tree, rows)
     for _ in range(_FURTHER_RUNS):
         if decision.status.code is not Code.UNSCHEDULABLE or not run.crowded or search.is_spent:
             break
-        run = _Run(search, run.first + run.crowded)
+        run = _Run(search, segments, run.first + run.crowded)
         if (other := run.place(tree, rows)).status.ok:
             return other
     return replace(decision, preface=()) if search.greedy.profile.behaviours.group_messages_name_objects else decision
@@ -52,8 +62,11 @@ class _Run:
         first: the same from earlier runs. If there are any, they go first, and each group places only its minimum.
     """
 
-    def __init__(self, search: GroupSearch, first: Counter[GroupKey]) -> None:
+    def __init__(
+        self, search: GroupSearch, segments: Mapping[Subtree, Sequence[Segment]], first: Counter[GroupKey]
+    ) -> None:
         self._search = search
+        self._segments = segments
         self.first = first
         self.crowded = Counter[GroupKey]()
 
@@ -61,19 +74,35 @@ class _Run:
         search = self._search
         if not tree.missing and (self.first or not tree.whole.members) and not tree.is_composite:
             return tree.untried()
-        place = partial(self._place_children if tree.is_composite else self._place_members, tree)
-        if search.finder.profile.placement_generate and len(tree.whole.members) >= search.needed(tree.whole):
-            return PlacementSearch(search, tree, place).decide(rows)
+        profile = search.finder.profile
+        segments = self._segments[tree]
+        bounds = cache(partial(search.bounds, tree.whole, rows, with_devices=profile.topology_plugin is not None))
+        closeness = closeness_for(search, tree.whole, segments, bounds)
+        place = partial(self._place_children, tree)
+        if not tree.is_composite:
+            place = partial(self._place_members, tree, segments, closeness)
+        if profile.placement_generate and len(tree.whole.members) >= search.needed(tree.whole):
+            area = partial(closeness.area, segments=segments) if closeness else None
+            return PlacementSearch(search, tree, place, bounds, area).decide(rows)
         return place(rows)
 
-    def _place_members(self, tree: Subtree, rows: Rows) -> RootDecision:
+    def _place_members(
+        self, tree: Subtree, segments: Sequence[Segment], closeness: Closeness | None, rows: Rows
+    ) -> RootDecision:
+        search = self._search
         leaf = tree.whole
         if self.first:
-            leaf = replace(leaf, members=leaf.members[: tree.missing])
-        elif leaf.group.spec.task_minimums:
-            leaf = replace(leaf, members=first_members(leaf.group, leaf.members))
-        decision = replace(self._search.place(leaf, rows), leaf=tree.whole)
-        return RootDecision(decision.status, (decision,))
+            leaf = replace(leaf, members=first_few(leaf.group, leaf.members, tree.missing))
+        else:
+            leaf = by_tasks(leaf)
+        if segments:
+            segments = segments if leaf is tree.whole else segments_of(leaf.group, leaf.members)
+            decision = SegmentSearch(search, tree_of(search.finder.profile), leaf, segments, closeness).place(rows)
+        elif closeness:
+            decision = search.refusal(leaf) or search.fit(closeness.for_whole(leaf, rows), rows)
+        else:
+            decision = search.place(leaf, rows)
+        return RootDecision(decision.status, (replace(decision, leaf=tree.whole),))
 
     def _place_children(self, tree: Subtree, rows: Rows) -> RootDecision:
         search = self._search
@@ -142,6 +171,23 @@ class _Run:
                 failed = failed + (not own.ok)
                 status = feasible(complete, remaining, failed)
         return status, tried
+
+
+def by_tasks(leaf: Leaf) -> Leaf:
+    """Return a group with only the members that its attempts try, if its tasks have minimums."""
+    group = leaf.group
+    if not group.spec.task_minimums:
+        return leaf
+    first = first_members(group, in_order(group, leaf.members))
+    members = with_whole_segments(group, leaf.members, first)
+    return replace(leaf, members=members, min_count=leaf.min_count + len(members) - len(first))
+
+
+def _refused(profile: Profile, tree: Subtree, sentence: str) -> RootDecision:
+    """Return the decision for a group whose limits cannot be honoured. A change of the network may help it."""
+    status = unresolvable(f"{GROUP_UNSCHEDULABLE}: {sentence}")
+    plugin = profile.topology_plugin
+    return tree.untried(status.by(plugin.name) if plugin else status, Cause("topology", sentence))
 
 
 def _cause_of_children(tree: Subtree, tried: Mapping[Subtree, RootDecision]) -> Cause:

@@ -20,6 +20,7 @@ from berth.core.cluster.columns import Amounts, Indices
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
+from berth.core.cluster.topology.segments import first_few
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
@@ -130,7 +131,8 @@ def _needed_leaves(parts: Parts, entry: GroupEntry) -> list[Leaf]:
     """Return the PodGroups of an entry with only the members that their minimums need, or else with one member each."""
     least = 0 if is_waiting_gang(parts, entry) else 1
     leaves = leaves_of(parts, entry)
-    return [replace(each, members=each.members[: max(least, each.min_count - each.scheduled)]) for each in leaves]
+    counts = {each: max(least, each.min_count - each.scheduled) for each in leaves}
+    return [replace(each, members=first_few(each.group, each.members, counts[each])) for each in leaves]
 
 
 def is_waiting_gang(parts: Parts, entry: GroupEntry) -> bool:

@@ -4,6 +4,7 @@ from typing import Final
 
 from berth.api.groups import GROUP_LABEL
 from berth.api.pod import Pod
+from berth.api.topology import READ_ANNOTATIONS
 from berth.core.cluster.group_forms import CUSTOM_FORMS, custom_names
 from berth.core.log_lines.schedule_one_podgroup import group_ignored
 from berth.core.plugins.registry import GANG_PLUGINS
@@ -28,6 +29,8 @@ def warn_of_ignored_groups(parts: Parts, entry: QueueEntry) -> None:
         names_group = pod.spec.scheduling_group or pod.spec.workload_ref or custom_names(pod.metadata)
         if names_group and not pod.spec.node_name:  # a pod with a node is queued only for its resize
             _check(parts, pod)
+        elif not names_group and (key := next((it for it in READ_ANNOTATIONS if it in pod.metadata.annotations), "")):
+            _warn(parts, pod, f"The annotation {key} has no effect, because the pod is in no group; {_ADVICE}")
 
 
 def _check(parts: Parts, pod: Pod) -> None:

@@ -1,0 +1,126 @@
+"""Reads the tree of the network from Volcano's HyperNodes."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from berth.api.selectors import Requirement, SelectorError, compile_label_selector
+from berth.api.topology import GROUP_VERSION, HyperNode, MemberSelector
+from berth.core.cluster.columns import Indices, Mask, Rows
+from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.objects import Kind
+from berth.core.cluster.topology.limits import TopologyError
+from berth.core.cluster.topology.tree import LevelValues, NetworkTree, nested
+
+HYPER_NODE: Final = Kind(
+    "HyperNode.topology.volcano.sh",
+    HyperNode,
+    GROUP_VERSION,
+    "hypernodes",
+    "hypernodes.v1alpha1.topology.volcano.sh",
+    may_come_later=True,
+)
+
+
+def tree_of_hyper_nodes(table: NodeTable, objects: Iterable[HyperNode]) -> NetworkTree:
+    """Return the tree, or its first fault. A member that does not exist is no fault, because nodes come and go."""
+    ordered = sorted(objects, key=lambda each: each.metadata.name)
+    if not ordered:
+        return NetworkTree(fault="NetworkTopology has no levels in its arguments, and no HyperNode exists")
+    try:
+        return nested(list(_levels(table, ordered))[::-1], joins_names=False)
+    except TopologyError as error:
+        return NetworkTree(fault=str(error))
+
+
+def _levels(table: NodeTable, objects: Sequence[HyperNode]) -> Iterator[LevelValues]:
+    """Yield the levels from the lowest tier. A node whose ancestors skip a tier keeps its lower domain there."""
+    names = ["", *(each.metadata.name for each in objects)]  # an index of 0 stands for none
+    tiers = np.array([0, *(each.spec.tier for each in objects)])
+    parents = _parents(objects, "HyperNode", {name: index for index, name in enumerate(names) if index}, None)
+    for child in np.flatnonzero((parents > 0) & (tiers >= tiers[parents])).tolist():
+        parent = parents.item(child)
+        both = f"HyperNode {names[parent]} has tier {tiers[parent]}, and its member {names[child]} has {tiers[child]}"
+        raise TopologyError(f"a member must have a lower tier, but {both}")
+    above = _parents(objects, "Node", {table.name(row): row for row in table.live_rows().tolist()}, table)
+    domains = np.zeros_like(above)
+    for tier in sorted(set(tiers[1:].tolist())):
+        is_reached = (above > 0) & (tiers[above] == tier)
+        domains = np.where(is_reached, above, domains)
+        above = np.where(is_reached, parents[above], above)
+        name = next((it.spec.tier_name for it in objects if it.spec.tier == tier and it.spec.tier_name), f"tier-{tier}")
+        yield LevelValues(name, tier, domains, names)
+
+
+def _parents(objects: Sequence[HyperNode], kind: str, indices: Mapping[str, int], table: NodeTable | None) -> Indices:
+    """Return for each of the *indices* of a *kind* of members the number of its HyperNode, counted from 1, or 0."""
+    parents = np.zeros(len(objects) + 1 if table is None else len(table.live), dtype=np.intp)
+    for number, members in _members(objects, kind, indices, table):
+        for index in members:
+            if (other := parents.item(index)) not in (0, number):
+                name = next(name for name in indices if indices[name] == index)
+                both = " and ".join(objects[each - 1].metadata.name for each in sorted((other, number)))
+                raise TopologyError(f"{kind} {name} is a member of two HyperNodes, {both}")
+            parents[index] = number
+    return parents
+
+
+def _members(
+    objects: Sequence[HyperNode], kind: str, indices: Mapping[str, int], table: NodeTable | None
+) -> Iterator[tuple[int, Sequence[int]]]:
+    patterns: list[tuple[int, str, str]] = []
+    for number, each in enumerate(objects, 1):
+        for position, member in enumerate(each.spec.members):
+            selector = member.selector
+            place = f"HyperNode {each.metadata.name}: spec.members[{position}]"
+            if member.type not in ("Node", "HyperNode"):
+                raise TopologyError(f'{place}.type must be Node or HyperNode, got "{member.type:.100}"')
+            if member.type != kind:
+                continue
+            if selector.exact_match is not None:
+                yield number, [indices[selector.exact_match.name]] if selector.exact_match.name in indices else []
+            elif selector.regex_match is not None:
+                patterns.append((number, selector.regex_match.pattern, place))
+            elif selector.label_match is not None and table is not None:
+                yield number, _labelled(table, selector, place).tolist()
+            else:
+                raise TopologyError(f"{place}.selector needs exactMatch, regexMatch or, for nodes, labelMatch")
+    if patterns:
+        matcher = _matcher(patterns)
+        for name in sorted(indices):
+            yield from ((patterns[each][0], [indices[name]]) for each in sorted(matcher.Match(name) or ()))
+
+
+def _labelled(table: NodeTable, selector: MemberSelector, place: str) -> Rows:
+    def matching(requirement: Requirement, rows: Rows) -> Mask:
+        key = requirement.key
+        return table.label(key).mask(lambda value: requirement.matches({} if value is None else {key: value}), rows)
+
+    try:
+        requirements = compile_label_selector(selector.label_match).requirements or ()
+    except SelectorError as error:
+        raise TopologyError(f"{place}.selector.labelMatch: {error}") from error
+    rows = table.live_rows()
+    for each in requirements:
+        rows = rows[matching(each, rows)]
+    return rows
+
+
+def _matcher(patterns: Sequence[tuple[int, str, str]]) -> Any:
+    """Compile all patterns into one, because each rack may have its own."""
+    import re2  # noqa: PLC0415 - few trees have patterns
+
+    options = re2.Options()
+    options.log_errors = False
+    matcher = re2.Set.SearchSet(options)
+    for _, pattern, place in patterns:
+        try:
+            matcher.Add(pattern)
+        except re2.error as error:
+            raise TopologyError(f'{place}.selector.regexMatch.pattern is not valid: "{pattern:.100}"') from error
+    try:
+        matcher.Compile()
+    except re2.error as error:
+        raise TopologyError(f"the {len(patterns)} patterns of the HyperNodes are too large to compile") from error
+    return matcher

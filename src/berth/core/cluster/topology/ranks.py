@@ -1,0 +1,51 @@
+"""The rank of a member within its role, such as worker 3, and the other facts of a pod that concern closeness."""
+
+import re
+from typing import Final, NamedTuple
+
+from berth.api.meta import ObjectMeta
+from berth.api.requests import is_extended
+from berth.api.volcano import TASK_KEY
+from berth.core.cluster.pods import PodInfo
+
+# The labels that give a rank, each with the label that gives the role. The first one that a pod has counts.
+_ROLE_BY_RANK: Final = {
+    "batch.kubernetes.io/job-completion-index": "batch.kubernetes.io/job-name",
+    "training.kubeflow.org/replica-index": "training.kubeflow.org/replica-type",
+    "leaderworkerset.sigs.k8s.io/worker-index": "leaderworkerset.sigs.k8s.io/group-index",
+    "apps.kubernetes.io/pod-index": "",  # the pod's name has the role
+    "volcano.sh/task-index": TASK_KEY,
+}
+_NUMBERED: Final = re.compile(r"(.*)-([0-9]{1,9})")
+_MOST_DIGITS: Final = 9
+
+
+class Rank(NamedTuple):
+    """A member's place in its job. The number is -1 if nothing gives it; the role then is the pod's name."""
+
+    role: str
+    role_number: int  # so that the Job workers-10 of a JobSet follows workers-9
+    number: int
+
+
+def rank_of(meta: ObjectMeta) -> Rank:
+    labels = meta.labels
+    for key, role_key in _ROLE_BY_RANK.items():
+        if (text := labels.get(key, "")).isdecimal() and len(text) <= _MOST_DIGITS:
+            return Rank(*_split(labels.get(role_key, "") if role_key else _split(meta.name)[0]), int(text))
+    role, number = _split(meta.name)
+    return Rank(*_split(role), number)
+
+
+def device_resource(pod: PodInfo) -> str:
+    """Return the first extended resource that a pod asks for, or an empty text."""
+    return next((name for name, amount in pod.asked.items() if amount > 0 and "/" in name and is_extended(name)), "")
+
+
+def has_devices(pod: PodInfo) -> bool:
+    return bool(pod.pod.spec.resource_claims or device_resource(pod))
+
+
+def _split(name: str) -> tuple[str, int]:
+    found = _NUMBERED.fullmatch(name)
+    return (found[1], int(found[2])) if found else (name, -1)

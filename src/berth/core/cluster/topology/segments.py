@@ -1,0 +1,167 @@
+"""`Segment`: members that start together, and share a domain. Volcano calls it a subgroup.
+
+For example, a gang has a launcher, and 12 workers in segments of 4. Its minimum is 7. It needs the first two segments,
+since one and the launcher are too few. The third segment is optional, but starts only whole.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
+from operator import itemgetter
+from typing import Any
+
+import msgspec
+
+from berth.api.topology import LEVEL_ANNOTATION, SEGMENT_LEVEL_ANNOTATION, SEGMENT_SIZE_ANNOTATION
+from berth.core.cluster.groups import Form, Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.limits import Limit, SegmentRule, TopologyError, annotated_limit, annotated_rule
+from berth.core.cluster.topology.ranks import rank_of
+
+
+class Segment(msgspec.Struct, eq=False):
+    """One segment. If it has no *rule*, it stands for the members outside of all segments.
+
+    Attributes:
+        title: for messages, such as ``segment 2 of worker``.
+        pending: the members to place. At least *needed* of them must fit.
+        scheduled: the members that have a node.
+        is_required: the group cannot start without this segment or another one of its rule.
+    """
+
+    title: str
+    rule: SegmentRule | None
+    pending: list[PodInfo] = []
+    scheduled: list[PodInfo] = []
+    needed: int = 1
+    is_required: bool = False
+
+    @property
+    def is_complete(self) -> bool:
+        return len(self.pending) >= self.needed
+
+
+def limits_of(group: Group, members: Iterable[PodInfo]) -> list[Limit]:
+    """Return the hard limits of a group. The annotation of one member holds for its whole PodGroup.
+
+    Raises:
+        TopologyError: the group's object has a faulty field.
+    """
+    if fault := group.spec.topology.fault:
+        raise TopologyError(fault)
+    of_members = () if group.form is Form.COMPOSITE else (each.pod.metadata.annotations for each in members)
+    by_name = {each[LEVEL_ANNOTATION]: each for each in of_members if LEVEL_ANNOTATION in each}
+    return [*group.spec.topology.limits, *filter(None, map(annotated_limit, by_name.values()))]
+
+
+def segments_of(group: Group, members: Sequence[PodInfo]) -> list[Segment]:
+    """Return the segments that have some of the *members*, in the order in which to place them.
+
+    Those that the minimum needs come first, and then the members outside of segments. The list is empty if the group
+    has no segments.
+
+    Raises:
+        TopologyError: a member's annotation is faulty, or the member has no rank.
+    """
+    if not group.spec.topology.segment_rules and not any(map(_has_own_rule, members)):
+        return []
+    loose = Segment("", None)
+    segments = _divide(group, members, loose)
+    lacking = Counter({rule: rule.min_count for rule in group.spec.topology.segment_rules if not group.runs})
+    lacking.subtract(each.rule for each in segments if each.rule and each.scheduled and not each.pending)
+    segments = [each for each in segments if each.pending]
+    segments.sort(key=lambda each: (not each.is_complete, not each.scheduled))
+    for each in segments:
+        if each.rule and each.is_complete and lacking[each.rule] > 0:
+            lacking[each.rule] -= 1
+            each.is_required = True
+    for rule in +lacking:
+        title = f"{rule.min_count - lacking[rule]} of {rule.min_count} subgroups of {rule.name} have their members"
+        return [Segment(title, rule, needed=rule.size, is_required=True)]
+    segments.sort(key=lambda each: not each.is_required)
+    missing = group.missing - len(loose.pending)
+    position = 0
+    while position < len(segments) and (missing > 0 or segments[position].is_required):
+        missing -= len(segments[position].pending)
+        position += 1
+    return [*segments[:position], loose, *segments[position:]] if loose.pending else segments
+
+
+def in_order(group: Group, members: Sequence[PodInfo]) -> Sequence[PodInfo]:
+    """Return the members in the order of their segments, so that the first ones are those of the minimum."""
+    ordered = [pod for each in _valid_segments(group, members) for pod in each.pending]
+    return ordered or members
+
+
+def with_whole_segments(group: Group, members: Sequence[PodInfo], chosen: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
+    """Return the *chosen* members, with those others without which their segments or the group cannot start."""
+    found = {pod.uid: pod for pod in chosen}
+    for each in _valid_segments(group, members):
+        if each.rule and (each.is_required or any(pod.uid in found for pod in each.pending)):
+            found.update((pod.uid, pod) for pod in each.pending[: each.needed])
+    return tuple(found.values())
+
+
+def first_few(group: Group, members: Sequence[PodInfo], count: int) -> tuple[PodInfo, ...]:
+    """Return the first *count* members, or more if their segments need more."""
+    return with_whole_segments(group, members, in_order(group, members)[:count])
+
+
+def _valid_segments(group: Group, members: Sequence[PodInfo]) -> list[Segment]:
+    with suppress(TopologyError):  # the group's attempt reports it
+        return segments_of(group, members)
+    return []
+
+
+def _has_own_rule(member: PodInfo) -> bool:
+    annotations = member.pod.metadata.annotations
+    return SEGMENT_SIZE_ANNOTATION in annotations or SEGMENT_LEVEL_ANNOTATION in annotations
+
+
+def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Segment]:
+    """Return all segments: the largest first, and equal ones in the order of ranks."""
+    found: dict[tuple[SegmentRule, Any], Segment] = {}
+    last: dict[object, tuple[int, Segment]] = {}  # by role: the first rank of its last segment, and that segment
+    ranked = sorted(
+        ((rank_of(it.pod.metadata), it) for it in chain(members, group.scheduled_members())), key=itemgetter(0)
+    )
+    for rank, pod in ranked:
+        is_pending = not pod.pod.spec.node_name
+        rule = next(_rules_for(group, pod, is_pending=is_pending), None)
+        if rule is None:
+            segment = loose
+        elif rule.keys:
+            values = tuple(pod.pod.metadata.labels[key] for key in rule.keys)
+            segment = found.setdefault((rule, values), Segment(f"subgroup {'/'.join(values)} of {rule.name}", rule))
+        elif rank.number >= 0:
+            index = rank.number // rule.size
+            role = rank.role if rank.role_number < 0 else f"{rank.role}-{rank.role_number}"
+            segment = found.setdefault((rule, (role, index)), Segment(f"segment {index} of {role or group.name}", rule))
+            last[rule, role] = index * rule.size, segment
+        elif is_pending:
+            name = pod.pod.metadata.name
+            raise TopologyError(f"segments need ranks, but {name} has no index label, and its name ends in no number")
+        else:
+            continue
+        (segment.pending if is_pending else segment.scheduled).append(pod)
+    # No further pods may come for the last ranks of the minimum, or in a job that is finishing.
+    short = {segment for start, segment in last.values() if start < group.spec.min_count}
+    for (rule, _), each in found.items():
+        size = len(each.pending) if each in short or group.succeeded else rule.size - len(each.scheduled)
+        each.needed = 1 if each.scheduled and group.runs else max(1, min(size, rule.size))
+    return [each for _, each in sorted(found.items(), key=lambda item: -item[0][0].size)]
+
+
+def _rules_for(group: Group, pod: PodInfo, *, is_pending: bool) -> Iterator[SegmentRule]:
+    """Yield the rules that apply to a member. The first one counts."""
+    meta = pod.pod.metadata
+    try:
+        if own := annotated_rule(meta.annotations):
+            yield own
+    except TopologyError as error:
+        if is_pending:  # a running member's annotation must not keep the others from being replaced
+            raise TopologyError(f"member {meta.name}: {error}") from error
+    for rule in group.spec.topology.segment_rules:
+        if rule.selector.matches(meta.labels) and all(key in meta.labels for key in rule.keys):
+            yield rule

@@ -1,0 +1,128 @@
+"""NetworkTopology: keeps a gang within its hard limits, and lets single pods with devices fill up racks.
+
+The plugin knows the tree of the network. The search for a group's nodes asks for it, and then takes the fewest racks.
+"""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from berth.api.node import Node
+from berth.core.cluster.columns import ABSENT, Rows
+from berth.core.cluster.groups import Group
+from berth.core.cluster.objects import Follow, Kind
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.hyper_nodes import HYPER_NODE, tree_of_hyper_nodes
+from berth.core.cluster.topology.ranks import device_resource, has_devices
+from berth.core.cluster.topology.segments import limits_of
+from berth.core.cluster.topology.tree import Level, NetworkTree, by_domain, in_domains_of, rows_of, tree_of_labels
+from berth.core.config.plugin_args import NetworkTopologyArgs
+from berth.core.framework.cycle_state import CycleState
+from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
+from berth.core.framework.group_interface import Placement, PodGroupInfo
+from berth.core.framework.handle import Handle
+from berth.core.framework.interface import Scope, Scores
+from berth.core.framework.status import SKIP, SUCCESS, Status
+from berth.core.framework.traits import Traits
+from berth.core.plugins.helpers.hints import before_and_after, queue_if
+from berth.core.plugins.topology_placement_generator import TopologyPlacementGenerator
+
+_BEST_SCORE: Final = 50  # below one point of DevicePacking, which has the weight 100
+
+
+class NetworkTopology:
+    """Implements `TopologyPlugin`."""
+
+    name = "NetworkTopology"
+    scope = Scope.CLUSTER
+    # Older versions have no list for placements, so the profile adds the plugin there.
+    traits = Traits(points=("preScore", "score"), idle_points=("placementGenerate",), keeps_topology_key=True)
+
+    def __init__(self, args: NetworkTopologyArgs | None, handle: Handle) -> None:
+        self._keys = (args or NetworkTopologyArgs()).levels
+        self._cluster = handle.cluster
+        self._table = handle.cluster.table
+        self._by_key = TopologyPlacementGenerator(handle)
+        self._tree = NetworkTree()
+        self._version: object = None
+
+    def kinds(self) -> Sequence[Kind[Any]]:
+        return () if self._keys else (HYPER_NODE,)
+
+    def follows(self) -> Sequence[Follow]:
+        return [Follow(kind, self._hyper_node_changed) for kind in self.kinds()]
+
+    def events_to_register(self) -> Sequence[Registration]:
+        node_changed = ClusterEvent(Resource.NODE, Action.ADD | Action.DELETE | Action.UPDATE_NODE_LABEL)
+        changed = (ClusterEvent(kind.event_resource, Action.ALL) for kind in self.kinds())
+        return (
+            Registration(node_changed, self._hint_for_node, by_spec=True),
+            *(Registration(each, _hint_for_hyper_node, by_spec=True) for each in changed),
+        )
+
+    def tree(self) -> NetworkTree:
+        table = self._table
+        if self._version != (version := (table.layout, len(table.live))):
+            objects = self._cluster.objects.list(HYPER_NODE)
+            self._tree = tree_of_labels(table, self._keys) if self._keys else tree_of_hyper_nodes(table, objects)
+            self._version = version
+        return self._tree
+
+    def required_level(self, group: Group, members: Sequence[PodInfo]) -> Level | None:
+        tree = self.tree()
+        levels = tree.narrowest(limits_of(group, members)), tree.named(group.spec.topology_key)
+        return min(filter(None, levels), key=lambda each: each.tier, default=None)
+
+    def generate_placements(self, group: PodGroupInfo, parent: Placement) -> Sequence[Placement]:
+        """Return the domains of the required level. A built-in key that is no level stays an ordinary label."""
+        is_level = self.tree().named(group.model.spec.topology_key) is not None
+        parents = (parent,) if is_level else self._by_key.generate_placements(group, parent)
+        level = self.required_level(group.model, (*group.pending, *group.scheduled))
+        if level is None:
+            return parents
+        used = rows_of(self._table, group.scheduled)
+        domains = (
+            each for it in parents for each in by_domain(level.codes, in_domains_of(level.codes, it.rows, used)).items()
+        )
+        return [Placement(level.names[code], rows) for code, rows in domains]
+
+    def pre_score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Status:
+        del state, rows
+        return SUCCESS if has_devices(pod) and self.tree().shared_levels else SKIP
+
+    def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
+        """Prefer the rack whose feasible nodes have the fewest free devices. For claims, each node counts as one."""
+        del state
+        levels = self.tree().shared_levels
+        if not (levels and has_devices(pod)):  # a profile may have Score without PreScore
+            return np.zeros(len(rows), dtype=np.int64)
+        table = self._table
+        racks = levels[-1].codes[rows]
+        index = table.resource_index(device_resource(pod))
+        free = None if index is None else table.allocatable[index, rows] - table.requested[index, rows]
+        by_rack = np.bincount(racks, free)
+        by_rack[ABSENT] = 0
+        by_rack = np.where(by_rack > 0, by_rack, np.inf)
+        places = np.unique(by_rack, return_inverse=True)[1]
+        return np.where(racks == ABSENT, 0, _BEST_SCORE // (1 + places[racks]))
+
+    def _hyper_node_changed(self, old: Any, new: Any) -> None:
+        if not (old and new and old.spec == new.spec):  # Volcano's controller writes the status
+            self._version = None
+
+    def _hint_for_node(self, pod: PodInfo, old: Any, new: Any) -> Hint:
+        """Wake a group if a node enters or leaves a domain. A lost node may have held the group in its domain."""
+        before, after = before_and_after(Node, old, new or old)
+        if before is None or new is None or not self._keys:  # a HyperNode may select by any label
+            return Hint.QUEUE
+        group = self._cluster.group_of(pod.pod)
+        line = self._cluster.groups.ancestry(group) if group else []
+        keys = [*self._keys, *(each.spec.topology_key for each in line)]
+        return queue_if(any(before.metadata.labels.get(key) != after.metadata.labels.get(key) for key in keys))
+
+
+def _hint_for_hyper_node(pod: PodInfo, old: Any, new: Any) -> Hint:
+    del pod
+    before_and_after(HYPER_NODE.type, old, new or old)  # raises for objects of another kind
+    return Hint.SKIP if old and new and old.spec == new.spec else Hint.QUEUE

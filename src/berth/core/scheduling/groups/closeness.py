@@ -1,0 +1,222 @@
+"""`Closeness`: proposes a node for each member, so that a group takes the fewest racks, in the order of its ranks.
+
+For example, a launcher and six workers meet racks with 4, 3 and 1 free nodes. The *area* is the first two racks.
+Workers 0 to 3 are proposed for the first rack, and workers 4 and 5 for the second. The launcher has no device, and gets
+the feasible node that is closest to them.
+
+Proposals come from slots, which are estimates. The filters decide: a member that does not fit on its node gets the
+closest node where it does. So no hard limit depends on this module.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import cached_property, partial
+from typing import Final
+
+import msgspec
+import numpy as np
+from msgspec.structs import replace
+from numpy.typing import NDArray
+
+from berth.api.meta import PodUid
+from berth.core.cluster.columns import ABSENT, Amounts, Rows, distinct
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.ranks import has_devices, rank_of
+from berth.core.cluster.topology.segments import Segment
+from berth.core.cluster.topology.tree import Level, rows_of
+from berth.core.scheduling.groups.bounds import Bounds, Shape
+from berth.core.scheduling.groups.decision import Assignment, Leaf, Proposals
+from berth.core.scheduling.groups.fewest_domains import choose_slots
+from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.nodes.find_nodes import Found
+
+_ROUNDING: Final = 1e-6  # shares of a node are floats
+_MOST_SLOTS: Final = 2**16  # on one node; without requests, the bounds know no limit
+
+
+class _Size(msgspec.Struct, eq=False):
+    """The members that have the same slots, such as a master and its workers. The arrays have the shape (capacity,)."""
+
+    specs: set[bytes]
+    count: int
+    slots: Amounts
+    scores: Amounts
+
+
+class _Near:
+    """The domains that some rows lie in."""
+
+    def __init__(self, levels: Sequence[Level], rows: Rows) -> None:
+        self._levels = levels
+        self._is_used = [np.zeros(len(each.names), dtype=np.bool_) for each in levels]
+        self.add(rows)
+
+    def add(self, rows: Rows | int) -> None:
+        for level, is_used in zip(self._levels, self._is_used, strict=True):
+            is_used[level.paths[rows]] = True
+
+    def distances(self, rows: Rows) -> Amounts:
+        """Count the levels on which each row is in another domain. A row outside the tree is the farthest."""
+        distances = np.zeros(len(rows), dtype=np.int64)
+        for level, is_used in zip(self._levels, self._is_used, strict=True):
+            distances += ~is_used[level.paths[rows]] + (len(self._levels) + 1) * (level.codes[rows] == ABSENT)
+        return distances
+
+
+class Closeness:
+    """The proposals for one group. *bounds* gives its bounds, as they are before any of its members is placed."""
+
+    def __init__(self, search: GroupSearch, levels: Sequence[Level], leaf: Leaf, bounds: Callable[[], Bounds]) -> None:
+        self._search = search
+        self._table = search.cluster.table
+        self._levels = levels
+        self._leaf = leaf
+        self._bounds = bounds
+        self._taken = np.zeros(len(self._table.live))  # the share of each node that earlier segments have
+        self._near = _Near(levels, self._anchors)
+
+    def area(self, rows: Rows, most: int, segments: Sequence[Segment] = ()) -> Rows:
+        """Return nodes among *rows* whose racks should take up to *most* members."""
+        if not self._sizes:
+            return rows[:0]
+        first = self._sizes[0]
+        total = first.slots[rows].sum()
+        count = round(sum(it.count * total / max(1, it.slots[rows].sum()) for it in self._sizes))
+        choose = partial(self._choose, rows, first, _Near(self._levels, self._anchors).distances, min(count, most))
+        area = choose(first.slots)
+        size = next((len(each.pending) for each in segments if each.rule and not each.scheduled), 1)
+        if size == 1:
+            return area
+        racks = self._levels[-1].paths
+        _, firsts, rack_of = np.unique(racks[rows], return_index=True, return_inverse=True)
+        usable = np.zeros_like(first.slots)  # the slots of each rack that whole segments can fill, on one of its nodes
+        usable[rows[firsts]] = np.bincount(rack_of, first.slots[rows]) // size * size
+        is_enough = usable[np.isin(racks, racks[area])].sum() >= len(area) // size * size
+        return area if is_enough or usable.sum() < len(area) else choose(usable)
+
+    def begin(self, rows: Rows, segments: Sequence[Segment] = ()) -> None:
+        """Start a try on *rows*. Members of several sizes or segments get a common area first."""
+        self._taken[:] = 0
+        self._near = _Near(self._levels, self._anchors)
+        if segments or len(self._sizes) > 1:
+            self._near.add(self.area(rows, _MOST_SLOTS * len(rows), segments))
+
+    def for_whole(self, leaf: Leaf, rows: Rows) -> Leaf:
+        """Start a try of a group without segments, and return the leaf with its proposals."""
+        self.begin(rows)
+        return self.propose(leaf, rows)
+
+    def propose(self, leaf: Leaf, rows: Rows, segment: Segment | None = None) -> Leaf:
+        """Return the leaf with proposals on *rows*, and with its members in the order of their ranks."""
+        distances = self._distances_for(segment)
+        taken = self._taken.copy()
+        nodes: dict[PodUid, str] = {}
+        members = sorted(leaf.members, key=lambda each: rank_of(each.pod.metadata))
+        for size in self._sizes:
+            own = [each for each in members if each.spec_template in size.specs]
+            chosen = self._choose(rows, size, distances, len(own), _left(size, taken))
+            np.add.at(taken, chosen, 1 / size.slots[chosen])
+            self._near.add(chosen if segment is None else chosen[:0])
+            nodes.update(zip((each.uid for each in own), map(self._table.name, chosen.tolist()), strict=False))
+        # The others could take the proposed room. But they go first if some may be left out: a job needs its launcher.
+        is_all_needed = leaf.min_count - leaf.scheduled >= len(members)
+        planned = {spec for size in self._sizes for spec in size.specs}
+        members.sort(key=lambda each: (-each.priority, (each.spec_template in planned) != is_all_needed))
+        return replace(leaf, members=tuple(members), proposals=Proposals(nodes, partial(self._closest, distances)))
+
+    def placed(self, assignments: Iterable[Assignment]) -> None:
+        """Note the nodes that a segment has got."""
+        for each in assignments:
+            if (row := self._table.row_of(each.node_name)) is not None:
+                self._near.add(row)
+                if size := self._size_of(each.member):
+                    self._taken[row] += 1 / max(1, size.slots[row])
+
+    def ordered(self, segment: Segment, level: Level, rows: Rows, *, only_roomy: bool) -> list[int]:
+        """Return the codes of the domains among *rows*, the closest first. The *only_roomy* ones seem to have room."""
+        codes = level.codes[rows]
+        distances = np.full(len(level.names), np.iinfo(np.int64).max)
+        np.minimum.at(distances, codes, self._distances_for(segment)(rows))
+        found = distinct(codes[codes != ABSENT])
+        if only_roomy and (size := next(filter(None, map(self._size_of, segment.pending)), None)):
+            count = sum(each.spec_template in size.specs for each in segment.pending)
+            found = found[np.bincount(codes, _left(size, self._taken)[rows])[found] >= count]
+        order: list[int] = found[np.argsort(distances[found], kind="stable")].tolist()
+        return order
+
+    @cached_property
+    def _anchors(self) -> Rows:
+        """The nodes to stay close to: those of the group's members, or else those of its whole tree."""
+        groups = self._search.cluster.groups
+        nominated = self._search.greedy.nominated
+        rows = [self._table.row_of(nominated[each.uid]) for each in self._leaf.members if each.uid in nominated]
+        anchors = np.array([each for each in rows if each is not None], dtype=np.intp)
+        for top in (self._leaf.group, groups.root(self._leaf.group)):
+            scheduled = (pod for each in groups.leaves(top) for pod in each.scheduled_members())
+            if len(anchors := np.append(anchors, rows_of(self._table, scheduled))):
+                break
+        return anchors
+
+    @cached_property
+    def _sizes(self) -> list[_Size]:
+        """The sizes to make proposals for, the largest first. If some members have devices, only these count."""
+        bounds = self._bounds()
+        found: dict[bytes, _Size] = {}
+        for shape in [each for each in bounds.shapes if has_devices(each.members[0])] or bounds.shapes:
+            slots, scores = self._filtered(shape, bounds.rows)
+            size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores))
+            size.specs.add(shape.members[0].spec_template)
+            size.count += len(shape.members)
+        return sorted(found.values(), key=lambda each: each.slots.sum())
+
+    def _filtered(self, shape: Shape, rows: Rows) -> tuple[Amounts, Amounts]:
+        """Return the slots on the nodes where the first member passes all filters, and its scores.
+
+        If that leaves too few, other members may differ, as by their volumes. Then all slots count.
+        """
+        slots = np.minimum(shape.slots, _MOST_SLOTS)
+        scores = np.zeros_like(slots)
+        if not isinstance(found := self._search.greedy.find(shape.members[0], rows)[1], Found):
+            return slots, scores
+        if found.scored is not None:
+            scores[found.rows] = found.scored.totals
+        feasible = np.zeros_like(slots)
+        feasible[found.rows] = slots[found.rows]
+        return feasible if feasible.sum() >= min(len(shape.members), self._search.needed(self._leaf)) else slots, scores
+
+    def _size_of(self, member: PodInfo) -> _Size | None:
+        return next((each for each in self._sizes if member.spec_template in each.specs), None)
+
+    def _distances_for(self, segment: Segment | None) -> Callable[[Rows], Amounts]:
+        """Return the distance of rows: from the running members of the segment, and then from the group."""
+        if segment is None or segment.rule is None or not segment.scheduled:
+            return self._near.distances
+        own = _Near(self._levels, rows_of(self._table, segment.scheduled))
+        return lambda rows: own.distances(rows) * (len(self._levels) + 1) + self._near.distances(rows)
+
+    def _choose(
+        self, rows: Rows, size: _Size, distances_of: Callable[[Rows], Amounts], count: int, slots: Amounts
+    ) -> Rows:
+        """Return the rows of up to *count* slots. Closer nodes are used up before any farther one."""
+        rows = rows[slots[rows] > 0]
+        distances = distances_of(rows)
+        chosen = rows[:0]
+        for distance in distinct(distances).tolist():
+            if len(chosen) < count:
+                ring = rows[distances == distance]
+                more = choose_slots(self._levels, ring, slots[ring], size.scores[ring], count - len(chosen))
+                chosen = np.append(chosen, more)
+        return chosen
+
+    def _closest(self, distances_of: Callable[[Rows], Amounts], member: PodInfo, found: Found) -> int:
+        del member
+        totals = np.zeros(len(found.rows)) if found.scored is None else found.scored.totals
+        distances = distances_of(found.rows)
+        closest = np.flatnonzero(distances == distances.min())
+        row = found.rows.item(closest[totals[closest].argmax()])
+        self._near.add(row)
+        return row
+
+
+def _left(size: _Size, taken: NDArray[np.float64]) -> Amounts:
+    """Return the slots that are left if these shares of the nodes are *taken*."""
+    return (size.slots * (1 - taken) + _ROUNDING).astype(np.int64)

@@ -1,0 +1,107 @@
+"""Chooses slots in the fewest domains, compared from the widest level down. Of equal choices, the tightest wins.
+
+For example, 12 members meet two blocks. The first has twelve racks with 1 slot each. The second has racks with 8, 8 and
+5 slots. One block suffices, and both can serve. The first would take twelve racks, and the second two: those with 8
+and 5 slots, because that leaves a whole rack free.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations, islice
+from typing import Final
+
+import numpy as np
+
+from berth.core.cluster.columns import Amounts, Indices, Rows, distinct
+from berth.core.cluster.topology.tree import Level
+
+_MOST_CHOICES: Final = 64  # sets of wider domains that one search compares; it is exact for up to 7 blocks
+
+_Choice = tuple[tuple[int, ...], Indices]
+"""The number of domains on each level, then the slots of the racks, and then those of wider domains; and the racks."""
+
+
+def choose_slots(levels: Sequence[Level], rows: Rows, slots: Amounts, scores: Amounts, count: int) -> Rows:
+    """Return the row of each of *count* slots, rack by rack. If the rows have fewer slots, return them all.
+
+    *slots* and *scores* have the shape of *rows*, and no row has 0 slots. The scores decide between equal nodes.
+    """
+    racks = levels[-1].paths[rows]
+    kept = np.arange(len(rows))
+    if slots.sum() > count:
+        codes, firsts, rack_of = np.unique(racks, return_index=True, return_inverse=True)
+        search = _Search([each.paths[rows[firsts]] for each in levels], _sums(rack_of, slots), count)
+        is_chosen = np.zeros(len(codes), dtype=np.bool_)
+        is_chosen[search.best()] = True
+        kept = kept[is_chosen[rack_of]]
+    order = kept[np.lexsort((-scores[kept], -slots[kept], racks[kept]))]
+    full = np.searchsorted(slots[order].cumsum(), count).item()
+    chosen = np.repeat(rows[order[:full]], slots[order[:full]])
+    if full == len(order):
+        return chosen
+    rest = count - len(chosen)
+    others = order[full:]
+    others = others[(racks[others] == racks[others[0]]) & (slots[others] >= rest)]
+    return np.append(chosen, np.repeat(rows[others[slots[others].argmin()]], rest))
+
+
+class _Search:
+    """Chooses racks. *paths* has, for each level, the domain of each rack. The last level is that of the racks."""
+
+    def __init__(self, paths: Sequence[Indices], slots: Amounts, count: int) -> None:
+        self._paths = paths
+        self._slots = slots
+        self._count = count
+        self._choices_left = _MOST_CHOICES
+
+    def best(self) -> Indices:
+        holding = np.flatnonzero(self._slots >= self._count)
+        if not len(holding):
+            return self._best_among(np.arange(len(self._slots)), 0)[1]
+        around = [_sums(each, self._slots)[each[holding]] for each in self._paths]
+        return holding[np.lexsort(around)[:1]]
+
+    def _best_among(self, racks: Indices, depth: int) -> _Choice:
+        if depth == len(self._paths) - 1:
+            order = racks[np.argsort(-self._slots[racks], kind="stable")]
+            sums = self._slots[order].cumsum()
+            full = np.searchsorted(sums, self._count).item()
+            rest = self._count - (sums.item(full - 1) if full else 0)
+            enough = order[full:][self._slots[order[full:]] >= rest]
+            chosen = np.append(order[:full], enough[self._slots[enough].argmin()])
+            return (len(chosen), self._slots[chosen].sum().item()), chosen
+        domains = self._paths[depth][racks]
+        choices = []
+        for codes in self._sets_of_domains(racks, domains):
+            within = racks[(domains[:, None] == codes).any(axis=1)]
+            cost, chosen = self._best_among(within, depth + 1)
+            choices.append(((len(codes), *cost, self._slots[within].sum().item()), chosen))
+            self._choices_left -= 1
+            if self._choices_left <= 0:
+                break
+        return min(choices, key=lambda each: each[0])
+
+    def _sets_of_domains(self, racks: Indices, domains: Indices) -> Iterator[Indices]:
+        """Yield the smallest sets of domains that have enough slots, the most promising first."""
+        sums = _sums(domains, self._slots[racks])
+        codes = distinct(domains)
+        codes = codes[np.argsort(-sums[codes], kind="stable")]
+        size = np.searchsorted(sums[codes].cumsum(), self._count).item() + 1
+        if size == 1:
+            holding = codes[sums[codes] >= self._count]
+            yield from holding[np.lexsort((sums[holding], self._racks_needed(racks, domains)[holding]))][:, None]
+            return
+        for each in islice(combinations(codes.tolist(), size), _MOST_CHOICES):
+            if sums[list(each)].sum() >= self._count:
+                yield np.array(each)
+
+    def _racks_needed(self, racks: Indices, domains: Indices) -> Amounts:
+        """Return by code the fewest racks of each domain that have enough slots."""
+        order = np.lexsort((-self._slots[racks], domains))
+        slots = self._slots[racks[order]]
+        before = slots.cumsum() - slots
+        within = before - before[np.searchsorted(domains[order], domains[order])]
+        return _sums(domains[order], within < self._count)
+
+
+def _sums(codes: Indices, amounts: Amounts) -> Amounts:
+    return np.bincount(codes, amounts).astype(np.int64)
