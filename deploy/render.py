@@ -20,6 +20,7 @@ RELEASES = {
     "podgroups-crd.yaml": ("berth", "--set=podGroups.coscheduling=true", *_DEFINITIONS),
     "elasticquotas-crd.yaml": ("berth", "--set=quotas.from=ElasticQuota", *_DEFINITIONS),
     "volcano-crds.yaml": ("berth", "--set=podGroups.volcano=true", *_DEFINITIONS),
+    "hypernodes-crd.yaml": ("berth", "--set=topology.enabled=true", *_DEFINITIONS),
 }
 _OF_HELM = re.compile(r"^(# Source: .*| *(helm\.sh/chart|app\.kubernetes\.io/managed-by): .*)\n", re.MULTILINE)
 _BETWEEN = re.compile(r"\n+---\n")

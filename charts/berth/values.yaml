@@ -45,6 +45,11 @@ quotas:
   from: ""  # ElasticQuota or Volcano: adds CapacityScheduling in the same way. Volcano implies podGroups.volcano.
   halfLife: ""  # after it, past use counts half in the turn of teams. Empty: 4h. 0s: only the present use counts.
 
+# Places gangs in the fewest racks, and keeps their hard limits.
+topology:
+  enabled: false  # adds NetworkTopology in the same way. Without levels, Volcano's HyperNodes describe the network.
+  levels: []  # node labels, the widest first, such as [example.com/block, example.com/rack]; implies enabled
+
 packing:
   score: false  # strands fewer GPUs and other devices: adds the plugin DevicePacking in the same way
   # A CronJob that evicts pods to empty nodes, within their disruption budgets. Each move is simulated first.
@@ -72,8 +77,8 @@ placeholders:
 # Adds a copy of the first profile, named volcano, and implies podGroups.volcano. Stop Volcano's scheduler first.
 volcanoProfile: false
 
-# With podGroups.coscheduling, podGroups.volcano or quotas.from: their CustomResourceDefinitions. One that the cluster has
-# from elsewhere is left alone.
+# With podGroups.coscheduling, podGroups.volcano, quotas.from or HyperNodes: their CustomResourceDefinitions. One that the
+# cluster has from elsewhere is left alone.
 crds:
   enabled: true  # helm template and Argo CD cannot see an existing one: set false there
   keep: true  # false: uninstalling deletes them, and all their objects

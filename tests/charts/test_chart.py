@@ -48,6 +48,7 @@ OTHER: dict[str, Any] = {
     "replicaCount": 1,
     "quotas.from": "Volcano",
     "quotas.halfLife": "1h",
+    "topology.levels": ["example.com/rack"],
     "record.size": "1Gi",
     "config.leaderElection.leaderElect": None,
     "config.profiles": [{"schedulerName": "other"}],
@@ -254,11 +255,35 @@ def test_the_profile_volcano_is_a_copy_of_the_first_and_keeps_its_arguments(rend
     assert first["plugins"] == {"multiPoint": {"enabled": [{"name": "CapacityScheduling"}, {"name": "VolcanoGangs"}]}}
 
 
+NETWORKS = {
+    "enabled alone": ({"enabled": True}, [], True),
+    "levels alone": ({"levels": ["a", "b"]}, [{"name": "NetworkTopology", "args": {"levels": ["a", "b"]}}], False),
+}
+
+
+@pytest.mark.parametrize(("topology", "arguments", "reads_hyper_nodes"), NETWORKS.values(), ids=NETWORKS)
+def test_one_value_turns_on_the_topology(topology, arguments, reads_hyper_nodes, render):
+    found = objects(render({"topology": topology, "packing": {"moves": {"enabled": True}}}))
+    config = yaml.safe_load(found["ConfigMap", "berth"]["data"]["config.yaml"])
+    (profile,) = config["profiles"]
+    assert faults_of(config) == []
+    assert profile["plugins"] == {"multiPoint": {"enabled": [{"name": "NetworkTopology"}]}}
+    assert profile.get("pluginConfig", []) == arguments
+    for role in ("kube-system:berth", "kube-system:berth:moves"):
+        assert ("hypernodes" in str(found["ClusterRole", role])) == reads_hyper_nodes
+
+
+def test_reused_values_may_lack_the_topology(render):
+    assert render({"topology": None}) == render({})
+
+
 DEFINITIONS = {
     "by default": ({}, []),
     "with Kueue's gangs": ({"podGroups": {"kueue": True}}, []),
     "with ElasticQuota": ({"quotas": {"from": "ElasticQuota"}}, ["elasticquotas"]),
     "with Volcano's Queue": ({"quotas": {"from": "Volcano"}}, ["podgroups", "queues"]),
+    "with HyperNodes": ({"topology": {"enabled": True}}, ["hypernodes"]),
+    "with levels from labels": ({"topology": {"enabled": True, "levels": ["rack"]}}, []),
     "if they are turned off": ({"volcanoProfile": True, "crds": {"enabled": False}}, []),
 }
 
@@ -275,6 +300,7 @@ REFUSED = {
     "a misspelt value further in": ({"image": {"tags": "1"}}, "additional properties 'tags' not allowed"),
     "placeholders among other pods": ({"placeholders": {"namespace": "default"}}, "placeholders.namespace is default"),
     "an invalid namespace": ({"placeholders": {"namespace": "a.b"}}, "'a.b' does not match pattern"),
+    "a level that is no label": ({"topology": {"levels": ["a rack"]}}, "'a rack' does not match pattern"),
     "an unknown mode": ({"mode": "third"}, "value must be one of 'second', 'replacement'"),
     "quotas from two APIs": (
         {"quotas": {"from": "ElasticQuota"}, "config": {"profiles": [{"pluginConfig": [FROM_VOLCANO]}]}},

@@ -43,6 +43,8 @@ WITH_GROUPS = {
     "Volcano's queues by a profile": {"config": {"profiles": [quota_profile(queuesFrom="Volcano")]}},
     "ElasticQuota": {"quotas": {"from": "ElasticQuota"}},
     "quotas without past use": {"quotas": {"from": "ElasticQuota", "halfLife": "0s"}},
+    "HyperNodes": {"topology": {"enabled": True}},
+    "levels from labels": {"topology": {"levels": ["rack"]}},
     "Kueue": {"podGroups": {"kueue": True}},
     "Coscheduling by a profile": {"config": {"profiles": [COSCHEDULING_PROFILE]}},
     "Coscheduling by both": {"podGroups": {"coscheduling": True}, "config": {"profiles": [COSCHEDULING_PROFILE]}},

@@ -131,6 +131,15 @@ tolerations:
 {{- if has "CapacityScheduling" (include "berth.enabledPlugins" . | fromJsonArray) }}{{ $from }}{{ end -}}
 {{- end -}}
 
+{{/* Not empty if a profile has NetworkTopology without levels, and so reads HyperNodes. */}}
+{{- define "berth.readsHyperNodes" -}}
+{{- range (include "berth.config" . | fromYaml).profiles -}}
+{{- $levels := list -}}
+{{- range .pluginConfig }}{{ if eq .name "NetworkTopology" }}{{ $levels = (.args).levels }}{{ end }}{{ end -}}
+{{- if and (has "NetworkTopology" (include "berth.enabledPlugins" (list .) | fromJsonArray)) (not $levels) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Not empty if past use counts: there are queues, and their halfLife is unset or has a digit other than 0. */}}
 {{- define "berth.keepsPastUse" -}}
 {{- $profiles := (include "berth.config" . | fromYaml).profiles -}}
@@ -153,7 +162,7 @@ tolerations:
 {{- end -}}
 {{- $own := include "berth.enabledPlugins" $config.profiles | fromJsonArray -}}
 {{- $from := include "berth.quotasFrom" . -}}
-{{- $wanted := dict "Coscheduling" .Values.podGroups.coscheduling "VolcanoGangs" (include "berth.volcano" .) "KueueGangs" .Values.podGroups.kueue "CapacityScheduling" $from "DevicePacking" (.Values.packing).score -}}
+{{- $wanted := dict "Coscheduling" .Values.podGroups.coscheduling "VolcanoGangs" (include "berth.volcano" .) "KueueGangs" .Values.podGroups.kueue "CapacityScheduling" $from "DevicePacking" (.Values.packing).score "NetworkTopology" (or (.Values.topology).enabled (.Values.topology).levels) -}}
 {{- range $name, $isWanted := $wanted -}}
 {{- range and $isWanted (not (has $name $own)) | empty | ternary list $config.profiles -}}
 {{- $plugin := dict "name" $name -}}
@@ -170,11 +179,15 @@ tolerations:
 {{- $args := dict -}}
 {{- if eq $from "Volcano" }}{{ $_ := set $args "queuesFrom" $from }}{{ end -}}
 {{- with (.Values.quotas).halfLife }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "halfLife" . }}{{ end }}{{ end -}}
+{{- $network := dict -}}
+{{- with (.Values.topology).levels }}{{ $_ := set $network "levels" . }}{{ end -}}
+{{- range $name, $args := dict "CapacityScheduling" $args "NetworkTopology" $network -}}
 {{- range empty $args | ternary list $config.profiles -}}
 {{- $entry := dict -}}
-{{- range .pluginConfig }}{{ if eq .name "CapacityScheduling" }}{{ $entry = . }}{{ end }}{{ end -}}
+{{- range .pluginConfig }}{{ if eq .name $name }}{{ $entry = . }}{{ end }}{{ end -}}
 {{- if not $entry }}{{ $_ := set . "pluginConfig" (append (.pluginConfig | default list) $entry) }}{{ end -}}
-{{- $_ := mustMerge $entry (dict "name" "CapacityScheduling" "args" (deepCopy $args)) -}}
+{{- $_ := mustMerge $entry (dict "name" $name "args" (deepCopy $args)) -}}
+{{- end -}}
 {{- end -}}
 {{- $names := list -}}
 {{- range $config.profiles }}{{ $names = append $names .schedulerName }}{{ end -}}

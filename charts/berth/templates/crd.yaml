@@ -4,6 +4,7 @@
   "elasticquotas.scheduling.x-k8s.io" (eq (include "berth.quotasFrom" .) "ElasticQuota")
   "podgroups.scheduling.volcano.sh" $volcano
   "queues.scheduling.volcano.sh" $volcano
+  "hypernodes.topology.volcano.sh" (include "berth.readsHyperNodes" .)
 }}
 {{- range $name, $isWanted := $wanted }}
 {{- if and $isWanted $.Values.crds.enabled }}

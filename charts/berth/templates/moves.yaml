@@ -120,6 +120,11 @@ rules:
     resources: [{{ $resources }}]
     verbs: [list]
   {{- end }}
+  {{- if include "berth.readsHyperNodes" . }}
+  - apiGroups: [topology.volcano.sh]
+    resources: [hypernodes]
+    verbs: [list]
+  {{- end }}
   {{- if has "NodeResourceTopologyMatch" (include "berth.enabledPlugins" (include "berth.config" . | fromYaml).profiles | fromJsonArray) }}
   - apiGroups: [topology.node.k8s.io]
     resources: [noderesourcetopologies]

@@ -117,6 +117,12 @@ rules:
     resources: [workloads]
     verbs: [list, watch]
   {{- end }}
+  {{- if include "berth.readsHyperNodes" . }}
+  # Only with NetworkTopology, if it has no levels: HyperNodes describe the network.
+  - apiGroups: [topology.volcano.sh]
+    resources: [hypernodes]
+    verbs: [list, watch]
+  {{- end }}
   {{- if has "NodeResourceTopologyMatch" $plugins }}
   # Only with NodeResourceTopologyMatch: what is free in each NUMA zone.
   - apiGroups: [topology.node.k8s.io]
