@@ -255,4 +255,6 @@ def test_the_example_is_explained(gpus, text, tmp_path, capsys):
     cluster = (EXAMPLE / "cluster.yaml").read_text("utf-8")
     (tmp_path / "cluster.yaml").write_text(cluster.replace('gpu: "4"}', f'gpu: "{gpus}"}}'), "utf-8")
     explain(["train", str(tmp_path / "cluster.yaml"), "--namespace=default", f"--config={EXAMPLE}/scheduler.yaml"])
-    assert text in " ".join(capsys.readouterr().out.split())
+    answer = " ".join(capsys.readouterr().out.split())
+    assert text in answer
+    assert ("one more node like gpu-1" in answer) == (gpus == "4")

@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from berth.contrib.numa.alignment import admitted, steps_of
 from berth.contrib.numa.ledger import Ledger, Resident, Residents
@@ -16,7 +16,16 @@ _LOG = logging.getLogger(__name__)
 
 _TEXTS: Final = ("cannot align container", "cannot align pod")
 _REASONS: Final = (*_TEXTS, *map(unresolvable, _TEXTS))
+_MOST_SCORES: Final = 32  # for each node; at 5000 nodes, they take 6 MB
 _MOST_JUDGES: Final = 256  # more than the functions whose results Berth keeps
+
+
+class _Read(NamedTuple):
+    """A node's object, its report unless it is malformed, and the scores that follow from it."""
+
+    source: Object
+    report: Report | None
+    scores: dict[Needs, int]
 
 
 class ResourceWeight(Args, frozen=True):
@@ -64,7 +73,7 @@ class NodeResourceTopologyMatch(Plugin):
         self._weights = {each.name: max(each.weight, 1) for each in self.args.scoring_strategy.resources}
         self._templates = Templates()
         self._judges: dict[Needs, Callable[[Nodes], list[int]]] = {}  # pods that need the same share their verdicts
-        self._read: dict[str, tuple[Object, Report | None]] = {}  # by node; None if the object is malformed
+        self._read: dict[str, _Read] = {}  # by node
         self._ledgers: dict[str, Ledger] = {}  # of the nodes whose kubelet refuses pods
 
     def pre_filter(self, pod: Pod) -> Answer:
@@ -81,8 +90,12 @@ class NodeResourceTopologyMatch(Plugin):
 
     def score(self, pod: Pod, node: Node) -> float:
         needs = pod.memo.get(Needs) or self._begin(pod)
-        _, report = self._read.get(node.metadata.name, (None, None))
-        return score_of(needs, report, self.args.scoring_strategy.type, self._weights)
+        _, report, scores = self._read.get(node.metadata.name) or (None, None, {})
+        if needs not in scores:
+            if len(scores) >= _MOST_SCORES:
+                scores.clear()
+            scores[needs] = score_of(needs, report, self.args.scoring_strategy.type, self._weights)
+        return scores[needs]
 
     def _begin(self, pod: Pod) -> Needs:
         """Follow the nodes that have changed, and return the pod's needs.
@@ -117,7 +130,7 @@ class NodeResourceTopologyMatch(Plugin):
         if found is None:
             self._forget(name)
             return None
-        last, report = self._read.get(name, (None, None))
+        last, report, _ = self._read.get(name, (None, None, None))
         if found is not last:
             try:
                 report = read_report(found.whole, self.args.ignored_resources)
@@ -125,7 +138,7 @@ class NodeResourceTopologyMatch(Plugin):
                 if last is None or report is not None:
                     _LOG.warning("the NodeResourceTopology %s is ignored: %s", name, fault)
                 report = None
-            self._read[name] = found, report
+            self._read[name] = _Read(found, report, {})
         return report
 
     def _forget(self, name: str) -> None:

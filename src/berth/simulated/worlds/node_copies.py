@@ -1,5 +1,7 @@
-"""Copies a node, with its CSINode and its ResourceSlices."""
+"""Copies a node, with its CSINode, its ResourceSlices and its NodeResourceTopology."""
 
+from contextlib import suppress
+from copy import deepcopy
 from typing import Final
 
 from berth.api.holds import HOLD_KEY
@@ -7,6 +9,7 @@ from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.simulated.worlds.simulated_api_server import SimulatedApiServer
 
+_NUMA_REPORT: Final = "NodeResourceTopology.topology.node.k8s.io"
 PASSING_TAINTS: Final = (
     "node.kubernetes.io/",
     "ToBeDeletedByClusterAutoscaler",
@@ -31,7 +34,7 @@ def like_node(node: JsonObject, name: str) -> JsonObject:
 
 
 def node_objects_like(server: SimulatedApiServer, node: JsonObject, name: str) -> list[JsonObject]:
-    """The new Node, then its CSINode and its ResourceSlices."""
+    """The new Node, then the objects that belong to it."""
     old_name = node["metadata"]["name"]
     objects = [like_node(node, name)]
     if limits := server.get("CSINode", "", old_name):
@@ -43,4 +46,16 @@ def node_objects_like(server: SimulatedApiServer, node: JsonObject, name: str) -
             spec = replaced(each["spec"], ("pool", "name"), f"{name}-{each['spec']['pool']['name']}")
             meta = {"name": f"{name}-{each['metadata']['name']}"}
             objects.append({**each, "metadata": meta, "spec": {**spec, "nodeName": name}})
+    if report := server.get(_NUMA_REPORT, "", old_name):
+        objects.append(_idle_report(report, name))
     return objects
+
+
+def _idle_report(report: JsonObject, name: str) -> JsonObject:
+    """Return a NodeResourceTopology with all free. The schema is not checked, so a malformed one stays as it is."""
+    idle = deepcopy(report) | {"metadata": {"name": name}}
+    with suppress(AttributeError, KeyError, TypeError):
+        for zone in idle["zones"]:
+            for resource in zone.get("resources") or ():
+                resource["available"] = resource["allocatable"]
+    return idle
