@@ -6,7 +6,6 @@ A second is one of CPU time. It includes decoding the reports, but not making th
 """
 
 import argparse
-import gc
 import time
 from collections import defaultdict
 
@@ -20,6 +19,7 @@ from berth.core.scheduling.core_events import ObjectUpdated, ScheduleOne
 from berth.core.scheduling.instructions import BindPod, Write
 from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.config_loading import registry_of
+from berth.process.runtime.garbage_collection import collect_rarely, freeze_first_lists
 from berth.testing import a_node, a_pod
 from berth.testing.world_api import manifest_of
 from berth.testing.world_config import world_config
@@ -31,6 +31,7 @@ _WARM_UP = 3  # pods, one of each size; their first decisions look at all nodes
 
 def measure(nodes: int, pods: int, reports_per_s: int | None) -> tuple[float, float, int]:
     """The seconds of the first decisions, the later pods a second, and the refused pods. None is without the plugin."""
+    collect_rarely()
     plugins = {"enabled": [] if reports_per_s is None else [{"name": PLUGIN}]}
     loaded = world_config((), {}, {"profiles": [{"plugins": {"multiPoint": plugins}}]}, None, {})
     cluster = a_cluster(a_node(f"n{number}", resources={GPU: "8"}) for number in range(nodes))
@@ -38,7 +39,7 @@ def measure(nodes: int, pods: int, reports_per_s: int | None) -> tuple[float, fl
     kubelets = [Kubelet(f"n{number}") for number in range(nodes)]
     for kubelet in kubelets if reports_per_s is not None else ():
         scheduler.handle(ObjectUpdated(_KIND, Object(kubelet.report())), 0.0)
-    gc.freeze()
+    freeze_first_lists()
     bound = defaultdict(list)
     spent_s = first_s = 0.0
     reported = refused = 0
