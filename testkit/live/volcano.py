@@ -47,7 +47,7 @@ def an_annotated_workload(kind: str, name: str, pods: int) -> JsonObject:
 
 
 def a_queue_command(queue: str, action: str) -> JsonObject:
-    """What `vcctl queue operate` creates. *action* is OpenQueue or CloseQueue."""
+    """The Command that `vcctl queue operate` creates. *action* is OpenQueue or CloseQueue."""
     target = {"apiVersion": "scheduling.volcano.sh/v1beta1", "kind": "Queue", "name": queue, "uid": ""}
     metadata = {"name": f"{queue}-{action.lower()}", "namespace": "default"}
     head = {"apiVersion": "bus.volcano.sh/v1alpha1", "kind": "Command", "metadata": metadata}

@@ -94,5 +94,5 @@ def _judge_gangs(it: Preemption, *, is_room_promised: bool) -> Iterator[Violatio
 
 
 def _role(pod: Pod) -> object:
-    """What tells members apart. Without `minTaskMember`, Berth cannot know what a task means."""
+    """The facts that tell members apart. Without `minTaskMember`, Berth cannot know what a task means."""
     return pod.task if pod.group and pod.group.tasks else "", frozenset(pod.demand.items())

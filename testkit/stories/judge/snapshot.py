@@ -132,7 +132,7 @@ class Snapshot:
         return [] if queue is None else [queue, *self.path(queue.parent)]
 
     def below(self, queue: Queue | None, pods: Iterable[Pod]) -> list[Pod]:
-        """Those of the *pods* that count in a queue. None stands for the cluster."""
+        """The *pods* that count in a queue. None stands for the cluster."""
         return [pod for pod in pods if queue is None or queue in self.path(pod.queue)]
 
     def branches(self, one: str, other: str) -> tuple[Queue, Queue]:

@@ -272,6 +272,28 @@ def test_an_optional_segment_names_its_lack_and_starts_when_a_rack_has_room():
     assert along_ranks(simulation) == [("a-r0", 4), ("a-r1", 4)]
 
 
+def test_the_bounds_refuse_many_segments_until_a_pod_ends():
+    (running,) = running_on("a-r6-0")
+    simulation = settled(*racked(a=[7] * 6 + [4]), running, *gang(28, "g", IN_RACKS_OF_4))
+    assert "at most 6 of 7 segments of 4 members fit, each in one rack" in simulation.described("g")
+    simulation.delete(running)
+    then(simulation)
+    assert [size for _, size in along_ranks(simulation)] == [4] * 7
+
+
+def test_the_children_of_a_composite_group_stay_close_to_each_other():
+    form = BuiltInGroups("1.37")
+    shared = {"workloadRef": {"workloadName": "w", "templateName": "t"}}
+    top = form.group("top", None, topology_key="block", **shared)
+    top |= {"apiVersion": form.composite_api_version, "kind": "CompositePodGroup"}
+    top["spec"]["schedulingPolicy"] = {"gang": {"minGroupCount": 2}}
+    children = [form.group(it, 2, topology_key="rack", parentCompositePodGroupName="top", **shared) for it in "gh"]
+    pods = [*workers(form, "g", range(2)), *workers(form, "h", range(2))]
+    gates = "TopologyAwareWorkloadScheduling", "CompositePodGroup"
+    simulation = settled(*racked(a=[2, 2], b=[2, 5]), top, *children, *pods, gates=gates)
+    assert along_ranks(simulation) == along_ranks(simulation, "h") == [("b-r1", 2)]
+
+
 def subgroups(*sizes, least, **spec):
     policy = {"name": "part", "matchLabelKeys": ["part"], "subGroupSize": 3, "networkTopology": ONE_RACK}
     yield VOLCANO.group("g", 1, subGroupPolicy=[{**policy, "minSubGroups": least}], **spec)
@@ -309,3 +331,23 @@ def test_preemption_frees_whole_racks(racks, limit, annotations, expected):
     simulation.delete(*(gpu_pod(name) for name in simulation.evicted))
     then(simulation)
     assert [size for _, size in along_ranks(simulation)] == expected
+
+
+def test_members_that_each_have_a_spec_of_their_own_take_the_fewest_racks():
+    pods = [pod for rank in range(20) for pod in workers(VOLCANO, "g", [rank], host_port=1000 + rank)]
+    assert along_ranks(settled(*racked(a=[16, 20, 24]), VOLCANO.group("g", 20), *pods)) == [("a-r1", 20)]
+
+
+def test_room_is_held_in_one_rack():
+    nodes = racked(a=[2, 2])
+    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "j", "uid": "j", "controller": True}
+    jobs = running_on("a-r0-0", "a-r1-0", "a-r1-1", restartPolicy="Never")
+    jobs = [merge_patch(each, {"metadata": {"ownerReferences": [owner]}}) for each in jobs]
+    simulation = settled(*nodes, *jobs, *gang(2, networkTopology=ONE_RACK))
+    then(simulation, seconds=70)
+    simulation.delete(jobs[1])
+    then(simulation, gpu_pod("small-0"), gpu_pod("small-1"))
+    assert simulation.bound("small") == {"small-0": "a-r1-0"}
+    simulation.delete(jobs[0])
+    then(simulation)
+    assert along_ranks(simulation) == [("a-r0", 2)]

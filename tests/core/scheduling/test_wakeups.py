@@ -1,4 +1,4 @@
-"""What wakes a pod: a released device or volume that blocked it, and freed room on the nodes where it helps."""
+"""Events that wake a pod: a released device or volume that blocked it, and freed room on the nodes where it helps."""
 
 from __future__ import annotations
 

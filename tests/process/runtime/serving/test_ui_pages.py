@@ -88,7 +88,7 @@ async def test_a_placeholder_neither_waits_nor_is_found() -> None:
     pods = SimpleNamespace(store=dict.fromkeys(tuple(key.split("/")) for key in keys))
     process: Any = SimpleNamespace(scheduler=world.scheduler, informers=SimpleNamespace(pods=pods), unserved_version="")
     budget = TimeBudget(lambda: False, loop_clock())
-    pages = UiPages(process, RecentDecisions(loop_clock()), "1.37", budget, pytest.fail)  # type: ignore[arg-type]
+    pages = UiPages(process, RecentDecisions(loop_clock()), "1.37", budget, pytest.fail)
     request = Request(method="GET", path="/ui/find", query={"text": ["train"]}, headers=CIMultiDict(), tls=None)
     assert (len(keys), json.loads((await pages.answer(request)).body)) == (2, ["default/train"])
     assert (await look(frames_of(world.scheduler)))["waiting"] == 0

@@ -6,6 +6,7 @@ from typing import Final
 
 import numpy as np
 
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.limits import TopologyError
@@ -40,7 +41,7 @@ def checked_segments(profile: Profile, leaf: Leaf) -> list[Segment]:
 
 
 def closeness_for(
-    search: GroupSearch, leaf: Leaf, segments: Sequence[Segment], bounds: Callable[[], Bounds]
+    search: GroupSearch, leaf: Leaf, segments: Sequence[Segment], bounds: Callable[[], Bounds], around: Rows | None
 ) -> Closeness | None:
     """Return the proposals for a group that has a limit or devices. A job of one pod goes by its scores instead."""
     group = leaf.group
@@ -53,7 +54,7 @@ def closeness_for(
     if not (asks or (any(map(has_devices, samples)) and not any(map(_wants_distance, samples)))):
         return None
     levels = tree_of(search.finder.profile).shared_levels
-    return Closeness(search, levels, leaf, bounds) if levels else None
+    return Closeness(search, levels, leaf, bounds, around) if levels else None
 
 
 def domains_of(search: GroupSearch, root: Group, leaves: Sequence[Leaf], needed: int) -> Domains | None:
@@ -79,6 +80,6 @@ def segment_domains_of(profile: Profile, leaves: Sequence[Leaf]) -> Domains | No
 
 
 def _wants_distance(member: PodInfo) -> bool:
-    """Say whether a member's own preferences spread its group. They go before a closeness that nobody has asked for."""
+    """Say whether a member prefers to be spread. Its group is then placed close only if it asks for that."""
     is_soft = (each.when_unsatisfiable == "ScheduleAnyway" for each in member.pod.spec.topology_spread_constraints)
     return bool(member.affinity_terms.preferred_anti) or any(is_soft)

@@ -8,6 +8,7 @@ Proposals come from slots, which are estimates. The filters decide: a member tha
 closest node where it does. So no hard limit depends on this module.
 """
 
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property, partial
 from typing import Final
@@ -19,6 +20,7 @@ from numpy.typing import NDArray
 
 from berth.api.meta import PodUid
 from berth.core.cluster.columns import ABSENT, Amounts, Rows, distinct
+from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.ranks import has_devices, rank_of
 from berth.core.cluster.topology.segments import Segment
@@ -40,6 +42,10 @@ class _Size(msgspec.Struct, eq=False):
     count: int
     slots: Amounts
     scores: Amounts
+
+    def add(self, members: Sequence[PodInfo]) -> None:
+        self.specs.add(members[0].spec_template)
+        self.count += len(members)
 
 
 class _Near:
@@ -63,9 +69,20 @@ class _Near:
 
 
 class Closeness:
-    """The proposals for one group. *bounds* gives its bounds, as they are before any of its members is placed."""
+    """The proposals for one group.
 
-    def __init__(self, search: GroupSearch, levels: Sequence[Level], leaf: Leaf, bounds: Callable[[], Bounds]) -> None:
+    *bounds* gives its bounds, as they are before any of its members is placed. *around* is the area of its parent.
+    """
+
+    def __init__(
+        self,
+        search: GroupSearch,
+        levels: Sequence[Level],
+        leaf: Leaf,
+        bounds: Callable[[], Bounds],
+        around: Rows | None,
+    ) -> None:
+        self._around = around
         self._search = search
         self._table = search.cluster.table
         self._levels = levels
@@ -74,7 +91,7 @@ class Closeness:
         self._taken = np.zeros(len(self._table.live))  # the share of each node that earlier segments have
         self._near = _Near(levels, self._anchors)
 
-    def area(self, rows: Rows, most: int, segments: Sequence[Segment] = ()) -> Rows:
+    def area(self, rows: Rows, most: int = sys.maxsize, segments: Sequence[Segment] = ()) -> Rows:
         """Return nodes among *rows* whose racks should take up to *most* members."""
         if not self._sizes:
             return rows[:0]
@@ -98,7 +115,7 @@ class Closeness:
         self._taken[:] = 0
         self._near = _Near(self._levels, self._anchors)
         if segments or len(self._sizes) > 1:
-            self._near.add(self.area(rows, _MOST_SLOTS * len(rows), segments))
+            self._near.add(self.area(rows, segments=segments))
 
     def for_whole(self, leaf: Leaf, rows: Rows) -> Leaf:
         """Start a try of a group without segments, and return the leaf with its proposals."""
@@ -148,24 +165,32 @@ class Closeness:
         """The nodes to stay close to: those of the group's members, or else those of its whole tree."""
         groups = self._search.cluster.groups
         nominated = self._search.greedy.nominated
+
+        def rows_below(top: Group) -> Rows:
+            return rows_of(self._table, (pod for each in groups.leaves(top) for pod in each.scheduled_members()))
+
         rows = [self._table.row_of(nominated[each.uid]) for each in self._leaf.members if each.uid in nominated]
-        anchors = np.array([each for each in rows if each is not None], dtype=np.intp)
-        for top in (self._leaf.group, groups.root(self._leaf.group)):
-            scheduled = (pod for each in groups.leaves(top) for pod in each.scheduled_members())
-            if len(anchors := np.append(anchors, rows_of(self._table, scheduled))):
-                break
-        return anchors
+        own = np.array([each for each in rows if each is not None], dtype=np.intp)
+        own = np.append(own, rows_below(self._leaf.group))
+        if len(own) or self._around is None:
+            return own
+        return np.append(self._around, rows_below(groups.root(self._leaf.group)))
 
     @cached_property
     def _sizes(self) -> list[_Size]:
         """The sizes to make proposals for, the largest first. If some members have devices, only these count."""
         bounds = self._bounds()
         found: dict[bytes, _Size] = {}
-        for shape in [each for each in bounds.shapes if has_devices(each.members[0])] or bounds.shapes:
+        by_requests: dict[frozenset[tuple[str, int]], _Size] = {}
+        shapes = [each for each in bounds.shapes if has_devices(each.members[0])] or bounds.shapes
+        for shape in shapes:
             slots, scores = self._filtered(shape, bounds.rows)
             size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores))
-            size.specs.add(shape.members[0].spec_template)
-            size.count += len(shape.members)
+            by_requests.setdefault(frozenset(shape.members[0].asked.items()), size)
+            size.add(shape.members)
+        for members in bounds.specs[len(bounds.shapes) :]:  # each member may name its own claim or port
+            if like := by_requests.get(frozenset(members[0].asked.items())):
+                like.add(members)
         return sorted(found.values(), key=lambda each: each.slots.sum())
 
     def _filtered(self, shape: Shape, rows: Rows) -> tuple[Amounts, Amounts]:

@@ -70,15 +70,16 @@ class _Run:
         self.first = first
         self.crowded = Counter[GroupKey]()
 
-    def place(self, tree: Subtree, rows: Rows) -> RootDecision:
+    def place(self, tree: Subtree, rows: Rows, around: Rows | None = None) -> RootDecision:
+        """Place a subtree on *rows*. It stays close to the rows *around*, which are proposed for its parent."""
         search = self._search
         if not tree.missing and (self.first or not tree.whole.members) and not tree.is_composite:
             return tree.untried()
         profile = search.finder.profile
         segments = self._segments[tree]
         bounds = cache(partial(search.bounds, tree.whole, rows, with_devices=profile.topology_plugin is not None))
-        closeness = closeness_for(search, tree.whole, segments, bounds)
-        place = partial(self._place_children, tree)
+        closeness = closeness_for(search, tree.whole, segments, bounds, around)
+        place = partial(self._place_children, tree, closeness)
         if not tree.is_composite:
             place = partial(self._place_members, tree, segments, closeness)
         if profile.placement_generate and len(tree.whole.members) >= search.needed(tree.whole):
@@ -104,7 +105,7 @@ class _Run:
             decision = search.place(leaf, rows)
         return RootDecision(decision.status, (replace(decision, leaf=tree.whole),))
 
-    def _place_children(self, tree: Subtree, rows: Rows) -> RootDecision:
+    def _place_children(self, tree: Subtree, closeness: Closeness | None, rows: Rows) -> RootDecision:
         search = self._search
         mark = self._search.trial.mark()
         if not (tree.missing or tree.whole.members):
@@ -112,7 +113,7 @@ class _Run:
         refusal = self._refusal(tree, rows)
         if refusal and len(tree.whole.members) > FEW_STEPS:
             return refusal
-        status, tried = self._try_children(tree, rows)
+        status, tried = self._try_children(tree, rows, closeness.area(rows) if closeness else None)
         all_children = [*tried.values(), *(child.untried() for child in tree.children if child not in tried)]
         composites = {key: each for child in all_children for key, each in child.composites.items()}
         leaves = tuple(leaf for child in all_children for leaf in child.leaves)
@@ -145,7 +146,9 @@ class _Run:
         cause = cause_of_bounds(tree.whole, bounds, most)
         return overruled(tree.untried(), unschedulable(GROUP_UNSCHEDULABLE), cause, bounds.plugins)
 
-    def _try_children(self, tree: Subtree, rows: Rows) -> tuple[Status, dict[Subtree, RootDecision]]:
+    def _try_children(
+        self, tree: Subtree, rows: Rows, around: Rows | None
+    ) -> tuple[Status, dict[Subtree, RootDecision]]:
         """Place the children in turn. Return the last answer of PlacementFeasible, and each child's decision."""
         greedy = self._search.greedy
         tried = dict[Subtree, RootDecision]()
@@ -158,7 +161,7 @@ class _Run:
             has_enough = status.ok and self.first and tree.missing
             if has_enough or greedy.must_end or not (status.ok or status.code is Code.WAIT):
                 break
-            tried[child] = self.place(child, rows)
+            tried[child] = self.place(child, rows, around)
             self._search.spend(1)
             if (own := tried[child].status).code is Code.ERROR:
                 is_named = greedy.profile.behaviours.group_messages_name_objects

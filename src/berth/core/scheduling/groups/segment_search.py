@@ -5,7 +5,7 @@ share the first rack, and the third gets the second. With 7, 5 and 3 slots, the 
 then starts only if its minimum is at most 8.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from berth.api.meta import PodUid
 from berth.core.cluster.columns import Rows
+from berth.core.cluster.topology.limits import Limit
 from berth.core.cluster.topology.segments import Segment
 from berth.core.cluster.topology.tree import Level, NetworkTree, by_domain, in_domains_of, rows_of
 from berth.core.framework.cycle_state import CycleState
@@ -21,7 +22,7 @@ from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.closeness import Closeness
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.group_search import FEW_STEPS, GroupSearch
 
 _LEAST_TRIES: Final = 4  # domains for a segment, even if the budget of steps is spent
 
@@ -50,7 +51,7 @@ class SegmentSearch:
         search = self._search
         leaf = self._leaf
         complete = [each for each in self._segments if each.is_complete]
-        if refusal := search.refusal(leaf) or self._lack_of_members(complete):
+        if refusal := search.refusal(leaf) or self._lack_of_members(complete) or self._lack_of_room(complete, rows):
             return refusal
         if self._closeness:
             self._closeness.begin(rows, complete)
@@ -91,6 +92,30 @@ class SegmentSearch:
         counts = f"{len(short.pending)} of {short.needed} members of {short.title} are ready"
         cause = Cause("quorum", counts if short.pending else short.title, leaf.scheduled, leaf.min_count)
         return Decision(leaf, unresolvable(f"{GROUP_UNSCHEDULABLE}: {cause.sentence}"), cause=cause)
+
+    def _lack_of_room(self, segments: Sequence[Segment], rows: Rows) -> Decision | None:
+        """Return a failed decision if the bounds rule out a large group, so that it need not be placed to find that."""
+        search = self._search
+        leaf = self._leaf
+        if len(leaf.members) <= FEW_STEPS:
+            return None
+        bounds = search.bounds(leaf, rows)
+        if bounds.most([rows]).item() < search.needed(leaf):
+            return search.fit(leaf, rows)
+        alike = defaultdict[tuple[Limit, int], list[int]](list)
+        for each in segments:
+            if each.rule and each.rule.limit:
+                alike[each.rule.limit, each.needed].append(len(each.pending))
+        most = sum(len(each.pending) for each in segments)
+        for (limit, needed), sizes in alike.items():
+            if (level := self._tree.narrowest([limit])) and (domains := by_domain(level.codes, rows)):
+                count = (bounds.most(list(domains.values())) // needed).sum().item()
+                most -= sum(sorted(sizes, reverse=True)[count:])
+                if most < search.needed(leaf):
+                    lack = f"at most {count} of {len(sizes)} segments of {needed} members fit, each in one {level.name}"
+                    cause = Cause("topology", lack, leaf.scheduled + most, leaf.min_count)
+                    return Decision(leaf, search.greedy.unfit(lack), cause=cause, limiting_plugins=bounds.plugins)
+        return None
 
     def _status(self, num_assigned: int, num_failed: int, *, lacks_segments: bool) -> Status:
         greedy = self._search.greedy
