@@ -6,13 +6,14 @@ import logging
 import sys
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from testkit.drivers.core_driver import name_in
 from testkit.stories.drawing import a_story
 from testkit.stories.judge.violation import Violation
 from testkit.stories.player import played
+from testkit.stories.racks import on_racks
 from testkit.stories.shrinker import shrunk
 from testkit.stories.story import Story, read_story, text_of
 
@@ -33,16 +34,25 @@ def _write_shrunk(story: Story, rule: str, path: Path) -> None:
     print(f"  python -m suites.stories {path}", flush=True)
 
 
+def _stories_of(seed: int, *, racks_only: bool) -> Iterator[tuple[str, Story]]:
+    """Yield the story of a seed with its name. Every second one is told again on racks."""
+    story = a_story(seed)
+    if not racks_only:
+        yield str(seed), story
+    if racks_only or seed % 2 == 0:
+        yield f"{seed}-racks", on_racks(story, seed)
+
+
 def _play_seeds(options: argparse.Namespace) -> int:
     end_s = time.monotonic() + options.minutes * 60
     broken = Counter[str]()
     for seed in itertools.count(options.seed):
-        story = a_story(seed)
-        for rule, violation in _first_violations(story).items():
-            print(f"seed {seed}: {violation}", flush=True)
-            broken[rule] += 1
-            if broken[rule] <= options.shrink:
-                _write_shrunk(story, rule, options.out / f"{seed}-{rule.replace(' ', '-')}.yaml")
+        for name, story in _stories_of(seed, racks_only=options.racks_only):
+            for rule, violation in _first_violations(story).items():
+                print(f"seed {name}: {violation}", flush=True)
+                broken[rule] += 1
+                if broken[rule] <= options.shrink:
+                    _write_shrunk(story, rule, options.out / f"{name}-{rule.replace(' ', '-')}.yaml")
         if time.monotonic() >= end_s:
             break
     print(f"stories: the seeds {options.seed} to {seed} broke", dict(broken) or "no rule")
@@ -66,6 +76,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("file", nargs="?", type=Path, help="play this story instead of seeds, and print its events")
     parser.add_argument("--seed", type=int, default=1, help="of the first story")
     parser.add_argument("--minutes", type=float, default=10, help="with 0, only the first story is played")
+    parser.add_argument("--racks-only", action="store_true", help="play each story on racks, and none without")
     parser.add_argument("--shrink", type=int, default=2, metavar="COUNT", help="how many failures of a rule get a file")
     parser.add_argument("--out", type=Path, default=Path("build/stories"), help="the folder for these files")
     options = parser.parse_args(words)

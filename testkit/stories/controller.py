@@ -29,6 +29,7 @@ class JobController:
         self._plan = plan_of(job)
         self._made = Counter[str]()
         self._roles: dict[str, Role] = {}  # by the name of each pod that exists
+        self._ranks: dict[str, int] = {}  # of the same pods
         self._owned: dict[str, list[JsonObject]] = {}  # the objects that go with a pod; with the job under ""
         self._gone_at_s: dict[str, float] = {}  # of the terminating pods
         self._end_s = math.inf
@@ -97,8 +98,7 @@ class JobController:
 
     def _add_pods(self) -> bool:
         """Create the missing pods. Returns True if there were any."""
-        names = [name for name in self._roles if not (self._plan.replaces_early and name in self._gone_at_s)]
-        present = Counter(self._roles[name].name for name in names)
+        present = Counter(self._roles[name].name for name in self._present())
         missing = [role for role in self._plan.roles for _ in range(role.count - present[role.name])]
         if any(role.is_late for role in missing):
             running = Counter(self._roles[pod["metadata"]["name"]].name for pod in self.running())
@@ -113,13 +113,24 @@ class JobController:
         manifests = self._api.manifests
         name = "-".join(filter(None, (job.name, role.name, str(self._made[role.name]))))
         self._made[role.name] += 1
+        self._ranks[name] = self._free_rank(role)
         self._roles[name] = role
         group = self._group
         owned = manifests.claims(job, role, name)
         if not group and self._api.features.groups_for_all and job.scheduler == "first":
             group = f"podgroup-{name}"
             owned.append(manifests.group(job, group, Plan((Role("", role.asked, needed=1, reserved=1),))))
-        self._create(name, *owned, manifests.pod(job, role, name, group, self._api.now_s))
+        pod = manifests.pod(job, role, name, group, self._api.now_s)
+        self._create(name, *owned, manifests.racks.pod(pod, job, role, self._ranks[name]))
+
+    def _free_rank(self, role: Role) -> int:
+        """A replacement has the rank of the pod that it replaces."""
+        taken = {self._ranks[name] for name in self._present() if self._roles[name] is role}
+        return min(set(range(role.count)) - taken)
+
+    def _present(self) -> list[str]:
+        """The names of the pods that need no replacement."""
+        return [name for name in self._roles if not (self._plan.replaces_early and name in self._gone_at_s)]
 
     def _create(self, owner: str, *objects: JsonObject) -> None:
         self._owned[owner] = list(objects)
@@ -127,5 +138,6 @@ class JobController:
 
     def _remove(self, name: str) -> Role:
         self._gone_at_s.pop(name, None)
+        del self._ranks[name]
         self._api.delete(*reversed(self._owned.pop(name)))
         return self._roles.pop(name)

@@ -69,7 +69,8 @@ class Leader(GroupSimulation):
         self.kill: KillLeader | None = None
         self.back_at_s: float | None = None
         self._answers_s: dict[int, float] = {}  # by the id of the extender's call
-        super().__init__("1.37", config=self.manifests.configuration())
+        super().__init__("1.37", *self.manifests.racks.gates, config=self.manifests.configuration())
+        self.put(*self.manifests.racks.hyper_nodes())
         self.objects = self._store.objects
         self.judge = Judge(
             self.objects.values(),

@@ -6,6 +6,7 @@ from typing import Any, Final
 from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
 from testkit.live.pod_groups import BuiltInGroups, CustomGroups, VolcanoGroups
 from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, quantities
+from testkit.stories.rack_manifests import RackManifests
 from testkit.stories.shapes import Plan, Role
 from testkit.stories.story import GPU, NO_QUEUE, Counts, Features, Job, Node, Queue
 
@@ -31,6 +32,7 @@ class Manifests:
     def __init__(self, features: Features) -> None:
         self._features = features
         self._form = _FORMS[features.gangs]
+        self.racks = RackManifests(features)
 
     def configuration(self, *, packs: bool = False) -> JsonObject:
         """The top-level fields of the scheduler's configuration."""
@@ -43,8 +45,8 @@ class Manifests:
         memory = {"halfLife": "0s"} if features.forgets_use else {}
         first = _profile(
             SCHEDULERS["first"],
-            [*(gangs + quotas if features.gangs_first else quotas + gangs), *users],
-            args | {name: {"queuesFrom": features.quotas, **memory} for name in quotas},
+            [*(gangs + quotas if features.gangs_first else quotas + gangs), *users, *self.racks.plugin_args],
+            args | self.racks.plugin_args | {name: {"queuesFrom": features.quotas, **memory} for name in quotas},
         )
         extender = {"urlPrefix": "http://extender.invalid", "filterVerb": "filter"}
         return {
@@ -56,7 +58,7 @@ class Manifests:
     def of_node(self, node: Node) -> list[JsonObject]:
         """A node, after the objects that it needs."""
         labels = {PICKY_LABEL: "true"} if node.name == "n0" else {}
-        made = a_gpu_node(node.name, self._requests(node.offered), labels=labels)
+        made = self.racks.node(a_gpu_node(node.name, self._requests(node.offered), labels=labels))
         devices = (f"gpu-{number}" for number in range(node.offered.get(GPU, 0)))
         return [a_device_class(), a_slice(node.name, *devices), made] if self._features.claims else [made]
 
@@ -85,7 +87,7 @@ class Manifests:
             spec["minTaskMember"] = {role.name: role.needed for role in plan.roles}
         if self._features.gangs == "volcano" and self._names_queue(job):
             spec["queue"] = job.team
-        return in_namespace(job.team, self._form.group(name, plan.min_member, **spec))
+        return self.racks.group(in_namespace(job.team, self._form.group(name, plan.min_member, **spec)), job, plan)
 
     def pod(self, job: Job, role: Role, name: str, group: str, now_s: float) -> JsonObject:
         spec: dict[str, Any] = {

@@ -78,8 +78,13 @@ def _fit(features: Features, story: Story) -> bool:
         (features.quotas != story.features.quotas and any(getattr(step, "parent", "") for step in story.steps))
         or (features.quotas == "Volcano" and not features.guards_namespaces and kinds & {EditGroups, EditPods})
         or (features.groups_for_all and features.gangs != "volcano")
+        or (features.places and features.gangs != story.features.gangs and _has_subgroups(story))
         or (has_foreign_pods and not features.other_scheduler)
     )
+
+
+def _has_subgroups(story: Story) -> bool:
+    return any(isinstance(step, Job) and step.segment_size and step.shape != "batch" for step in story.steps)
 
 
 def _with_steps_at(story: Story, index: int, *steps: Step) -> Story:
@@ -100,10 +105,16 @@ def _simpler(step: Step) -> Iterator[Step]:
         yield Wait(1.0)
     elif isinstance(step, Queue):  # without its guarantee or parent, the guarantees might no longer fit
         yield from (each for each in _with_a_default(step) if each.guarantee and each.parent == step.parent)
-    elif isinstance(step, Job | KillLeader):
+    elif isinstance(step, KillLeader):
         yield from _with_a_default(step)
-    if isinstance(step, Job) and step.size > 1:
-        yield replace(step, size=step.size - 1)
+    elif isinstance(step, Job):
+        smaller = replace(step, size=step.size - (step.segment_size or 1))
+        yield from filter(_has_whole_segments, (*_with_a_default(step), *[smaller] * (smaller.size > 0)))
+
+
+def _has_whole_segments(job: Job) -> bool:
+    """Say whether all workers of a job, and those that it needs, fill their segments."""
+    return not job.segment_size or (job.size % job.segment_size == 0 and job.spare < job.size)
 
 
 def _with_a_default(record: msgspec.Struct) -> Iterator[msgspec.Struct]:

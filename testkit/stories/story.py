@@ -15,6 +15,7 @@ NO_QUEUE: Final = "free"  # the namespace without a quota
 CRITICAL: Final = 2_000_000_000  # the priority of system-cluster-critical
 
 Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi"]
+Level = Literal["", "block", "rack"]
 
 
 class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
@@ -27,6 +28,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         groups_for_all: True if each plain pod has a PodGroup, as Volcano's controllers arrange it.
         guards_namespaces: True if each of Volcano's leaves allows only the namespace of its own name.
         forgets_use: True if the past use of a queue does not count for its turn.
+        places: "BLOCK/RACK" for the nodes n0, n1 and so on; empty outside the tree. Without any, no job has limits.
+        hyper_nodes: True if HyperNodes give the tree, and not the labels of the nodes.
         claims: True if GPUs are devices of ResourceClaims.
         deadlines: True if the pods of jobs with a run time have `activeDeadlineSeconds`.
         holds: True if room is held after seconds. Otherwise it never is.
@@ -41,6 +44,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     groups_for_all: bool = False
     guards_namespaces: bool = False
     forgets_use: bool = False
+    places: tuple[str, ...] = ()
+    hyper_nodes: bool = False
     claims: bool = False
     deadlines: bool = False
     holds: bool = False
@@ -87,6 +92,9 @@ class Job(_Step, frozen=True):
         run_s: the job ends this long after its first pod has started. With 0 it runs until it is ended.
         scheduler: "second" names Berth's profile without CapacityScheduling, and "other" another scheduler. The pods
             of both name no queue and no group.
+        within: the level of which the gang must stay in one domain, unless that *is_soft*.
+        segment_size: so many workers of consecutive ranks start together, in one domain of the level *segment_within*.
+        limits_in: "spec" for the PodGroup's own fields, as far as it has any. Else the objects with the annotations.
         has_budget: True if a PodDisruptionBudget allows no disruption.
         is_preemptable: False to ask Volcano's way that the pods go last.
         is_picky: True if the user's plugin keeps the pods off the first node.
@@ -102,6 +110,12 @@ class Job(_Step, frozen=True):
     spare: int = 0
     run_s: int = 0
     scheduler: Literal["first", "second", "other"] = "first"
+    within: Level = ""
+    is_soft: bool = False
+    has_ranks: bool = False
+    segment_size: int = 0
+    segment_within: Literal["block", "rack"] = "rack"
+    limits_in: Literal["spec", "group", "pods"] = "spec"
     has_budget: bool = False
     is_preemptable: bool = True
     is_picky: bool = False

@@ -9,6 +9,7 @@ Q6  A unit that fits is tried after at most one turn of each other queue. With e
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
 Besides, no node is overfilled, spare members go first, priority counts inside a queue, and gangs are whole at rest.
+On racks, no hard limit is broken, a segment starts whole, and "fits" means within the limits.
 """
 
 import math
@@ -20,6 +21,7 @@ from typing import Final
 
 from testkit.stories.judge.bindings import judge_node, judge_quota
 from testkit.stories.judge.evictions import Preemption, judge_preemption
+from testkit.stories.judge.racks import SegmentStarts, judge_limits
 from testkit.stories.judge.rest import judge_reported_use, judge_waiting
 from testkit.stories.judge.snapshot import REFUSED, Pod, Snapshot, names
 from testkit.stories.judge.violation import Violation
@@ -62,6 +64,7 @@ class Judge:
         self._failed: list[str] = []  # the pods that have failed since anything else happened
         self._failed_s: dict[str, float] = {}  # the last failure of each pod
         self._holders: set[str] = set()
+        self._segments = SegmentStarts()
         self._hurt: set[str] = set()  # the groups that are below their minimum through no fault of Berth
         self._evicted_groups: set[str] = set()  # those whose eviction has begun, until they are gone or whole
 
@@ -79,6 +82,8 @@ class Judge:
         pod = snapshot.pods[uid]
         may_be_late = self._clock() < self._changed_s + self.lag_s
         self._admitted[uid] = self._former.get(uid, pod.queue) if may_be_late and pod.queue == REFUSED else pod.queue
+        self.note(judge_limits(snapshot, pod, node))
+        self._segments.binding(pod)
         self.note(judge_node(snapshot, pod, node))
         if not may_be_late:
             self.note(judge_quota(snapshot, pod))
@@ -123,10 +128,14 @@ class Judge:
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
         self._holders.clear()
+        self._segments.excuse()
         self._preemption = None
         self.writes_ended()
 
     def writes_ended(self) -> None:
+        if self.judges_turns:
+            self.note(self._segments.unfinished())
+            self._segments.excuse()
         self._end_preemption()
         self._failed.clear()
 
@@ -160,6 +169,7 @@ class Judge:
         yield
         self._evictions = 0
         self._changed_s = self._clock()
+        self._segments.excuse()
         for key, group in self.snapshot().groups.items():
             has_lost = key in before and len(group.running) < len(before[key].running)
             if has_lost or (group.is_short and key not in self._evicted_groups):
@@ -173,6 +183,7 @@ class Judge:
         for group in snapshot.groups.values():
             if group.is_short and group.key not in self._hurt:
                 yield Violation("gang broken", f"{group.key} needs {group.minimum}, and runs {names(group.running)}")
+        yield from self._segments.unfinished()
         yield from judge_reported_use(snapshot)
         yield from judge_waiting(snapshot, self._promised(snapshot, with_nominated=False))
 

@@ -3,6 +3,8 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
+from testkit.stories.judge.limits import Place
+from testkit.stories.judge.racks import keeps_limits, places_of_members
 from testkit.stories.judge.snapshot import REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
 from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of
 
@@ -30,7 +32,9 @@ def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
     pods = [pod for pod in snapshot.pods.values() if not (pod.node or pod.lacks_group or pod.queue == REFUSED)]
     for pod in pods:
         if pod.group is None or pod.group.running:
-            yield Waiting([pod], pod.demand, Amounts())
+            together = [each for each in pod.segment_members if each in pods] or [pod]
+            if pod is together[0] and len(pod.segment_members) >= pod.limits.segment_size:
+                yield Waiting(together, total(together), Amounts())
     for group in snapshot.groups.values():
         members = [pod for pod in group.members if pod in pods]
         if (
@@ -42,9 +46,10 @@ def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
                 resource: sum(sorted((pod.demand[resource] for pod in members), reverse=True)[: group.minimum])
                 for resource in total(members)
             }
-            yield Waiting(
-                minimum_of(group, members, ORDERS[0]), Amounts(largest) | group.min_resources, group.min_resources
-            )
+            least = minimum_of(group, members, lambda pod: (pod.limits.segment, ORDERS[0](pod)))
+            least = list(dict.fromkeys(it for pod in least for it in (pod, *pod.segment_members) if it in members))
+            if all(len(pod.segment_members) >= pod.limits.segment_size for pod in least):
+                yield Waiting(least, Amounts(largest) | total(least) | group.min_resources, group.min_resources)
 
 
 def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue) -> bool:
@@ -86,12 +91,17 @@ def could_start(snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = ()
     free = {
         node: node.offered - total(pod for pod in staying if pod.node == node.name) for node in snapshot.nodes.values()
     }
-    return _can_place(unit.pods, free)
+    return _can_place(unit.pods, free, places_of_members(snapshot, unit.first))
 
 
-def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts]) -> bool:
+def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts], members: dict[Pod, Place], start: int = 0) -> bool:
+    """Try all placements beside the *members*. Of equal pods, none takes an earlier node than the one before it."""
     if not pods:
         return True
     pod = pods[0]
-    nodes = (node for node, left in free.items() if pod.demand <= left and not (pod.is_picky and node.refuses_picky))
-    return any(_can_place(pods[1:], free | {node: free[node] - pod.demand}) for node in nodes)
+    is_next_equal = any((each.demand, each.limits) == (pod.demand, pod.limits) for each in pods[1:2])
+    return any(
+        _can_place(pods[1:], free | {node: left - pod.demand}, members | {pod: node.place}, index * is_next_equal)
+        for index, (node, left) in list(enumerate(free.items()))[start:]
+        if pod.demand <= left and not (pod.is_picky and node.refuses_picky) and keeps_limits(pod, node.place, members)
+    )

@@ -5,6 +5,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from testkit.stories.judge.limits import Limits, Place, limits_of, place_of
+
 from berth.api.json_objects import JsonObject, items, section
 
 GPU: Final = "nvidia.com/gpu"
@@ -23,6 +25,7 @@ class Node:
     name: str
     offered: Amounts
     refuses_picky: bool
+    place: Place
 
 
 @dataclass(eq=False)
@@ -49,6 +52,7 @@ class Group:
     min_resources: Amounts
     queue: str
     keeps_room: bool
+    manifest: JsonObject
     members: list["Pod"] = field(default_factory=list)
 
     @property
@@ -90,10 +94,17 @@ class Pod:
     is_leaving: bool
     is_preemptable: bool
     is_picky: bool
+    limits: Limits
 
     @property
     def runs(self) -> bool:
         return bool(self.node) and not self.is_leaving
+
+    @property
+    def segment_members(self) -> list["Pod"]:
+        """The pods of its segment, with itself. Empty if it has none."""
+        members = self.group.members if self.group and self.limits.segment_size else ()
+        return [pod for pod in members if pod.limits.segment == self.limits.segment]
 
 
 def total(pods: Iterable[Pod]) -> Amounts:
@@ -186,6 +197,7 @@ class Snapshot:
             is_leaving="deletionTimestamp" in meta or "DisruptionTarget" in conditions,
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
             is_picky=_PICKY in meta["labels"],
+            limits=limits_of(obj, group.manifest) if group else Limits(),
         )
         if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
             pod.queue = ""
@@ -213,7 +225,8 @@ def _amounts(quantities: Mapping[str, str]) -> Amounts:
 
 
 def _node(obj: JsonObject) -> Node:
-    return Node(obj["metadata"]["name"], _amounts(obj["status"]["allocatable"]), _PICKY in obj["metadata"]["labels"])
+    meta = obj["metadata"]
+    return Node(meta["name"], _amounts(obj["status"]["allocatable"]), _PICKY in meta["labels"], place_of(obj))
 
 
 def _elastic_quota(obj: JsonObject) -> Queue:
@@ -240,4 +253,5 @@ def _group(obj: JsonObject) -> Group:
         min_resources=_amounts(section(spec, "minResources")),
         queue=spec.get("queue", ""),
         keeps_room=obj["apiVersion"] == _VOLCANO,
+        manifest=obj,
     )
