@@ -1,6 +1,6 @@
 """Measures the CPU time of the attempts of groups with topology constraints. Needs no server.
 
-python -m bench group_topology --nodes 5000
+python -m bench group_topology --nodes 5000 [--network-topology]
 """
 
 import argparse
@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from bench.group_decisions import attempt_ms
+from testkit.builders.config import decoded, with_profile
 from testkit.builders.groups import a_composite, a_group, members_of
 from testkit.builders.racks import GATES
 from testkit.drivers.group_search import GangSearch
@@ -42,14 +43,22 @@ def main(arguments: Sequence[str] | None = None) -> None:
         prog="python -m bench group_topology", description="The cost of choosing a domain."
     )
     parser.add_argument("--nodes", type=int, default=5000, help="%(default)s if absent")
+    parser.add_argument("--network-topology", action="store_true", help="let that plugin choose the domains")
+    options = parser.parse_args(arguments)
     sizes = {"host": 1, "rack": 5, "row": 100, "zone": 1000}
     nodes = [
         a_node(f"n{i}", cpu="16", labels={key: str(i // size) for key, size in sizes.items()})
-        for i in range(parser.parse_args(arguments).nodes)
+        for i in range(options.nodes)
     ]
+    plugin = {"name": "NetworkTopology"}
+    profile = {
+        "plugins": {"multiPoint": {"enabled": [plugin]}},
+        "pluginConfig": [plugin | {"args": {"levels": [*reversed(sizes)]}}],
+    }
+    config = decoded(with_profile(**profile), gates=GATES) if options.network_topology else None
     print(f"nodes per domain: {sizes}\n{'':32}{'ms of CPU':>10}{'bindings':>10}")
     for name, objects in cases():
-        world = GangSearch(nodes, GATES)
+        world = GangSearch(nodes, GATES, config=config)
         for each in objects:
             if isinstance(each, PodGroup):
                 world.put(COMPOSITE_POD_GROUP if isinstance(each, CompositePodGroup) else POD_GROUP, each)
