@@ -1,6 +1,7 @@
 """Berth beside Kueue's real manager and the real Job controller: `make kueue`. The first run builds Kueue with Go.
 
 Each case has its own namespace, ClusterQueue and nodes. It checks the answers of `kubectl why`, or the bindings.
+The case `racks` compares NetworkTopology with Kueue's topology-aware scheduling.
 """
 
 import argparse
@@ -11,6 +12,7 @@ import time
 
 from e2e.controlplane import build
 from e2e.kueue.manager import running_kueue
+from suites.kueue_racks import racks
 from testkit.live import kueue
 from testkit.live.quotas import GPU, a_gpu_node, a_team_pod, in_namespace
 from testkit.servers.client import object_path
@@ -240,6 +242,7 @@ CASES = {
     for each in (
         *(no_quota, missing_and_stopped_queues, strict_order, admission_check, narrow_rights),
         *(eviction_and_return, gated_pods, gang_and_replacement, partial_admission, last_pods_of_a_job),
+        racks,
     )
 }
 

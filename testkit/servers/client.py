@@ -44,6 +44,7 @@ CLUSTER_SCOPED = frozenset(
         "ResourceSlice",
         "RuntimeClass",
         "StorageClass",
+        "Topology",
         "ValidatingAdmissionPolicy",
         "ValidatingAdmissionPolicyBinding",
         "ValidatingWebhookConfiguration",
