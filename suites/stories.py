@@ -12,6 +12,7 @@ from pathlib import Path
 from testkit.drivers.core_driver import name_in
 from testkit.stories.drawing import a_story
 from testkit.stories.judge.violation import Violation
+from testkit.stories.numa import with_zones
 from testkit.stories.player import played
 from testkit.stories.racks import on_racks
 from testkit.stories.shrinker import shrunk
@@ -35,12 +36,15 @@ def _write_shrunk(story: Story, rule: str, path: Path) -> None:
 
 
 def _stories_of(seed: int, *, racks_only: bool) -> Iterator[tuple[str, Story]]:
-    """Yield the story of a seed with its name. Every second one is told again on racks."""
+    """Yield the story of a seed with its name. Every second one is told again on racks, every third with zones."""
     story = a_story(seed)
     if not racks_only:
         yield str(seed), story
     if racks_only or seed % 2 == 0:
-        yield f"{seed}-racks", on_racks(story, seed)
+        story = on_racks(story, seed)
+        yield f"{seed}-racks", story
+    if seed % 3 == 0 and (zoned := with_zones(story, seed)) != story:
+        yield f"{seed}-numa", zoned
 
 
 def _play_seeds(options: argparse.Namespace) -> int:

@@ -12,6 +12,7 @@ from testkit.stories.story import Features, KillLeader
 
 from berth.api.json_objects import JsonObject, merge_patch, section
 from berth.api.pod import Pod
+from berth.contrib.numa.plugin import NodeResourceTopologyMatch
 from berth.core.config.faults import Fault
 from berth.core.config.load import decode_config
 from berth.core.config.types import KubeSchedulerConfiguration
@@ -48,6 +49,9 @@ class Picky(Plugin):
         return "node(s) were not good enough" if is_refused else None
 
 
+_USERS: Final = {each.__name__: describe(each) for each in (Picky, NodeResourceTopologyMatch)}
+
+
 class _KilledError(Exception):
     """The leader has died before a write."""
 
@@ -61,7 +65,7 @@ class Leader(GroupSimulation):
         back_at_s: the time at which the next leader starts. None while there is a leader.
     """
 
-    registry = {**IN_TREE, "Picky": describe(Picky)}  # noqa: RUF012 - it is never changed
+    registry = {**IN_TREE, **_USERS}  # noqa: RUF012 - it is never changed
 
     def __init__(self, features: Features) -> None:
         self.features = features
@@ -83,7 +87,7 @@ class Leader(GroupSimulation):
         row = row_of(self.built_in.minor)
         gates = features_of(row, self._gates).gates
         faults: list[Fault] = []
-        config = decode_config(self._document, row, gates, faults, None, {"Picky": self.registry["Picky"].args_type})
+        config = decode_config(self._document, row, gates, faults, None, {k: it.args_type for k, it in _USERS.items()})
         return validated(config, row, gates, faults)
 
     def _new_parts(self) -> Parts:

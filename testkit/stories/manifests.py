@@ -6,6 +6,7 @@ from typing import Any, Final
 from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
 from testkit.live.pod_groups import BuiltInGroups, CustomGroups, VolcanoGroups
 from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, quantities
+from testkit.stories.numa import ZONES
 from testkit.stories.rack_manifests import RackManifests
 from testkit.stories.shapes import Plan, Role
 from testkit.stories.story import GPU, NO_QUEUE, Counts, Features, Job, Node, Queue
@@ -16,6 +17,7 @@ from berth.api.json_objects import JsonObject, merge_patch, rfc3339
 SCHEDULERS: Final = {"first": "volcano", "second": "berth", "other": "default-scheduler"}
 DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 PICKY_LABEL: Final = "example.com/picky"  # pods with it stay off nodes with it
+ZONED_LABEL: Final = "example.com/zoned"  # tells the judge that a kubelet may refuse pods of several GPUs
 PLACEHOLDERS: Final = "berth-placeholders"
 
 _FORMS: Final = {"built-in": BuiltInGroups(), "custom": CustomGroups(), "volcano": VolcanoGroups()}
@@ -39,7 +41,7 @@ class Manifests:
         features = self._features
         gangs = _GANG_PLUGINS[features.gangs]
         quotas = [] if features.quotas == "none" else ["CapacityScheduling"]
-        users = ["Picky"] if features.plugin else []
+        users = ["Picky"] * features.plugin + ["NodeResourceTopologyMatch"] * bool(features.numa_lag_s)
         strategy = {"type": "MostAllocated" if packs else "LeastAllocated"}
         args = {"NodeResourcesFit": {"scoringStrategy": strategy}}
         memory = {"halfLife": "0s"} if features.forgets_use else {}
@@ -58,6 +60,7 @@ class Manifests:
     def of_node(self, node: Node) -> list[JsonObject]:
         """A node, after the objects that it needs."""
         labels = {PICKY_LABEL: "true"} if node.name == "n0" else {}
+        labels |= {ZONED_LABEL: "true"} if self._features.numa_lag_s and node.offered.get(GPU) in ZONES else {}
         made = self.racks.node(a_gpu_node(node.name, self._requests(node.offered), labels=labels))
         devices = (f"gpu-{number}" for number in range(node.offered.get(GPU, 0)))
         return [a_device_class(), a_slice(node.name, *devices), made] if self._features.claims else [made]

@@ -8,6 +8,7 @@ from testkit.stories.controller import JobController
 from testkit.stories.judge.judge import EndlessEvictionsError, Judge
 from testkit.stories.judge.violation import Violation
 from testkit.stories.leader import Leader
+from testkit.stories.numa import Kubelets
 from testkit.stories.other_scheduler import schedule_foreign_pod
 from testkit.stories.story import (
     EditGroups,
@@ -40,6 +41,7 @@ class Player(Leader):
         super().__init__(features)
         self.jobs: dict[str, JobController] = {}
         self._nodes: dict[str, Node] = {}
+        self._kubelets = Kubelets(self, features.numa_lag_s)
         self._packs = False
         self._moved_s = 0.0
 
@@ -117,7 +119,7 @@ class Player(Leader):
         self.judge.note(found)
 
     def _advance(self, at_most_s: float) -> None:
-        next_s = min(at_most_s, self.wake_at_s, *(job.wake_at_s for job in self.jobs.values()))
+        next_s = min(at_most_s, *(each.wake_at_s for each in (self, self._kubelets, *self.jobs.values())))
         self.now_s = max(self.now_s + _LEAST_STEP_S, next_s)
         self._act()
 
@@ -126,9 +128,10 @@ class Player(Leader):
         while True:
             evicted = len(self.evicted)
             was_dead = self.back_at_s is not None
+            self._kubelets.work()
             self.work()
             self.judge.writes_ended()
-            has_changed = [job.work() for job in self.jobs.values()]
+            has_changed = [each.work() for each in (self._kubelets, *self.jobs.values())]
             self._forget_ended_jobs()
             if self.features.other_scheduler:
                 has_changed.append(schedule_foreign_pod(self))

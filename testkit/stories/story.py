@@ -36,6 +36,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         extender_ms: the time that an extender needs for each answer. With 0 there is none.
         plugin: True if a user's plugin keeps some jobs off the first node.
         other_scheduler: True if Berth shares the nodes, and so creates placeholders.
+        numa_lag_s: the time that a report of a node's NUMA zones takes. With 0 there are no zones.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -52,6 +53,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     extender_ms: int = 0
     plugin: bool = False
     other_scheduler: bool = False
+    numa_lag_s: int = 0
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):

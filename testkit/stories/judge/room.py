@@ -104,4 +104,5 @@ def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts], members: dict[Pod
         _can_place(pods[1:], free | {node: left - pod.demand}, members | {pod: node.place}, index * is_next_equal)
         for index, (node, left) in list(enumerate(free.items()))[start:]
         if pod.demand <= left and not (pod.is_picky and node.refuses_picky) and keeps_limits(pod, node.place, members)
+        if node.is_sure_for(pod, left)
     )

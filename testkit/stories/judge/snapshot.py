@@ -14,6 +14,7 @@ CRITICAL: Final = 2_000_000_000
 REFUSED: Final = "(refused)"  # in place of a queue that is missing, or that the pod's namespace may not use
 
 _DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
+_ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
 _VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
 
@@ -26,6 +27,11 @@ class Node:
     offered: Amounts
     refuses_picky: bool
     place: Place
+    has_zones: bool
+
+    def is_sure_for(self, pod: "Pod", left: Amounts) -> bool:
+        """Say whether a NUMA zone surely has room for a pod. A node with zones has two of equal size."""
+        return not self.has_zones or pod.demand[GPU] <= (left[GPU] // 2 if left[GPU] == self.offered[GPU] else 1)
 
 
 @dataclass(eq=False)
@@ -226,7 +232,8 @@ def _amounts(quantities: Mapping[str, str]) -> Amounts:
 
 def _node(obj: JsonObject) -> Node:
     meta = obj["metadata"]
-    return Node(meta["name"], _amounts(obj["status"]["allocatable"]), _PICKY in meta["labels"], place_of(obj))
+    offered = _amounts(obj["status"]["allocatable"])
+    return Node(meta["name"], offered, _PICKY in meta["labels"], place_of(obj), _ZONED in meta["labels"])
 
 
 def _elastic_quota(obj: JsonObject) -> Queue:
