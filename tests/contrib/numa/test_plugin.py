@@ -8,6 +8,7 @@ from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace
 from testkit.simulations import printed
 
 from berth.api.json_objects import merge_patch
+from berth.cli.dump import dump
 from berth.cli.explain import explain
 from berth.testing import a_pod, a_world
 
@@ -258,3 +259,10 @@ def test_the_example_is_explained(gpus, text, tmp_path, capsys):
     answer = " ".join(capsys.readouterr().out.split())
     assert text in answer
     assert ("one more node like gpu-1" in answer) == (gpus == "4")
+
+
+@pytest.mark.parametrize("flags", [[], ["--hide-names"]])
+def test_a_dump_has_the_reports(flags, tmp_path):
+    file = tmp_path / "now.jsonl.zst"
+    assert dump([f"{EXAMPLE}/cluster.yaml", f"--config={EXAMPLE}/scheduler.yaml", f"--output={file}", *flags]) == 0
+    assert "NUMA zones" in printed(str(file))

@@ -53,7 +53,7 @@ def node_objects_like(server: SimulatedApiServer, node: JsonObject, name: str) -
 
 def _idle_report(report: JsonObject, name: str) -> JsonObject:
     """Return a NodeResourceTopology with all free. The schema is not checked, so a malformed one stays as it is."""
-    idle = deepcopy(report) | {"metadata": {"name": name}}
+    idle: JsonObject = deepcopy(report) | {"metadata": {"name": name}}
     with suppress(AttributeError, KeyError, TypeError):
         for zone in idle["zones"]:
             for resource in zone.get("resources") or ():

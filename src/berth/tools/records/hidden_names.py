@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from berth.api import volcano
-from berth.api.json_objects import JsonObject
+from berth.api.json_objects import JsonObject, section
 from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
@@ -104,10 +104,20 @@ def _renamed_line(text: bytes, rename: _Rename, *, has_volcano: bool) -> bytes:
     is_queue = line.get("in") == VOLCANO_QUEUE.name.lower()
     if line.get("in") in _KEPT_KINDS or (is_queue and line["now"]["metadata"]["name"] in _KEPT_QUEUES):
         new["now"]["metadata"]["name"] = line["now"]["metadata"]["name"]
+    if section(line, "manifest").get("kind") == "NodeResourceTopology":
+        new["manifest"] |= _of_hardware(line["manifest"])
     if "pasts" in line and not has_volcano:  # the queues are namespaces then, of which none keeps its name
         for team in (*new["pasts"]["teams"], *new.get("atStep", ())):
             team["queue"] = rename(team["queue"]) if team["queue"] in _KEPT_QUEUES else team["queue"]
     return msgspec.json.encode(new) + b"\n"
+
+
+def _of_hardware(report: JsonObject) -> JsonObject:
+    """Return the zones and the kubelet's settings, whose names Berth reads. A fingerprint would tell of pods' names."""
+    attributes = report.get("attributes")
+    named = (each for each in attributes if isinstance(each, dict)) if isinstance(attributes, list) else ()
+    settings = [each for each in named if str(each.get("name")).startswith("topologyManager")]
+    return {"zones": report.get("zones"), "attributes": settings}
 
 
 def _renamed(value: Any, path: _Path, rename: _Rename) -> Any:
