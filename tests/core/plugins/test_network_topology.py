@@ -1,12 +1,13 @@
 """Gangs on racks and blocks, with the whole core."""
 
 from collections import Counter
-from itertools import groupby
+from itertools import chain, groupby
 
 import pytest
 from testkit.builders.config import decoded, with_profile
 from testkit.builders.network import a_hyper_node, gpu_node, gpu_pod, network_profile, rack_of, racked, workers
 from testkit.drivers.group_simulation import GroupSimulation
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.live.manifests import a_pod
 from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups, VolcanoGroups
 
@@ -201,7 +202,59 @@ def test_a_late_member_waits_for_the_domain_of_the_others():
     simulation = settled(*racked(a=[2, 8]), group, *others)
     then(simulation, first)
     assert along_ranks(simulation) == [("a-r0", 2)]
-    assert "the scheduled members hold the group in rack=a/r0" in simulation.described("g")
+    for name in ("g", "g-2"):
+        assert "the scheduled members hold the group in rack=a/r0" in simulation.notes[name]
+
+
+def test_the_first_member_takes_a_domain_that_has_the_min_resources():
+    spec = {"networkTopology": ONE_RACK, "minResources": {"nvidia.com/gpu": "24"}}
+    simulation = settled(*racked(a=[1, 2, 2]), *gang(1, **spec))
+    assert "24 nvidia.com/gpu (" in simulation.described("g")
+    then(simulation, *racked(a=[1, 3]))
+    assert along_ranks(simulation) == [("a-r1", 1)]
+
+
+def test_members_with_claims_take_the_fewest_racks():
+    nodes = racked(a=[1, 3], b=[2, 4])
+    slices = [a_slice(each["metadata"]["name"], "one", "two") for each in nodes]
+    claims = [a_device_claim(f"c{rank}", count=2) for rank in range(3)]
+    pods = [VOLCANO.join(a_pod_with(f"g-{rank}", f"c{rank}"), "g") for rank in range(3)]
+    simulation = settled(*nodes, a_device_class(), *slices, *claims, VOLCANO.group("g", 3))
+    simulation.put(*pods)
+    simulation.run(2)
+    assert along_ranks(simulation) == [("a-r1", 3)]
+
+
+def in_segments_of_two(*labels):
+    """The pods g-0, g-1 and so on, whose numbers are their true ranks."""
+    meta = {"metadata": {"annotations": {**IN_RACKS_OF_4, "berth.dev/segment-size": "2"}}}
+    return [VOLCANO.join(merge_patch(gpu_pod(f"g-{n}", labels=it), meta), "g") for n, it in enumerate(labels)]
+
+
+@pytest.mark.parametrize(
+    ("role_key", "rank_key", "members"),
+    [
+        (
+            "training.kubeflow.org/replica-type",
+            "training.kubeflow.org/replica-index",
+            "master0 worker0 worker1 worker2",
+        ),
+        ("ray.io/worker-group-replica-name", "ray.io/replica-host-index", "x0 x1 a0 a1"),
+    ],
+)
+def test_segments_follow_the_ranks_of_the_framework(role_key, rank_key, members):
+    pods = in_segments_of_two(*({role_key: each[:-1], rank_key: each[-1]} for each in members.split()))
+    simulation = settled(*racked(a=[3, 2]), VOLCANO.group("g", 4), *pods)
+    assert [size for _, size in along_ranks(simulation)] == [2, 2]
+
+
+@pytest.mark.parametrize("racks", [[4, 3], [3, 4], [4, 3, 2]])
+def test_subgroups_of_two_sizes_fill_the_racks(racks):
+    sizes = [3, *[2] * (sum(racks) // 2 - 1)]
+    policies = [{"matchLabelKeys": [f"of{it}"], "subGroupSize": it, "networkTopology": ONE_RACK} for it in (2, 3)]
+    parts = (workers(VOLCANO, "g", range(9 * n, 9 * n + it), labels={f"of{it}": str(n)}) for n, it in enumerate(sizes))
+    group = VOLCANO.group("g", sum(racks), subGroupPolicy=policies)
+    assert len(settled(*racked(a=racks), group, *chain.from_iterable(parts)).bound()) == sum(racks)
 
 
 def test_a_replacement_goes_closest_to_its_segment_and_then_to_its_gang():

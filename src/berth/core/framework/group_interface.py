@@ -132,16 +132,21 @@ class GangPlugin(PluginWithTraits, Protocol):
 class PrePlacePlugin(Plugin, Protocol):
     """Checks a group before any member is tried. The configuration has no list for this point."""
 
-    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int) -> Status:
-        """Return success, or the reason why the group cannot be placed. *needed* of the *members* must fit."""
+    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int, rows: Rows) -> Status:
+        """Return success, or the reason why *needed* of the *members* cannot be placed on *rows*."""
 
 
 @runtime_checkable
 class SlotCountingPlugin(Plugin, Protocol):
     """A filter that can count how many equal members fit on a node."""
 
-    def member_slots(self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None) -> Amounts | None:
-        """Return an upper bound for each of *rows*, or None if there is no bound. May raise `Unfinished`."""
+    def member_slots(
+        self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None, *, counts_all: bool
+    ) -> Amounts | None:
+        """Return an upper bound for each of *rows*, or None if there is no bound. May raise `Unfinished`.
+
+        Unless it *counts_all*, the plugin may stop once it has seen room for all members.
+        """
 
 
 class MemberShape(msgspec.Struct, frozen=True, eq=False):

@@ -9,6 +9,7 @@ from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import PODS, amount, quantity_text
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.group_kinds import SUCCEEDED_POD
 from berth.core.cluster.groups import Group, GroupWait, WaitReason
@@ -61,8 +62,8 @@ class CustomGangs(GangScheduling):
         counts = f"current pods number: {wait.existing}, minMember of group: {wait.group.spec.min_count}"
         return f"pre-filter pod {name} cannot find enough sibling pods, {counts}"
 
-    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int) -> Status:
-        """Check `minResources` of a group that has not started."""
+    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int, rows: Rows) -> Status:
+        """Check `minResources` of a group that has not started. Its later members must find room on the same *rows*."""
         del needed
         texts = group.spec.min_resources
         if group.form not in self.traits.gang_forms or not needs_min_resources(group, members):
@@ -73,7 +74,12 @@ class CustomGangs(GangScheduling):
             wanted = self.min_resources(group)
         except ValueError as error:
             return unresolvable(str(error))
-        return self.check_resources(group, members, wanted)
+        status = self.check_resources(group, members, wanted)
+        if not status.ok or len(rows) == len(self._cluster.table):
+            return status
+        return self._check_free(
+            {it: wanted[it] for it in wanted if wanted[it] > least_requests(group, members, it)}, rows
+        )
 
     def min_resources(self, group: Group) -> dict[str, int]:
         """Return the amounts of those `minResources` that nodes offer. A `ValueError` names the field."""
@@ -89,16 +95,18 @@ class CustomGangs(GangScheduling):
     def check_resources(self, group: Group, members: Sequence[PodInfo], wanted: Mapping[str, int]) -> Status:
         """Return success if all nodes together have the *wanted* amounts free."""
         del group, members
+        return self._check_free(wanted, self._cluster.table.live_rows())
+
+    def _check_free(self, wanted: Mapping[str, int], rows: Rows) -> Status:
         gaps = []
         for name, each in wanted.items():
-            if each > (free := self.free(name)):
+            if each > (free := self.free(name, rows)):
                 gaps.append(f"{quantity_text(name, each)} {name:.100} ({quantity_text(name, free)} free)")
         return unschedulable(gap_message(gaps)) if gaps else SUCCESS
 
-    def free(self, resource: str) -> int:
+    def free(self, resource: str, rows: Rows) -> int:
         table = self._cluster.table
         index = table.resource_index(resource)
-        rows = table.live_rows()
         if index is None:
             return 0
         free: list[int] = (table.allocatable[index, rows] - table.requested[index, rows]).clip(min=0).tolist()

@@ -92,7 +92,7 @@ class VolcanoGangs(CustomGangs):
     ) -> list[str]:
         """Check the room of all nodes. Within its guarantee, a group may count on what its pods can ask back later."""
         quotas = self._cluster.quotas
-        free = {name: self.free(name) for name in wanted}
+        free = {name: self.free(name, self._cluster.table.live_rows()) for name in wanted}
         taken = unused.get(None, Counter())
         gaps = _described(wanted, {name: free[name] - taken[name] for name in wanted}, "free", taken)
         if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:

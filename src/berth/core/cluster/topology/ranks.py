@@ -1,20 +1,24 @@
 """The rank of a member within its role, such as worker 3, and the other facts of a pod that concern closeness."""
 
 import re
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from berth.api.meta import ObjectMeta
 from berth.api.requests import is_extended
+from berth.api.topology import SEGMENT_SIZE_ANNOTATION
 from berth.api.volcano import TASK_KEY
 from berth.core.cluster.pods import PodInfo
 
+_REPLICA_TYPE: Final = "training.kubeflow.org/replica-type"
 # The labels that give a rank, each with the label that gives the role. The first one that a pod has counts.
 _ROLE_BY_RANK: Final = {
     "batch.kubernetes.io/job-completion-index": "batch.kubernetes.io/job-name",
-    "training.kubeflow.org/replica-index": "training.kubeflow.org/replica-type",
+    "training.kubeflow.org/replica-index": _REPLICA_TYPE,
     "leaderworkerset.sigs.k8s.io/worker-index": "leaderworkerset.sigs.k8s.io/group-index",
     "apps.kubernetes.io/pod-index": "",  # the pod's name has the role
     "volcano.sh/task-index": TASK_KEY,
+    "ray.io/replica-host-index": "ray.io/worker-group-replica-name",
 }
 _NUMBERED: Final = re.compile(r"(.*)-([0-9]{1,9})")
 _MOST_DIGITS: Final = 9
@@ -35,6 +39,22 @@ def rank_of(meta: ObjectMeta) -> Rank:
             return Rank(*_split(labels.get(role_key, "") if role_key else _split(meta.name)[0]), int(text))
     role, number = _split(meta.name)
     return Rank(*_split(role), number)
+
+
+def ranks_of(pods: Sequence[PodInfo]) -> list[Rank]:
+    """Return the ranks of a group's pods. Kubeflow's master is rank 0 of the workers, if it asks for the same."""
+    ranks = [rank_of(each.pod.metadata) for each in pods]
+    by_type = {each.pod.metadata.labels.get(_REPLICA_TYPE): each for each in pods}
+    master = by_type.get("master")
+    worker = by_type.get("worker")
+    if master is None or worker is None or _likeness(master) != _likeness(worker):
+        return ranks
+    offsets = {"master": 0, "worker": 1}
+    return [Rank("worker", -1, it.number + offsets[it.role]) if it.role in offsets else it for it in ranks]
+
+
+def _likeness(pod: PodInfo) -> object:
+    return pod.asked.get(device_resource(pod)), pod.pod.metadata.annotations.get(SEGMENT_SIZE_ANNOTATION)
 
 
 def device_resource(pod: PodInfo) -> str:

@@ -7,7 +7,6 @@ since one and the launcher are too few. The third segment is optional, but start
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import chain
 from operator import itemgetter
 from typing import Any
 
@@ -17,7 +16,7 @@ from berth.api.topology import LEVEL_ANNOTATION, SEGMENT_LEVEL_ANNOTATION, SEGME
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.limits import Limit, SegmentRule, TopologyError, annotated_limit, annotated_rule
-from berth.core.cluster.topology.ranks import rank_of
+from berth.core.cluster.topology.ranks import ranks_of
 
 
 class Segment(msgspec.Struct, eq=False):
@@ -123,10 +122,8 @@ def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Se
     """Return all segments: the largest first, and equal ones in the order of ranks."""
     found: dict[tuple[SegmentRule, Any], Segment] = {}
     last: dict[object, tuple[int, Segment]] = {}  # by role: the first rank of its last segment, and that segment
-    ranked = sorted(
-        ((rank_of(it.pod.metadata), it) for it in chain(members, group.scheduled_members())), key=itemgetter(0)
-    )
-    for rank, pod in ranked:
+    pods = [*members, *group.scheduled_members()]
+    for rank, pod in sorted(zip(ranks_of(pods), pods, strict=True), key=itemgetter(0)):
         is_pending = not pod.pod.spec.node_name
         rule = next(_rules_for(group, pod, is_pending=is_pending), None)
         if rule is None:
@@ -141,7 +138,7 @@ def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Se
             last[rule, role] = index * rule.size, segment
         elif is_pending:
             name = pod.pod.metadata.name
-            raise TopologyError(f"segments need ranks, but {name} has no index label, and its name ends in no number")
+            raise TopologyError(f"segments need ranks, but {name} has no index label, and no name like worker-3")
         else:
             continue
         (segment.pending if is_pending else segment.scheduled).append(pod)

@@ -13,6 +13,7 @@ from typing import Any
 
 from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import needs_min_resources
 from berth.core.cluster.objects import Kind
@@ -91,8 +92,9 @@ class CapacityScheduling:
             self._checks.gated[pod.uid] = refusal
         return unresolvable(refusal.explanation)  # without the pod's name, so that tools can list equal pods together
 
-    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int) -> Status:
+    def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int, rows: Rows) -> Status:
         """Check the *needed* members together. If it is open which of them will be placed, PreFilter checks each."""
+        del rows
         is_open = len(members) > needed and any(each.spec_template != members[0].spec_template for each in members)
         if not members or (is_open and not needs_min_resources(group, members)):
             return SUCCESS

@@ -487,11 +487,13 @@ def are_equal_and_unshared(by_member: Sequence[Sequence[ResourceClaim]], known: 
     )
 
 
-def count_slots(allocator: Allocator, wanted: ClaimRequests, rows: Rows, fits: Mask, num_members: int) -> Amounts:
+def count_slots(
+    allocator: Allocator, wanted: ClaimRequests, rows: Rows, fits: Mask, num_members: int, *, counts_all: bool
+) -> Amounts:
     """Return for each row an upper bound for the members that find devices there, as int64.
 
-    *fits* marks the rows where one member fits. Counting stops once there may be room for all members; the remaining
-    rows then get *num_members*.
+    *fits* marks the rows where one member fits. Unless it *counts_all*, counting stops once there may be room for all
+    members; the remaining rows then get *num_members*.
     """
     slots = np.where(fits, num_members, 0)
     least = int(np.count_nonzero(fits))
@@ -500,7 +502,7 @@ def count_slots(allocator: Allocator, wanted: ClaimRequests, rows: Rows, fits: M
     if request is None or request.device_class is None:
         return slots
     for index in np.flatnonzero(fits).tolist():
-        if least >= num_members:
+        if least >= num_members and not counts_all:
             break
         if (free := allocator.count_free(request.device_class, rows.item(index))) is not None:
             slots[index] = free // max(1, request.spec.count)

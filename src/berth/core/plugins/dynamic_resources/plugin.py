@@ -362,7 +362,9 @@ class DynamicResources:
             reachable &= np.fromiter(declared, dtype=np.bool_, count=len(rows))
         return reachable
 
-    def member_slots(self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None) -> Amounts | None:
+    def member_slots(
+        self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None, *, counts_all: bool
+    ) -> Amounts | None:
         """Return for each row the most *members* that can find devices there, or None if that is unknown."""
         allocator = self._allocator
         limit = self._filter_limit
@@ -375,7 +377,7 @@ class DynamicResources:
         else:
             results = CycleSearches(allocator, limit, progress).evaluate(wanted, rows, is_what_if=False)
         may_fit = (results >= 0) | (allocator.results_of(wanted).scores[rows] == UNKNOWN)
-        return count_slots(allocator, wanted, rows, may_fit, len(members))
+        return count_slots(allocator, wanted, rows, may_fit, len(members), counts_all=counts_all)
 
     def post_filter(self, state: CycleState, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult:
         """Release one claim that is in the way. The event of that write wakes the pod."""

@@ -168,13 +168,14 @@ class Bounds:
         self.plugins = frozenset[str]().union(*(shape.plugins for shape in self.shapes))
         self.resources = list(dict.fromkeys(name for shape in self.shapes for name in shape.requests))
 
-    def count_devices(self, profile: Profile, shape: Shape, progress: Progress | None) -> None:
+    def count_devices(self, profile: Profile, shape: Shape, progress: Progress | None, *, counts_all: bool) -> None:
         """Lower the slots of *shape* to the free devices. May raise `Unfinished`."""
         rows = np.flatnonzero(shape.slots)
         for plugin in profile.slot_counters if len(rows) else ():
             with suppress(PluginError):  # the greedy run reports it, if it concerns a member
-                slots = plugin.member_slots(shape.members, rows, progress)
-                if slots is not None and (slots < np.minimum(shape.slots[rows], len(shape.members))).any():
+                slots = plugin.member_slots(shape.members, rows, progress, counts_all=counts_all)
+                enough = _UNLIMITED if counts_all else len(shape.members)
+                if slots is not None and (slots < np.minimum(shape.slots[rows], enough)).any():
                     shape.slots[rows] = np.minimum(shape.slots[rows], slots)
                     shape.plugins.add(plugin.name)
                     self.plugins |= shape.plugins

@@ -83,6 +83,7 @@ class Closeness:
         around: Rows | None,
     ) -> None:
         self._around = around
+        self._is_mixed = False  # the segments follow several rules
         self._search = search
         self._table = search.cluster.table
         self._levels = levels
@@ -101,7 +102,7 @@ class Closeness:
         choose = partial(self._choose, rows, first, _Near(self._levels, self._anchors).distances, min(count, most))
         area = choose(first.slots)
         size = next((len(each.pending) for each in segments if each.rule and not each.scheduled), 1)
-        if size == 1:
+        if size == 1 or self._is_mixed:
             return area
         racks = self._levels[-1].paths
         _, firsts, rack_of = np.unique(racks[rows], return_index=True, return_inverse=True)
@@ -113,6 +114,7 @@ class Closeness:
     def begin(self, rows: Rows, segments: Sequence[Segment] = ()) -> None:
         """Start a try on *rows*. Members of several sizes or segments get a common area first."""
         self._taken[:] = 0
+        self._is_mixed = len({each.rule for each in segments if each.rule}) > 1
         self._near = _Near(self._levels, self._anchors)
         if segments or len(self._sizes) > 1:
             self._near.add(self.area(rows, segments=segments))
@@ -149,15 +151,21 @@ class Closeness:
                     self._taken[row] += 1 / max(1, size.slots[row])
 
     def ordered(self, segment: Segment, level: Level, rows: Rows, *, only_roomy: bool) -> list[int]:
-        """Return the codes of the domains among *rows*, the closest first. The *only_roomy* ones seem to have room."""
+        """Return the codes of the domains among *rows*, the closest first. The *only_roomy* ones seem to have room.
+
+        If segments differ in size, those domains go first in which segments of this size would leave the fewest slots.
+        """
         codes = level.codes[rows]
         distances = np.full(len(level.names), np.iinfo(np.int64).max)
         np.minimum.at(distances, codes, self._distances_for(segment)(rows))
         found = distinct(codes[codes != ABSENT])
-        if only_roomy and (size := next(filter(None, map(self._size_of, segment.pending)), None)):
+        waste = np.zeros_like(distances)
+        if size := next(filter(None, map(self._size_of, segment.pending)), None):
             count = sum(each.spec_template in size.specs for each in segment.pending)
-            found = found[np.bincount(codes, _left(size, self._taken)[rows])[found] >= count]
-        order: list[int] = found[np.argsort(distances[found], kind="stable")].tolist()
+            slots = np.bincount(codes, _left(size, self._taken)[rows], len(level.names)).astype(np.int64)
+            found = found[slots[found] >= count] if only_roomy else found
+            waste = slots % count if self._is_mixed else waste
+        order: list[int] = found[np.lexsort((waste[found], distances[found]))].tolist()
         return order
 
     @cached_property

@@ -142,12 +142,14 @@ def failed_members(root: RootDecision, decision: Decision) -> list[tuple[Group, 
     failures = []
     before = decision.before_post_filter
     cause = _better_cause(decision) if status.rejected and nominations is None else None
+    limit = _hard_limit(decision) if nominations is None else None
     lowest = _lowest_priority(group) if decision.failures and not nominations else math.inf
     for member in members:
         own = decision.failures.get(member.uid)
         if own is not None and (status.code is not Code.ERROR or own.status.code is Code.ERROR):
             told = _with_rejection(own.status, group, member) if status.rejected and not nominations else own.status
             told = _as_latecomer(told, group) if told.rejected and member.priority > lowest else told
+            told = _with_cause(told, limit)
         elif status.ok:  # it is being bound, or is left for the next attempt
             continue
         elif member.uid in fitting and status.rejected and nominations is None:
@@ -174,7 +176,13 @@ def _better_cause(decision: Decision) -> Cause | None:
     scheduled = scheduled_in(decision.status)
     is_mixed = any(each.asked != members[0].asked for each in members)
     differs = scheduled is not None and (scheduled != cause.placed or is_mixed)
-    return cause if differs or EXTENDER in decision.rejecting_plugins else None
+    return cause if differs or EXTENDER in decision.rejecting_plugins else _hard_limit(decision)
+
+
+def _hard_limit(decision: Decision) -> Cause | None:
+    """Return the cause if it is a limit that upstream does not know. A member's own message would not show it."""
+    cause = decision.cause
+    return cause if cause and cause.kind == "topology" and decision.leaf.group.form.is_custom else None
 
 
 def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:
@@ -187,7 +195,9 @@ def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:
 
 
 def _with_cause(status: Status, cause: Cause | None) -> Status:
-    return Status(status.code, (f"{without_counts(status).message}; {cause.sentence}",)) if cause else status
+    if cause is None or cause.sentence in status.message:
+        return status
+    return Status(status.code, (f"{without_counts(status).message}; {cause.sentence}",))
 
 
 def _lowest_priority(group: Group) -> float:

@@ -118,7 +118,7 @@ class GroupSearch:
     def place(self, leaf: Leaf, rows: Rows | None = None) -> Decision:
         """Place the group on *rows*, which ascend, or on all nodes. After a success, the members stay on the trial."""
         rows = self.cluster.table.live_rows() if rows is None else rows
-        return self.refusal(leaf) or self.fit(leaf, rows)
+        return self.refusal(leaf, rows) or self.fit(leaf, rows)
 
     def fit(self, leaf: Leaf, rows: Rows) -> Decision:
         """Like `place`, for some members of a group that has passed `refusal`."""
@@ -151,10 +151,10 @@ class GroupSearch:
             assignments.append(replace(each, pod=outcome.pod, state=state))
         return replace(decision, assignments=tuple(assignments), states=states)
 
-    def refusal(self, leaf: Leaf) -> Decision | None:
-        """Return a failed decision if a plugin refuses the whole group, or if it has too few members."""
+    def refusal(self, leaf: Leaf, rows: Rows) -> Decision | None:
+        """Return a failed decision if a plugin refuses the whole group on *rows*, or if it has too few members."""
         for plugin in self.finder.profile.pre_place:
-            if not (status := guarded(plugin.pre_place, leaf.group, leaf.members, self.needed(leaf))).ok:
+            if not (status := guarded(plugin.pre_place, leaf.group, leaf.members, self.needed(leaf), rows)).ok:
                 cause = Cause("room", status.message, leaf.scheduled, leaf.min_count)
                 return Decision(leaf, status.by(plugin.name), cause=cause)
         if len(leaf.members) >= self.needed(leaf) or leaf.scheduled >= leaf.min_count:
@@ -170,12 +170,12 @@ class GroupSearch:
         return self._specs[leaf]
 
     def bounds(self, leaf: Leaf, rows: Rows, *, with_devices: bool = False) -> Bounds:
-        """Return the bounds on *rows*. For few members, claims are counted only *with_devices*, which is slower."""
+        """Return the bounds on *rows*. They count the devices of every node only *with_devices*, which is slower."""
         bounds = Bounds(self.finder.profile, self.cluster.table, self.specs(leaf), rows)
         self.spend(len(bounds.shapes))
         for shape in bounds.shapes:
             if (with_devices or len(shape.members) > FEW_STEPS) and shape.members[0].pod.spec.resource_claims:
-                bounds.count_devices(self.finder.profile, shape, self._progress)
+                bounds.count_devices(self.finder.profile, shape, self._progress, counts_all=with_devices)
                 self.spend(len(shape.members) // _CLAIMS_PER_STEP)
             count_pod_rules(self.finder.profile, bounds, shape)
             self.spend(len(shape.limits))

@@ -187,13 +187,13 @@ class GroupWhatIf:
             raise PluginError(decision.status.message)
         self.obstacles |= decision.rejecting_plugins
         return GroupFit(
-            decision.status, tuple(it.pod for it in decision.assignments), partial(self._still_fits, decision)
+            decision.status, tuple(it.pod for it in decision.assignments), partial(self._still_fits, decision, rows)
         )
 
-    def _still_fits(self, decision: RootDecision) -> bool:
+    def _still_fits(self, decision: RootDecision, rows: Rows) -> bool:
         try:
             placed = [each for each in decision.leaves if each.status.ok]
-            if any(each.leaf.group.spec.min_resources and self.search.refusal(each.leaf) for each in placed):
+            if any(each.leaf.group.spec.min_resources and self.search.refusal(each.leaf, rows) for each in placed):
                 return False
             return all(self.search.redo(each).status.ok for each in placed)
         finally:

@@ -100,7 +100,7 @@ class _Run:
             segments = segments if leaf is tree.whole else segments_of(leaf.group, leaf.members)
             decision = SegmentSearch(search, tree_of(search.finder.profile), leaf, segments, closeness).place(rows)
         elif closeness:
-            decision = search.refusal(leaf) or search.fit(closeness.for_whole(leaf, rows), rows)
+            decision = search.refusal(leaf, rows) or search.fit(closeness.for_whole(leaf, rows), rows)
         else:
             decision = search.place(leaf, rows)
         return RootDecision(decision.status, (replace(decision, leaf=tree.whole),))

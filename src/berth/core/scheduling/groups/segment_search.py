@@ -51,7 +51,11 @@ class SegmentSearch:
         search = self._search
         leaf = self._leaf
         complete = [each for each in self._segments if each.is_complete]
-        if refusal := search.refusal(leaf) or self._lack_of_members(complete) or self._lack_of_room(complete, rows):
+        if (
+            refusal := search.refusal(leaf, rows)
+            or self._lack_of_members(complete)
+            or self._lack_of_room(complete, rows)
+        ):
             return refusal
         if self._closeness:
             self._closeness.begin(rows, complete)
