@@ -12,7 +12,7 @@ from berth.api.json_objects import JsonObject, section
 from berth.api.kueue import Workload
 from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
-from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_quotas, with_default_rules
+from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_plugins, with_default_rules
 from berth.cli.named_pods import Named, no_pods_error, one_pod, pod_keys_of, refusals_of
 from berth.cli.progress_line import ShowCause, show_nothing
 from berth.cli.repair_options import search_options
@@ -262,7 +262,7 @@ def answers_on(args: Namespace, snapshot: Snapshot, show_cause: ShowCause = show
     search = search_options(args)
     config = "".join(args.config) or ("default" if snapshot.config is None else "its own")
     if not args.config:
-        snapshot = with_assumed_quotas(snapshot, schedulers_with_quotas(snapshot))
+        snapshot = with_assumed_plugins(snapshot, schedulers_with_quotas(snapshot))
     world = SimulatedCluster(snapshot, config_of_copy(args, snapshot))
     world = _with_lookalike_schedulers(world, snapshot)
     source = f"{snapshot.origin}; rules of {world.effective.row.minor}, {config} configuration"

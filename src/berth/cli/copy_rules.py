@@ -1,12 +1,13 @@
 """Adapts the configuration of a copy to its sources: to what they lack, and to the schedulers that their pods name."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, section
+from berth.cli.assumed_network import PLUGIN, assumed_network
 from berth.core.cluster.quotas.readers import READERS
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.load import default_config
@@ -42,24 +43,37 @@ def for_sources(effective: EffectiveConfig, snapshot: Snapshot, emulated_version
     return _without_blind_filters(effective, snapshot)
 
 
-def with_assumed_quotas(snapshot: Snapshot, scheduler_names: Collection[str]) -> Snapshot:
-    """Give a snapshot a configuration in which these schedulers read its quota objects, and a note that says so.
+def with_assumed_plugins(snapshot: Snapshot, with_quotas: Collection[str] = ()) -> Snapshot:
+    """Give a snapshot without a configuration one with the plugins that its objects call for, and a note that says so.
 
-    It stays as it is if it has a configuration, or no such objects.
+    These are the plugins for the network, and those for quotas in the profiles *with_quotas*.
     """
-    kinds = {f"{each['kind']}.{each['apiVersion'].partition('/')[0]}" for each in snapshot.objects}
-    api = next((name for name, reader in READERS.items() if reader.kind.name in kinds), None)
-    if api is None or snapshot.config is not None or not scheduler_names:
+    if snapshot.config is not None:
         return snapshot
-    enabled = ["CapacityScheduling", *["VolcanoGangs"] * (api == "Volcano")]  # as the chart does
-    profile = {
-        "plugins": {"multiPoint": {"enabled": [{"name": name} for name in enabled]}},
-        "pluginConfig": [{"name": enabled[0], "args": {"queuesFrom": api}}],
-    }
-    config = {**_CONFIG_HEAD, "profiles": [{"schedulerName": name, **profile} for name in sorted(scheduler_names)]}
-    note = f"No configuration is known, so the default one is used, with {listed(enabled)}. --config names yours."
+    kinds = {f"{each['kind']}.{each['apiVersion'].partition('/')[0]}" for each in snapshot.objects}
+    api = next((name for name, reader in READERS.items() if with_quotas and reader.kind.name in kinds), None)
+    network = assumed_network(snapshot)
+    if api is None and network is None:
+        return snapshot
+    of_quotas = ["CapacityScheduling", *["VolcanoGangs"] * (api == "Volcano")] if api else []  # as the chart does
+    of_network = network.plugins if network else []
+    args = {"CapacityScheduling": {"queuesFrom": api}, PLUGIN: {"levels": network.levels if network else []}}
+    plugins = {DEFAULT_SCHEDULER_NAME: of_network} if network else {}
+    plugins |= dict.fromkeys(with_quotas if api else (), enabled := list(dict.fromkeys((*of_quotas, *of_network))))
+    config = {**_CONFIG_HEAD, "profiles": [_profile(name, plugins[name], args) for name in sorted(plugins)]}
+    start = f"No configuration is known, so the default one is used, with {listed(enabled)}."
+    note = " ".join(filter(None, (start, network and network.note, "--config names yours.")))
     gates = {**gates_in_use(snapshot), **snapshot.gates}
     return replace(snapshot, config=config, gates=gates, notes=(*snapshot.notes, note))
+
+
+def _profile(scheduler_name: str, enabled: Collection[str], args: Mapping[str, object]) -> JsonObject:
+    sorters = {"queueSort": {"disabled": [{"name": "Coscheduling"}]}} if "Coscheduling" in enabled else {}
+    return {
+        "schedulerName": scheduler_name,
+        "plugins": {"multiPoint": {"enabled": [{"name": name} for name in enabled]}, **sorters},
+        "pluginConfig": [{"name": name, "args": args[name]} for name in enabled if name in args],
+    }
 
 
 def schedulers_with_quotas(snapshot: Snapshot) -> set[str]:

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from berth.cli.copy_rules import server_of, version_notes
+from berth.cli.copy_rules import server_of, version_notes, with_assumed_plugins
 from berth.cli.invocation import called
 from berth.cli.leader_answers import is_what_if
 from berth.cli.leader_options import leader_of, without_leader
@@ -63,6 +63,7 @@ def _run(args: argparse.Namespace) -> int:
     snapshot = read_sources(args, args.sources)
     asks_leader = args.sources in ([], [LIVE]) and not is_what_if(args)
     state, origin = asyncio.run(_from_leader(args)) if asks_leader else ([], snapshot.origin)
+    snapshot = snapshot if state or args.config else with_assumed_plugins(snapshot)
     lines = list(dump_lines(state, snapshot.objects) if state else _from_world(args, snapshot))
     notes = [f"The dump is from {origin}.", *snapshot.notes]
     notes += version_notes(config_for(args, snapshot), snapshot, args.emulated_version)

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_quotas
+from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_plugins
 from berth.cli.invocation import called
 from berth.cli.leader_answers import suits_leader
 from berth.cli.leader_options import leader_of, without_leader
@@ -77,7 +77,7 @@ def _from_copy(args: Namespace, remark: str = "") -> Queues:
     snapshot = read_sources(args, args.sources)
     source = snapshot.origin if "without the leader" in snapshot.origin else snapshot.origin + remark
     if not args.config:
-        snapshot = with_assumed_quotas(snapshot, {DEFAULT_SCHEDULER_NAME, *schedulers_with_quotas(snapshot)})
+        snapshot = with_assumed_plugins(snapshot, {DEFAULT_SCHEDULER_NAME, *schedulers_with_quotas(snapshot)})
     world = SimulatedCluster(snapshot, config_of_copy(args, snapshot))
     questions = world.scheduler.questions()
     found = describe_queues(questions, questions.turns())

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from berth.api.durations import Duration
 from berth.api.json_objects import items
 from berth.cli.connection_flags import add_connection_flags, credential_source, default_namespace
-from berth.cli.copy_rules import for_sources
+from berth.cli.copy_rules import for_sources, with_assumed_plugins
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.leader_options import add_leader_options, leader_for_copy, without_leader
 from berth.core.cluster.objects import Kind
@@ -236,7 +236,8 @@ def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None)
     the validation, which wants the same QueueSort plugin in all profiles.
     """
     file = file or (args.config[-1] if args.config else "")
-    effective = config_for(args, snapshot, file)
+    assumed = snapshot if file else with_assumed_plugins(snapshot)
+    effective = config_for(args, assumed, file)
     names = {DEFAULT_SCHEDULER_NAME}
     if file == DEFAULT_CONFIG:  # it must place the same pods as the configurations that it is compared with
         names.update(it.get("schedulerName", DEFAULT_SCHEDULER_NAME) for it in items(snapshot.config or {}, "profiles"))
@@ -246,7 +247,7 @@ def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None)
     (default,) = default_config(effective.row, effective.features.gates).profiles
     added = [replace(default, scheduler_name=name) for name in sorted(names - {it.scheduler_name for it in own})]
     note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default rules."
-    notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else ()
+    notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else assumed.notes[len(snapshot.notes) :]
     config = replace(effective.config, profiles=(*own, *added))
     effective = replace(effective, config=config, notes=notes, is_second=bool(added))
     return for_sources(effective, snapshot, args.emulated_version)

@@ -35,7 +35,8 @@ _STORAGE_CLASS: Final = {
     "provisioner": "berth.dev/hollow",
     "volumeBindingMode": "WaitForFirstConsumer",
 }
-# Users of the installed package have no chart at hand, and can try quotas all the same.
+_ANY_FIELDS: Final = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+# Users of the installed package have no chart at hand, and can try quotas and HyperNodes all the same.
 _ELASTIC_QUOTAS: Final = {
     "apiVersion": "apiextensions.k8s.io/v1",
     "kind": "CustomResourceDefinition",
@@ -50,7 +51,7 @@ _ELASTIC_QUOTAS: Final = {
                 "served": True,
                 "storage": True,
                 "subresources": {"status": {}},
-                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}},
+                "schema": _ANY_FIELDS,
                 "additionalPrinterColumns": [
                     {"name": "Used", "type": "string", "jsonPath": ".status.used"},
                     {"name": "Max", "type": "string", "jsonPath": ".spec.max"},
@@ -58,6 +59,16 @@ _ELASTIC_QUOTAS: Final = {
                 ],
             }
         ],
+    },
+}
+_HYPER_NODES: Final = {
+    **_ELASTIC_QUOTAS,
+    "metadata": {"name": "hypernodes.topology.volcano.sh"},
+    "spec": {
+        "group": "topology.volcano.sh",
+        "scope": "Cluster",
+        "names": {"kind": "HyperNode", "plural": "hypernodes", "shortNames": ["hn"]},
+        "versions": [{"name": "v1alpha1", "served": True, "storage": True, "schema": _ANY_FIELDS}],
     },
 }
 _START_S: Final = 30.0  # generous, because the child may start on a busy machine
@@ -110,7 +121,8 @@ async def serve(options: SandboxOptions, on_ready: Callable[[Endpoint], None]) -
     try:
         access = DirectAccess(server.registry)
         await access.request("POST", "/apis/storage.k8s.io/v1/storageclasses", _STORAGE_CLASS)
-        await access.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", _ELASTIC_QUOTAS)
+        for definition in (_ELASTIC_QUOTAS, _HYPER_NODES):
+            await access.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
         kubelet = HollowKubelet(access, pace=options.pace, kubelet_version=f"v{options.server.minor}.0")
         manager = ControllerManager(server.registry)
         await kubelet.register(options.nodes)

@@ -91,3 +91,8 @@ def requests_text(message: str, amounts: dict[str, str]) -> str:
     """Return a clause such as "it asks for 2 CPU", with those *amounts* that the message calls insufficient, if any."""
     short = listed(text for resource, text in amounts.items() if f"Insufficient {resource}" in message)
     return short and f"it asks for {short}"
+
+
+def tells_of_no_topology(message: str) -> bool:
+    """Return True if the message shows that its scheduler runs without NetworkTopology."""
+    return "lacks the plugin NetworkTopology" in message

@@ -21,6 +21,7 @@ _SIMULATED: Final = {
     "resource.k8s.io/v1": ("ResourceClaimTemplate",),
     "scheduling.k8s.io/v1": ("PriorityClass",),
     "scheduling.x-k8s.io/v1alpha1": ("ElasticQuota",),  # so that they can be tried before a profile reads them
+    "topology.volcano.sh/v1alpha1": ("HyperNode",),  # likewise
     "topology.node.k8s.io/v1alpha2": ("NodeResourceTopology",),  # the state leaves out the objects of a Watch
 }
 

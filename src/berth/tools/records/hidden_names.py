@@ -11,11 +11,12 @@ from typing import Any, Final
 import msgspec
 
 from berth.api import volcano
-from berth.api.json_objects import JsonObject, section
+from berth.api.json_objects import JsonObject, items, section, without
 from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
+from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.effective import EffectiveConfig
 from berth.tools.records.lines import Header
 from berth.tools.records.past import Past
@@ -39,7 +40,9 @@ _NAMES: Final = frozenset(
     }
 )
 # Keys of maps, CEL expressions and Berth's own code refer to these names.
-_KEPT_FIELDS: Final = frozenset({"schedulerName", "resourceName", "extendedResourceName", "deviceClassName"})
+_KEPT_FIELDS: Final = frozenset(
+    {"schedulerName", "resourceName", "extendedResourceName", "deviceClassName", "tierName", "highestTierName"}
+)
 _KEPT_KINDS: Final = ("csidriver", "deviceclass")
 _QUEUE_FIELDS: Final = ("queue", "parent", volcano.QUEUE_ANNOTATION, volcano.ADMITTED_ANNOTATION)
 _KEPT_QUEUES: Final = (volcano.ROOT_QUEUE, volcano.DEFAULT_QUEUE)
@@ -55,6 +58,7 @@ class HiddenDump:
 
     def __init__(self, lines: Sequence[bytes]) -> None:
         self._original = b"".join(lines)
+        lines = _without_patterns(lines)
         words = set[str]()
         has_volcano = VOLCANO_QUEUE.name.lower() in Segment("the dump", self._original).header().kinds
 
@@ -96,6 +100,36 @@ def _outcomes(
         it = questions.attempt(pod)
         nodes = list(map(rename, (it.node_name, it.nominated, *it.assignments.values())))
         yield pod.key, (it.status.code, it.fits, nodes, {each.uid for each in it.victims})
+
+
+def _without_patterns(texts: Sequence[bytes]) -> Sequence[bytes]:
+    """Let HyperNodes name their members one by one, because a pattern would match no new name, and show the old."""
+    if not any(b'"regexMatch"' in each for each in texts):
+        return texts
+    lines = [msgspec.json.decode(each) for each in texts]
+    hyper_nodes = [it["now"] for it in lines if it.get("in") == HYPER_NODE.name.lower()]
+    hyper_nodes += [it["manifest"] for it in lines if section(it, "manifest").get("kind") == "HyperNode"]
+    objects = {"Node": [it["node"] for it in lines if "row" in it], "HyperNode": hyper_nodes}
+    names = {kind: sorted({it["metadata"]["name"] for it in found}) for kind, found in objects.items()}
+    for each in (it for it in hyper_nodes if items(section(it, "spec"), "members")):
+        members = each["spec"]["members"]
+        each["spec"]["members"] = [new for it in members for new in _by_name(it, names.get(it.get("type"), ()))]
+    return [msgspec.json.encode(each) for each in lines]
+
+
+def _by_name(member: JsonObject, names: Sequence[str]) -> list[JsonObject]:
+    import re2  # noqa: PLC0415 - few trees have patterns
+
+    selector = section(member, "selector")
+    if "exactMatch" in selector or "regexMatch" not in selector:
+        return [{**member, "selector": without(selector, "regexMatch")}]
+    options = re2.Options()
+    options.log_errors = False
+    try:
+        pattern = re2.compile(section(selector, "regexMatch").get("pattern", ""), options)
+    except re2.error:  # the tree must stay faulty
+        return [{**member, "selector": {"regexMatch": {"pattern": "("}}}]
+    return [{**member, "selector": {"exactMatch": {"name": name}}} for name in names if pattern.search(name)]
 
 
 def _renamed_line(text: bytes, rename: _Rename, *, has_volcano: bool) -> bytes:

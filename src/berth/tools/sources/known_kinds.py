@@ -17,11 +17,12 @@ WITH_PODS: Final = PLAYED | {"Pod", "CronJob", "ReplicationController"}
 # A fault in an object of these kinds changes the answer, so it is an error.
 NEEDED: Final = WITH_PODS | {
     *("Node", "Namespace", "LimitRange", "PersistentVolume", "PersistentVolumeClaim"),
-    *("PodDisruptionBudget", "RuntimeClass", "ElasticQuota"),
+    *("PodDisruptionBudget", "RuntimeClass", "ElasticQuota", "HyperNode"),
     *(kind for group, kind in BUILT_IN if group in ("scheduling.k8s.io", "storage.k8s.io", "resource.k8s.io")),
 }
+READ_GROUPS: Final = ("scheduling.x-k8s.io", "scheduling.volcano.sh", "topology.volcano.sh")  # of custom NEEDED kinds
 _OWN_GROUPS: Final = {group for group, _ in BUILT_IN} | {
-    *("autoscaling", "extensions", "scheduling.x-k8s.io", "scheduling.volcano.sh", "topology.node.k8s.io"),
+    *("autoscaling", "extensions", *READ_GROUPS, "topology.node.k8s.io"),
     *(
         f"{name}.k8s.io"
         for name in (

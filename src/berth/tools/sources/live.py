@@ -15,6 +15,7 @@ from berth.api.json_objects import JsonObject, items, section
 from berth.core.cluster import group_kinds, kinds
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.quotas.readers import READERS
+from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.releases import MINORS
 from berth.kube.discovery import discover, server_version
 from berth.kube.errors import ApiError, ForbiddenError, NotFoundError
@@ -57,6 +58,7 @@ _EARLY_PLURALS: Final = ("resourceclaims", "resourceclaimtemplates", "resourcesl
 _CLUSTER_SCOPED: Final = {
     *(each.plural for each in built_in(MINORS[-1], pod_groups=True) if not each.namespaced),
     "clusterqueues",
+    "hypernodes",
     "queues",
 }
 
@@ -65,7 +67,7 @@ class ListsForbiddenError(InputError):
     """The caller has no right to list all nodes or all pods."""
 
 
-async def read_live(session: Api, extra_kinds: Iterable[Kind[Any]] = ()) -> Snapshot:
+async def read_live(session: Api, extra_kinds: Collection[Kind[Any]] = ()) -> Snapshot:
     """List the cluster's objects, the oldest first.
 
     A kind that the caller may not list everywhere gets a note, and is listed in the namespaces where pods wait.
@@ -76,7 +78,7 @@ async def read_live(session: Api, extra_kinds: Iterable[Kind[Any]] = ()) -> Snap
     """
     version = await server_version(session)
     lists = _Lists(session)
-    objects, denied = await lists.of_kinds((*extra_kinds, *_OF_THE_CORE, *_OF_WORLDS))
+    objects, denied = await lists.of_kinds((*extra_kinds, *_OF_THE_CORE, *_OF_WORLDS, HYPER_NODE))
     for kind, error in denied.items():
         if kind.path in (kinds.POD.path, kinds.NODE.path):
             raise ListsForbiddenError(f"the right to list all nodes and all pods is needed: {error.message}") from error
@@ -84,7 +86,9 @@ async def read_live(session: Api, extra_kinds: Iterable[Kind[Any]] = ()) -> Snap
     found, refused = await lists.by_namespace(denied, namespaces)
     objects += found
     events = await lists.events(namespaces if len(namespaces) <= _MOST_NAMESPACES else [""])
-    notes = (f"You may not list {', '.join(sorted(refused))} in the whole cluster.",) if refused else ()
+    # Few clusters have HyperNodes, so their refusal matters only if the configuration reads them.
+    missed = sorted(each for each in refused if each != HYPER_NODE.plural or HYPER_NODE in extra_kinds)
+    notes = (f"You may not list {', '.join(missed)} in the whole cluster.",) if missed else ()
     snapshot = Snapshot(_oldest_first(objects), time.time(), version.release, origin=_ORIGIN, notes=notes)
     return replace(snapshot, events=events, refused=refused, skipped=lists.skipped, kueue=await lists.kueue(namespaces))
 

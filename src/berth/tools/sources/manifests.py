@@ -213,7 +213,7 @@ def _is_meant_as_object(value: Any, *, is_certain: bool) -> bool:
 
 
 def _is_needed(group: str, kind: str) -> bool:
-    return kind in NEEDED and ((group, kind) in BUILT_IN or group in ("scheduling.x-k8s.io", "scheduling.volcano.sh"))
+    return kind in NEEDED and ((group, kind) in BUILT_IN or group in known_kinds.READ_GROUPS)
 
 
 def _may_be_skipped(obj: JsonObject) -> bool:

@@ -17,6 +17,7 @@ from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.quotas.pasts import SavedPast, SavedPasts
 from berth.core.cluster.quotas.readers import READERS
+from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.framework.status import Status
 from berth.core.scheduling.core_events import Answered
 from berth.core.scheduling.extenders.consultation import Question
@@ -29,7 +30,7 @@ ALLOCATION: Final = "allocation"
 _OF_TABLES: Final = (*(each.kind for each in READERS.values()), *(each.kind for each in CUSTOM_FORMS.values()))
 KINDS: Final[dict[str, Kind[Any]]] = {
     kind.name.lower(): kind
-    for kind in (*vars(kinds).values(), *vars(group_kinds).values(), *_OF_TABLES)
+    for kind in (*vars(kinds).values(), *vars(group_kinds).values(), *_OF_TABLES, HYPER_NODE)
     if isinstance(kind, Kind)
 }
 """The recorded kinds. The watches of users' plugins are not among them, because they hold whole objects."""

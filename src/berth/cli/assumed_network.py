@@ -1,0 +1,70 @@
+"""Guesses from the sources how a scheduler sees the network, if its configuration is unknown."""
+
+from collections.abc import Iterator
+from typing import Any, Final, NamedTuple
+
+from berth.api import topology
+from berth.api.json_objects import JsonObject
+from berth.api.selectors import label_key_fault
+from berth.core.cluster.group_forms import CUSTOM_FORMS
+from berth.core.plugins.registry import GANG_PLUGINS
+from berth.simulated.worlds.snapshot import Snapshot
+from berth.tools.explain.last_attempt import tells_of_no_topology
+from berth.tools.explain.words import listed
+
+PLUGIN: Final = "NetworkTopology"
+
+
+class AssumedNetwork(NamedTuple):
+    """The plugins to enable, the argument of NetworkTopology, and a sentence on the source of the levels."""
+
+    plugins: list[str]
+    levels: list[str]
+    note: str
+
+
+def assumed_network(snapshot: Snapshot) -> AssumedNetwork | None:
+    """Return a guess if there are HyperNodes or hard limits, unless a pod's message says that the plugin is off."""
+    objects = snapshot.objects
+    limits = {limit for each in objects for limit in _hard_limits(each)}
+    has_hyper_nodes = any(each["apiVersion"] == topology.GROUP_VERSION for each in objects)
+    if not (limits or has_hyper_nodes):
+        return None
+    if any(tells_of_no_topology(str(_at(each, "status", "conditions"))) for each in objects if each["kind"] == "Pod"):
+        return None
+    kinds = {f"{each['kind']}.{each['apiVersion'].partition('/')[0]}" for each in objects}
+    gangs = [GANG_PLUGINS[form] for form, row in CUSTOM_FORMS.items() if row.asks_for_gang and row.kind.name in kinds]
+    if has_hyper_nodes:
+        return AssumedNetwork([*gangs, PLUGIN], [], "HyperNodes give the levels.")
+    nodes = [each for each in objects if each["kind"] == "Node"]
+    names = sorted({name for name, _ in limits if name and not label_key_fault(name)})
+    values = {name: {str(it) for each in nodes if (it := _at(each, "metadata", "labels", name))} for name in names}
+    # The names of racks may repeat between blocks, so a level that only segments name goes last in any case.
+    levels = [name for name in names if values[name] or not nodes]
+    levels.sort(key=lambda name: ((name, False) not in limits, len(values[name])))
+    if levels:
+        return AssumedNetwork([*gangs, PLUGIN], levels, f"Only the levels that gangs name are known: {listed(levels)}.")
+    lack = "You may not list hypernodes" if "hypernodes" in snapshot.refused else "No source describes the network"
+    return AssumedNetwork([PLUGIN], [], f"{lack}, so gangs with a hard limit may wait only here.")
+
+
+def _hard_limits(obj: JsonObject) -> Iterator[tuple[str, bool]]:
+    """Yield the level of each limit, and whether it is that of segments. A tier's number has an empty name."""
+    for meta in (obj["metadata"], _at(obj, "spec", "template", "metadata")):
+        for key in (topology.LEVEL_ANNOTATION, topology.SEGMENT_LEVEL_ANNOTATION):
+            if name := _at(meta, "annotations", key):
+                yield str(name), key == topology.SEGMENT_LEVEL_ANNOTATION
+    spec = obj.get("spec") if obj["kind"] == "PodGroup" else None
+    policies = _at(spec, "subGroupPolicy")
+    for each in (spec, *(policies if isinstance(policies, list) else ())):
+        limit = _at(each, "networkTopology")
+        name = _at(limit, "highestTierName")
+        if _at(limit, "mode") != "soft" and (name or _at(limit, "highestTierAllowed") is not None):
+            yield str(name or ""), each is not spec
+
+
+def _at(value: Any, *path: str) -> Any:
+    """Return a field of an unchecked object, or None."""
+    for name in path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
