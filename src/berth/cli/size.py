@@ -18,7 +18,7 @@ from berth.tools.repairs.settings import SettingError, kind_of, parse_selection,
 from berth.tools.reports.sizing_text import sizing_text
 from berth.tools.reports.terminal import encoded
 from berth.tools.simulate.scenario import Scenario
-from berth.tools.simulate.sizing.new_cluster import USUAL_SIZE, NodeShape, without_nodes
+from berth.tools.simulate.sizing.new_cluster import USUAL_SIZE, NodeShape, in_one_domain, without_nodes
 from berth.tools.simulate.sizing.search import SizeSearch
 
 _NO_NUMBER: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
@@ -156,6 +156,7 @@ def _size(options: Namespace) -> int:
     scenario = _scenario(options)
     snapshot = without_nodes(read_sources(options, options.sources), options.assume)
     effective = config_of_copy(options, snapshot)
+    snapshot, shape = in_one_domain(snapshot, shape, effective.config)
     try:
         sizing = SizeSearch(snapshot, effective, scenario, shape, max_nodes=options.max_nodes, on_try=_show).sizing()
     finally:

@@ -191,3 +191,12 @@ async def test_the_queues_of_teams_are_drawn(browser: Browser, tmp_path: Path) -
         owned, borrowed = [await first.locator(each).bounding_box() for each in (".owned", ".borrowed")]
         assert borrowed["width"] == pytest.approx(2 * owned["width"], abs=1)
         await expect(page.locator("#quota-notes")).to_contain_text("'<b>two</b>' must be a quantity")
+
+
+async def test_nodes_are_grouped_by_rack(browser: Browser, tmp_path: Path) -> None:
+    folder = Path(__file__).parents[3] / "examples" / "racks"
+    words = folder / "nodes.yaml", folder / "train.yaml", f"--config={folder}/scheduler.yaml"
+    async with opened(browser, saved_page(tmp_path, "simulate", *words)) as page:
+        await expect(page.locator("#board .group b")).to_have_text(["a/a1", "a/a2", "b/b1", "b/b2"])
+        await page.get_by_role("button", name="all", exact=True).click()
+        await expect(page.locator("#board .group")).to_have_count(0)

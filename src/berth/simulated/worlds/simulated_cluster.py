@@ -6,7 +6,7 @@ attempts. So after a trial, a tie may fall on another node.
 """
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -50,6 +50,7 @@ class SimulatedCluster:
 
     Attributes:
         history: the events of all pods since the start.
+        on_delivery: is called whenever the core has seen all changes, and so before its next cycle.
 
     Raises:
         InputError: an object is invalid. All writes may raise this too.
@@ -73,6 +74,7 @@ class SimulatedCluster:
         self._controllers = SimulatedControllers(server, jobs_end=timing.pods_end)
         self._lives = PodLives(server, self._controllers, timing)
         self.history = self._lives.history
+        self.on_delivery: Callable[[], None] | None = None
         self.stopping = self._lives.stopping
         self._observer = observer
         self._placeholders = {pod.key: pod for pod in checked_placeholders(server, snapshot)}
@@ -337,6 +339,8 @@ class SimulatedCluster:
                 self._core.inform(resource, change.previous, None if is_gone else change.entry)
             self._controllers.observe(kind, change.entry.obj, gone=is_gone)
             self._react(kind, change)
+        if self.on_delivery:
+            self.on_delivery()
 
     def _react(self, kind: str, change: Change) -> None:
         server = self._server

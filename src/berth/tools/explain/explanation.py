@@ -17,7 +17,7 @@ from berth.core.framework.status import Status
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.asking.questions import Attempt, Cause, CycleError, Questions, Turn
 from berth.core.scheduling.shared_rules import held_for_it_text, kept_room_text
-from berth.tools.explain import claim_facts, last_attempt, pod_facts, quota_facts
+from berth.tools.explain import claim_facts, last_attempt, network_facts, pod_facts, quota_facts
 from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State
 from berth.tools.explain.kept_room import IS_PLACEHOLDER, of_kept_room, placeholder_text
 from berth.tools.explain.leaving_pods import MOST_PODS_READ, with_leaving_pods
@@ -456,17 +456,16 @@ def _of_group(questions: Questions, pod: Pod, cause: Cause | None, alone: Obstac
     A pod affinity is an exception, because it may ask for another member of the group.
     """
     group = questions.cluster.group_of(pod)
-    if (
-        cause is None
-        or group is None
-        or (alone and cause.kind not in _GROUP_ADVICE and alone.because.kind != "affinity")
-    ):
+    if cause is None or group is None:
+        return alone
+    of_limits = network_facts.advice_on_limits(questions, pod, group) if cause.kind == "topology" else ""
+    if alone and not of_limits and cause.kind not in _GROUP_ADVICE and alone.because.kind != "affinity":
         return alone
     is_incomplete = cause.kind in ("no_object", "quorum", "gated_member")
     lack = cause.sentence.rpartition("; ")[2] if is_incomplete else cause.sentence
     clause = f"its group {group.name} {'is not complete' if is_incomplete else 'cannot be placed'}: {lack}"
     because = Because(f"group-{cause.kind.replace('_', '-')}", subject=group.name)
-    return Obstacle(because, clause, _group_advice(questions, pod, group, cause))
+    return Obstacle(because, clause, of_limits or _group_advice(questions, pod, group, cause))
 
 
 def _group_advice(questions: Questions, pod: Pod, group: Group, cause: Cause) -> str:
@@ -476,6 +475,8 @@ def _group_advice(questions: Questions, pod: Pod, group: Group, cause: Cause) ->
         return "let all pods of the gang name the same PodGroup"
     if group.form is Form.KUEUE and cause.kind in _KUEUE_ADVICE:  # a Workload's minimum cannot be edited
         return _KUEUE_ADVICE[cause.kind]
+    if cause.kind == "topology" and (advice := network_facts.advice_on_room(questions, pod)):
+        return advice
     must_match = not group.form.is_custom and questions.features.behaviours.group_members_share_priority
     if cause.kind == "mixed" and must_match and any(it.priority != group.spec.priority for it in group.waiting()):
         return "give the PodGroup and its pods the same priorityClassName; to change a PodGroup's, create it again"

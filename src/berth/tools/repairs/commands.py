@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.topology import READ_ANNOTATIONS
 from berth.core.plugins.node_unschedulable import CORDON
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import key_in_store
@@ -44,7 +45,9 @@ def commands_for(
     lines += [f"printf %s {shlex.quote(_json(each))} | kubectl create -f -" for each in created]
     edited: dict[str, Pair] = {}
     for obj, edit in (each for change in changes for each in change.edits):
-        stored = get(obj["kind"], *key_in_store(obj)) or next((it for it in created if _named(it) == _named(obj)), obj)
+        stored = get(obj["kind"], *key_in_store(obj))
+        if not stored or stored["apiVersion"] != obj["apiVersion"]:  # a custom kind may have a built-in namesake
+            stored = next((it for it in created if _named(it) == _named(obj)), obj)
         old, new = edited.get(_named(obj), (stored, stored))
         edited[_named(obj)] = old, edit(new)
     immutable = []
@@ -53,11 +56,17 @@ def commands_for(
             lines += _of_node(old, new)
         elif old["kind"] == "Pod":
             lines.append(f"kubectl patch {_named(old)} --subresource resize {_patch(old, new)}")
-        elif old["kind"] in ("PersistentVolume", "ElasticQuota", "Queue"):
+        elif old["kind"] in ("PersistentVolume", "ElasticQuota", "Queue", "HyperNode") or _widens_group(old, new):
             lines.append(f"kubectl patch {_named(old)} {_patch(old, new)}")
         elif old["kind"] != "ResourceClaim" or not controller_of(old):
             immutable.append((old, new))
     return [*lines, *_of_pods(members, replicas, changes, get, immutable)]
+
+
+def _widens_group(old: JsonObject, new: JsonObject) -> bool:
+    """Return True if a group gets another hard limit. The other changes of a group need a new object."""
+    is_group = old["kind"] in ("PodGroup", "Workload")
+    return is_group and (old["spec"] == new["spec"] or not old["apiVersion"].startswith("scheduling.k8s.io/"))
 
 
 def wait_command(pods: Sequence[JsonObject]) -> str:
@@ -199,10 +208,14 @@ def _replacement(pairs: Sequence[Pair], replace: str) -> str:
 
 def _named(*objects: JsonObject) -> str:
     """Return kubectl's arguments for objects of one namespace, such as ``pod/a pod/b -n web``."""
-    kinds = {"PodGroup": "podgroup.scheduling.k8s.io", "Queue": "queue.scheduling.volcano.sh"}  # others have these too
-    names = dict.fromkeys(f"{kinds.get(it['kind'], it['kind'].lower())}/{it['metadata']['name']}" for it in objects)
+    names = dict.fromkeys(f"{_type_of(it)}/{it['metadata']['name']}" for it in objects)
     namespace = objects[0]["metadata"].get("namespace")
     return shlex.join([*names, "-n", namespace] if namespace else names)
+
+
+def _type_of(obj: JsonObject) -> str:
+    is_ambiguous = obj["kind"] in ("PodGroup", "Queue", "Workload")  # several APIs have these
+    return f"{obj['kind']}.{obj['apiVersion'].partition('/')[0]}".lower() if is_ambiguous else str(obj["kind"]).lower()
 
 
 def _patch(old: JsonObject, new: JsonObject) -> str:
@@ -210,7 +223,9 @@ def _patch(old: JsonObject, new: JsonObject) -> str:
 
 
 def _operations(old: JsonObject, new: JsonObject) -> str:
-    return _json(list(_differences("/spec", old["spec"], new["spec"])))
+    notes = (section(each["metadata"], "annotations") for each in (old, new))
+    limits = ({key: each.get(key) for key in READ_ANNOTATIONS} for each in notes)
+    return _json([*_differences("/metadata/annotations", *limits), *_differences("/spec", old["spec"], new["spec"])])
 
 
 def _differences(path: str, old: Any, new: Any) -> Iterator[JsonObject]:

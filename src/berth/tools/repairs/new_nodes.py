@@ -14,9 +14,13 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.selectors import IN
+from berth.core.cluster.columns import ABSENT
+from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
+from berth.core.cluster.topology.tree import NetworkTree
 from berth.core.cluster.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.words import HOSTNAME, amount_text
+from berth.tools.explain.network_facts import HardLimits, hard_limits
+from berth.tools.explain.words import HOSTNAME, amount_text, domain_noun
 from berth.tools.repairs.changes import OPERATOR, Change, Offer, unit_of, units_in
 from berth.tools.repairs.edits import amount_in, exact_text, with_allocatable
 from berth.tools.repairs.node_roles import FACT_LABELS, mended
@@ -34,6 +38,8 @@ def node_offers(world: SimulatedCluster, rejections: Sequence[Rejection], waitin
     waiting pod, so that existing shapes come first.
     """
     shapes = dict[Hashable, Rejection]()
+    limits = hard_limits(rejections[0].questions, rejections[0].pod.pod) if rejections else HardLimits()
+    level = limits.narrowest
     for rejection in rejections:
         meta = rejection.node.metadata
         has_devices = bool(rejection.pod.pod.spec.resource_claims)
@@ -44,6 +50,7 @@ def node_offers(world: SimulatedCluster, rejections: Sequence[Rejection], waitin
                 rejection.node.spec.taints,
                 *rejection.node.status.allocatable.items(),
                 has_devices and rejection.row,
+                level and level.codes.item(rejection.row),
             ),
             rejection,
         )
@@ -56,7 +63,11 @@ def node_offers(world: SimulatedCluster, rejections: Sequence[Rejection], waitin
             for name in (() if rejection.is_group else rejection.short)
         }
         more = partial(_more, world, like, names, _labels_of_no_node(world, rejection))
-        yield Offer("node", "node", partial(more, sizes, 1), len(names), rank=rank)
+        usual = partial(more, sizes, 1)
+        if level and (code := level.codes.item(rejection.row)) != ABSENT:
+            domain = f'the {domain_noun(level.name)} "{level.names[code]}"'
+            usual = partial(_in_domain, domain, _hyper_node_to_join(world, limits.tree, rejection.row), usual)
+        yield Offer("node", "node", usual, len(names), rank=rank)
         if sizes:
             larger = {name: size + rejection.pod.asked[name] for name, size in sizes.items()}
             yield Offer("node", "node", partial(more, larger, waiting), len(names), rank=_MOST_SHAPES + rank)
@@ -101,6 +112,23 @@ def _more(
         text += f", but with {' and '.join(differences)}"
     data = {"like": name, "nodes": new, "allocatable": dict(sizes), **({"labels": labels} if labels else {})}
     return Change(text, OPERATOR, {"node": max(size, least_cost)}, data, created=created, fails=size - 1 or None)
+
+
+def _hyper_node_to_join(world: SimulatedCluster, tree: NetworkTree, row: int) -> JsonObject | None:
+    """Return the HyperNode of a node, unless it selects by labels, which a copy of the node has too."""
+    name = next(each.names[code] for each in reversed(tree.levels) if (code := each.codes.item(row)) != ABSENT)
+    found = world.get(HYPER_NODE.name, "", name) if HYPER_NODE in world.scheduler.kinds else None
+    members = items(section(found or {}, "spec"), "members")
+    return None if all("labelMatch" in section(each, "selector") for each in members) else found
+
+
+def _in_domain(domain: str, hyper_node: JsonObject | None, at: Callable[[int], Change], size: int) -> Change:
+    def joined(obj: JsonObject) -> JsonObject:
+        new = ({"type": "Node", "selector": {"exactMatch": {"name": name}}} for name in change.data["nodes"])
+        return replaced(obj, ("spec", "members"), [*obj["spec"]["members"], *new])
+
+    change = at(size)
+    return replace(change, text=f"{change.text}, in {domain}", edits=((hyper_node, joined),) if hyper_node else ())
 
 
 def _sized(node: JsonObject, sizes: Mapping[str, int]) -> JsonObject:

@@ -31,6 +31,7 @@ DEFAULT_PRICES: Final[Prices] = {
     "toleration": 3,
     "selector": 3,
     "spread": 3,  # for each step of maxSkew
+    "widen": 3,  # for each level by which a gang's hard limit grows
     "port": 3,
     "claim": 3,
     "gate": 3,

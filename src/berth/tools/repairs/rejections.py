@@ -18,6 +18,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.plugins.node_resources.shortages import checked_requests
 from berth.core.scheduling.asking.questions import Questions
 from berth.core.scheduling.asking.verdicts import NOT_ASKED, Verdicts
+from berth.tools.explain.network_facts import promise_of_rows
 
 _NODES_PER_KIND: Final = 8  # nodes with equal verdicts still have different pods to resize or to evict
 _MOST_NODES: Final = 48  # taken from the kinds in turns; each brings offers, and each offer costs trials
@@ -101,6 +102,8 @@ def _kinds(
     kinds = list[list[Rejection]]()
     selected = _selected_labels(pod)
     distance = _distances(verdicts)
+    if (promise := promise_of_rows(questions, pod.pod)) is not None:  # the nodes of the best domain go first
+        distance = np.lexsort((distance, -promise)).argsort().astype(np.float64)
     for rows, codes in sorted(verdicts.kinds(), key=lambda each: (len(each[1]), distance[each[0]].min())):
         statuses = [verdicts.status(plugin, code) for plugin, code in codes if code != NOT_ASKED]
         plugins = [each.name for each in verdicts.profile.filter] if is_group else [each.plugin for each in statuses]

@@ -53,6 +53,7 @@ from berth.tools.repairs.rejections import nearest_rejections, waiting_members
 from berth.tools.repairs.rollout_offer import rollout_offers
 from berth.tools.repairs.storage_offers import storage_offers
 from berth.tools.repairs.thresholds import Sizes, least_sizes, thresholds
+from berth.tools.repairs.wider_limit import wider_limits
 from berth.tools.repairs.wording import repair_of
 
 Offers = tuple[Offer, ...]
@@ -185,6 +186,7 @@ class _Search:
                 rejections, left_out = nearest_rejections(prover.questions, members, only, has_replicas=waiting > 1)
                 found = [offer for each in members for offer in offers_before_filters(prover.questions, each)]
                 found += quota_offers(world, prover.questions, members[0], prover.wanting)
+                found += wider_limits(world, prover.questions, members[0])
                 for rejection in rejections:
                     found += offers_of_pod(rejection)
                     found += (

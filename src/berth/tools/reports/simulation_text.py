@@ -6,7 +6,7 @@ from typing import Final
 
 from berth.api.durations import Duration
 from berth.api.requests import CPU, MEMORY, PODS, quantity_text
-from berth.tools.explain.words import amount_text, counted, listed, natural, resource_text
+from berth.tools.explain.words import amount_text, counted, domain_noun, listed, natural, resource_text
 from berth.tools.reports.over_time_text import over_time_rows
 from berth.tools.reports.queues_text import queue_table
 from berth.tools.reports.terminal import safe, table
@@ -14,6 +14,7 @@ from berth.tools.simulate.results import (
     ClusterUse,
     Filling,
     FreeResource,
+    GangRacks,
     NodeChoice,
     Repeats,
     RoomForPods,
@@ -49,6 +50,8 @@ def simulation_text(simulation: Simulation, *, wide: bool = False, with_shapes: 
         lines += ["", *table([titles, *((f"  {title}", *cells) for title, *cells in over_time_rows(runs))])]
     for run in (each for each in runs if each.queues):
         lines += ["", *[f"Queues with {run.config}:"] * (len(runs) > 1), *_queues(run, wide)]
+    for run in (each for each in runs if each.gangs):
+        lines += ["", *[f"Gangs with {run.config}:"] * (len(runs) > 1), *_gangs(run.gangs, wide)]
     for run in runs if wide or with_shapes else ():
         if len(runs) > 1:
             lines += ["", f"With {run.config}:", *_waiting(run, simulation.not_played, wide)]
@@ -227,6 +230,19 @@ def _queues(run: RunResult, wide: bool) -> list[str]:
     left = 0 if wide else max(0, len(run.queues) - _MOST_QUEUES)
     lines = queue_table(run.queues[: len(run.queues) - left]) + [f"{left} more: see -o wide"] * bool(left)
     return [f"  {line}" for line in lines]
+
+
+def _gangs(gangs: Sequence[GangRacks], wide: bool) -> list[str]:
+    """List the starts of gangs. If only some are shown, they are those farthest above the fewest racks."""
+    worst = sorted(gangs, key=lambda each: (each.fewest or each.racks) - each.racks)
+    shown = gangs if wide or len(gangs) <= _MOST_ROWS else worst[:_MOST_ROWS]
+    rows: list[Sequence[str]] = [("gang", "members", f"{domain_noun(gangs[0].level)}s used", "fewest possible")]
+    rows += ((_short(it.gang), str(it.members), str(it.racks), str(it.fewest or "-")) for it in shown)
+    if len(gangs) > _MOST_ROWS:
+        fewest = sum(each.fewest or 0 for each in gangs) if all(each.fewest for each in gangs) else "-"
+        sums = sum(each.members for each in gangs), sum(each.racks for each in gangs), fewest
+        rows.append((f"all {len(gangs)}" + " (see -o wide)" * (not wide), *map(str, sums)))
+    return _indented(rows, range(1, 4))
 
 
 def _shapes(run: RunResult) -> list[str]:

@@ -22,6 +22,7 @@ from berth.tools.explain.words import counted
 from berth.tools.repairs.edits import with_cordon
 from berth.tools.simulate.arrivals import Arrival, split_arrivals
 from berth.tools.simulate.over_time import TimeMeter
+from berth.tools.simulate.rack_use import RackMeter
 from berth.tools.simulate.results import DrainedNode, Moment, PodStep
 from berth.tools.simulate.scenario import Order, Scenario, ScenarioEdits
 
@@ -53,6 +54,7 @@ class Play:
         snapshot = replace(snapshot, now_s=math.ceil(snapshot.now_s))  # grace periods end on whole seconds
         self.world = SimulatedCluster(snapshot, effective, seed=seed, timing=scenario.timing)
         self.meter = TimeMeter(self.world) if scenario.timing.pods_end else None
+        self.racks = RackMeter(self.world)
         self.timeline: list[Moment] = []
         self.notes = self._edits.notes
         self._start_s = self.world.now_s
@@ -64,6 +66,9 @@ class Play:
 
     def to_end(self) -> SimulatedCluster:
         world = self.world
+        world.on_delivery = (
+            self.racks.look if any(it.topology_plugin for it in world.scheduler.profiles.values()) else None
+        )
         scenario = self._scenario
         edits = self._edits
         new_nodes = edits.new_nodes(world)
@@ -86,6 +91,7 @@ class Play:
                 self._play(at_s)
                 change()
         self._play(until_s)
+        world.on_delivery = None
         if late := sum(len(manifests) for at_s, manifests in self._arrivals if at_s > until_s):
             self.notes.append(f"--until ends the run before the arrival of {counted(late, 'object')}.")
         ended = {each.pod for each in world.history if each.what in ("finished", "dropped")}

@@ -185,6 +185,21 @@ class OverTime(_Result, frozen=True):
     first_refusal: Refusal | None
 
 
+class GangRacks(_Result, frozen=True):
+    """The start of a gang: the *racks* that it took, and the *fewest* that had room for it within its hard limit.
+
+    If some *members* have devices, only these count. *fewest* is None if they differ in their requests, or have claims.
+    *level* is the name of the level of racks.
+    """
+
+    gang: str
+    at_s: float
+    members: int
+    level: str
+    racks: int
+    fewest: int | None
+
+
 class RunResult(_Result, frozen=True, kw_only=True):
     """The run with one configuration. *before* shows the sources as they were read, and *queues* are as at the end."""
 
@@ -204,6 +219,7 @@ class RunResult(_Result, frozen=True, kw_only=True):
     queues: tuple[TeamQueue, ...] = ()
     dropped: list[PodStep] = []
     over_time: OverTime | None = None
+    gangs: list[GangRacks] = []
 
 
 class NodeChoice(_Result, frozen=True):

@@ -105,6 +105,7 @@ def _result(config: str, play: Play, old_uids: Collection[str]) -> RunResult:
         queues=describe_queues(questions, questions.turns()).queues,
         dropped=play.steps("dropped"),
         over_time=play.meter.result(play.elapsed_s) if play.meter else None,
+        gangs=play.racks.gangs,
     )
 
 

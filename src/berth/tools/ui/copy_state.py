@@ -7,6 +7,7 @@ from heapq import nlargest
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
 from berth.tools.explain.document import Overview
+from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues
 from berth.tools.simulate.free_room import pods_on
 from berth.tools.simulate.owners import Owners
@@ -23,7 +24,10 @@ def state_of(
     questions = world.scheduler.questions()
     owners = Owners(world)
     causes = causes_in_copy(world, found)
-    rows = {row: encoded_node(table, row, pods_on(table, row, owners.workload)) for row in table.live_rows().tolist()}
+    racks = rack_level(questions.profiles.values())
+    rows = {
+        row: encoded_node(table, row, pods_on(table, row, owners.workload), racks) for row in table.live_rows().tolist()
+    }
     return PageState(
         source=source,
         now_s=now_s,

@@ -23,11 +23,12 @@ class _Document(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class PageNode(NodeUse, frozen=True):
-    """A node with the values of its labels for *zone* and *pool*, and its *taints* as kubectl writes them."""
+    """A node with its *zone*, *pool* and *rack*, and with its *taints* as kubectl writes them."""
 
     zone: str
     pool: str
     taints: list[str]
+    rack: str
 
 
 class WaitingWorkload(_Document, frozen=True):

@@ -11,6 +11,7 @@ import msgspec
 from berth.api.storage import OLD_ZONE, ZONE
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.topology.tree import Level
 from berth.core.plugins.node_unschedulable import CORDON
 from berth.tools.explain.words import taint_text
 from berth.tools.simulate.free_room import node_use, pods_on
@@ -32,7 +33,7 @@ _POOL_LABELS: Final = (
 )
 
 
-def encoded_node(table: NodeTable, row: int, pods: list[PodUse]) -> msgspec.Raw:
+def encoded_node(table: NodeTable, row: int, pods: list[PodUse], racks: Level | None) -> msgspec.Raw:
     """Encode a node as a `PageNode`. The taint of a cordon is left out, because the cordon is shown."""
     node = table.node(row)
     labels = node.metadata.labels
@@ -41,8 +42,13 @@ def encoded_node(table: NodeTable, row: int, pods: list[PodUse]) -> msgspec.Raw:
         zone=labels.get(ZONE) or labels.get(OLD_ZONE, ""),
         pool=next((labels[key] for key in _POOL_LABELS if key in labels), ""),
         taints=[f"{taint_text(each)}:{each.effect}" for each in node.spec.taints if each.key != CORDON.key],
+        rack=_rack_of(racks, row),
     )
     return msgspec.Raw(msgspec.json.encode(shown))
+
+
+def _rack_of(racks: Level | None, row: int) -> str:
+    return racks.names[racks.codes.item(row)] if racks and row < len(racks.codes) else ""
 
 
 class NodeRows:
@@ -52,21 +58,25 @@ class NodeRows:
         self._table = table
         self.has_pods = True
         self._mark: Mark | None = None
+        self._racks: Level | None = None
         self._outdated: set[int] = set()
         self._rows: dict[int, tuple[int, msgspec.Raw]] = {}  # with the frame of the last change
 
-    def update(self, frame: int) -> Generator[None, None, None]:
+    def update(self, frame: int, racks: Level | None) -> Generator[None, None, None]:
         """Encode the changed nodes, and yield after each. If the caller stops early, the next update does the rest."""
         table = self._table
         has_pods = len(self._table) <= MOST_BARS
         changed = table.changed_since(self._mark if has_pods == self.has_pods else None)
         self._outdated.update([*self._rows, *table.live_rows().tolist()] if changed is None else changed.tolist())
+        if racks is not self._racks:  # a HyperNode moves nodes that do not change themselves
+            self._outdated.update(row for row in self._rows if _rack_of(racks, row) != _rack_of(self._racks, row))
+        self._racks = racks
         self._mark = table.mark()
         self.has_pods = has_pods
         while self._outdated:
             row = self._outdated.pop()
             pods = pods_on(table, row, workload_key) if has_pods else []
-            encoded = encoded_node(table, row, pods) if table.live[row] else _GONE
+            encoded = encoded_node(table, row, pods, racks) if table.live[row] else _GONE
             if encoded != self._rows.get(row, (0, _GONE))[1]:
                 self._rows[row] = frame, encoded
             yield

@@ -18,6 +18,7 @@ from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import status_response
 from berth.process.runtime.serving.time_budget import TimeBudget
 from berth.tools.explain.document import Explanation
+from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues, turns_in_leader
 from berth.tools.simulate.free_room import pods_on
 from berth.tools.ui.documents import PageState, pod_answer, pod_use, workload_key
@@ -87,7 +88,7 @@ class Frames:
 
     def _look(self) -> Generator[None, None, PageState]:
         frame = max(self._clock.wall_ns() // 1_000_000, self._frames[-1] + 1)
-        yield from self._nodes.update(frame)
+        yield from self._nodes.update(frame, rack_level(self._scheduler.profiles.values()))
         questions = self._scheduler.questions()
         waiting = len(questions.cluster.unscheduled)
         causes = yield from self._waiting.update(questions, self._clock.monotonic())

@@ -12,15 +12,18 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
+import numpy as np
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, section
+from berth.api.json_objects import JsonObject, merge_patch, section
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.cluster.topology.tree import by_domain
 from berth.core.framework.preemption.victim_units import evictable
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.network_facts import hard_limits, promise_of_rows
 from berth.tools.repairs.edits import in_custom_group, with_spec, with_toleration
 from berth.tools.repairs.moves.clearings import SMALL_CLUSTER, Clearing, Clearings, kind_of, node_of
 from berth.tools.repairs.moves.every_draft import EveryDraft
@@ -40,6 +43,8 @@ from berth.tools.repairs.moves.staying import manifest_in
 _MOST_REHEARSALS: Final = 64  # failed plans that end the greedy search; each is a whole simulation
 _MOST_ORDERS: Final = 128  # simulations in the exhaustive search; n moves have n! orders
 _FEW_PODS: Final = 8  # a pod that fits takes its node, even if a replacement needs it; so few pods get several starts
+_MOST_DOMAINS: Final = 16  # of the network, those with the most room first; each gets drafts of its own
+_MARK: Final = "domain-of-this-draft"  # a label in trials only, because no label may tell the nodes of a HyperNode
 _STARTS: Final = 3  # of the greedy choice for few pods; each repeats the whole draft
 
 
@@ -47,6 +52,13 @@ class _Draft(NamedTuple):
     nodes: tuple[str, ...]
     clearings: tuple[Clearing, ...]
     places_all: bool = True
+
+
+class _Domain(NamedTuple):
+    """The part of the cluster in which a draft places a gang. The *nodes* get the labels of the *selector* first."""
+
+    selector: dict[str, str]
+    nodes: tuple[str, ...] = ()
 
 
 class RoomSearch:
@@ -178,26 +190,36 @@ class RoomSearch:
             looser = decoded(with_extra_skew(manifest_in(self._world, pod), extra_skew), Pod) if extra_skew else pod
             yield from (_Draft((node_of(each),), (each,)) for each in clearings.of(looser))
             return
-        selectors = self._domains(pod)
-        while selectors:
+        domains = self._domains(pod)
+        while domains:
             drafts = [
-                (draft, it) for it in selectors if (draft := self._shortest(goal, it, clearings, failed, extra_skew))
+                (draft, it) for it in domains if (draft := self._shortest(goal, it, clearings, failed, extra_skew))
             ]
             yield from sorted((draft for draft, _ in drafts), key=_count_moves)
-            selectors = [selector for draft, selector in drafts if draft.clearings]
+            domains = [domain for draft, domain in drafts if draft.clearings]
 
-    def _domains(self, pod: Pod) -> list[dict[str, str]]:
-        """Return a node selector for each topology domain that may take the pod's group."""
+    def _domains(self, pod: Pod) -> list[_Domain]:
+        """Return the topology domains that may take the pod's group."""
+        questions = self._world.scheduler.questions()
+        level = hard_limits(questions, pod).of_gang
+        if level and (promise := promise_of_rows(questions, pod)) is not None:
+            table = self._world.cluster.table
+            allowed = by_domain(level.codes, np.flatnonzero(promise >= 0))
+            best = sorted(allowed, key=lambda code: -promise[allowed[code]].max())
+            self.is_cut_short |= len(best) > _MOST_DOMAINS
+            return [
+                _Domain({_MARK: str(it)}, tuple(map(table.name, allowed[it].tolist()))) for it in best[:_MOST_DOMAINS]
+            ]
         groups = self._world.cluster.groups
         group = self._world.cluster.group_of(pod)
         keys = [it.spec.topology_key for it in groups.ancestry(group) if it.spec.topology_key] if group else []
         if not keys:
-            return [{}]
+            return [_Domain({})]
         values = {section(each["metadata"], "labels").get(keys[-1], "") for each in self._world.all("Node")}
-        return [{keys[-1]: each} for each in sorted(values) if each]
+        return [_Domain({keys[-1]: each}) for each in sorted(values) if each]
 
     def _shortest(
-        self, goal: MovePlan, selector: dict[str, str], clearings: Clearings, failed: set[Hashable], extra_skew: int
+        self, goal: MovePlan, domain: _Domain, clearings: Clearings, failed: set[Hashable], extra_skew: int
     ) -> _Draft | None:
         """Return the draft with the fewest moves among several greedy starts.
 
@@ -206,14 +228,14 @@ class RoomSearch:
         drafts = list[_Draft]()
         avoided = set(failed)
         for _ in range(_STARTS if goal.size <= _FEW_PODS else 1):
-            drafts.append(draft := self._one_by_one(goal, selector, clearings, avoided, extra_skew))
+            drafts.append(draft := self._one_by_one(goal, domain, clearings, avoided, extra_skew))
             if not draft.clearings or (draft.places_all and len(draft.clearings) == 1):
                 break
             avoided.add(kind_of(draft.clearings[0]))
         return min((each for each in drafts if each.places_all), key=_count_moves, default=None)
 
     def _one_by_one(
-        self, goal: MovePlan, selector: dict[str, str], clearings: Clearings, failed: set[Hashable], extra_skew: int
+        self, goal: MovePlan, domain: _Domain, clearings: Clearings, failed: set[Hashable], extra_skew: int
     ) -> _Draft:
         """Draft a plan by placing the pods singly, and removing a clearing for each pod that finds no node."""
         world = self._world
@@ -221,10 +243,12 @@ class RoomSearch:
         chosen = list[Clearing]()
         waiting = [obj for each in goal.pods if not (obj := stored(world, each))["spec"].get("nodeName")]
         with world.trial():
+            for name in domain.nodes:
+                world.put(merge_patch(world.get("Node", "", name) or {}, {"metadata": {"labels": domain.selector}}))
             for obj in (*waiting, *copies_of(world, goal)):
                 if self._is_late():
                     return _Draft((), (), places_all=False)
-                alone = with_extra_skew(self._alone(obj, selector), extra_skew)
+                alone = with_extra_skew(self._alone(obj, domain.selector), extra_skew)
                 pod, node = self._schedule(with_toleration(alone, goal.hold))
                 if not node and (clearing := next((it for it in clearings.of(pod) if kind_of(it) not in failed), None)):
                     chosen.append(clearing)

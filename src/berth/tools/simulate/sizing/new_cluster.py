@@ -9,8 +9,12 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, section, without
 from berth.api.requests import EPHEMERAL_STORAGE, PODS
 from berth.api.storage import OLD_REGION, OLD_ZONE, REGION, WAIT_FOR_FIRST_CONSUMER, ZONE
+from berth.api.topology import GROUP_VERSION, HyperNode
+from berth.core.config.plugin_args import NetworkTopologyArgs
+from berth.core.config.types import KubeSchedulerConfiguration
 from berth.simulated.controllers.pods import belongs_to_node, is_active
 from berth.simulated.controllers.state import Id
+from berth.simulated.worlds.simulated_api_server import naming
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.words import HOSTNAME, counted
 from berth.tools.repairs.edits import exact_text
@@ -28,6 +32,10 @@ _USUAL_LABELS: Final = {
     OLD_REGION: "region",
 }
 _IS_DEFAULT: Final = "storageclass.kubernetes.io/is-default-class"
+_ONE_DOMAIN: Final = (
+    "All nodes count as one rack. Gangs with a hard limit may need more nodes in real racks: "
+    "try these with berth simulate."
+)
 _OF_NODES: Final = ("Node", "CSINode", "CSIStorageCapacity", "ResourceSlice", "VolumeAttachment")
 ASSUMABLE: Final[Mapping[str, JsonObject]] = {
     "StorageClass": {
@@ -83,6 +91,32 @@ def without_nodes(snapshot: Snapshot, assumed: Sequence[Id]) -> Snapshot:
     if nodes := sum(each["kind"] == "Node" for each in snapshot.objects):
         notes += (f"Left out: {counted(nodes, 'node')} of the sources, with their static pods, volumes and devices.",)
     return replace(snapshot, objects=[*added, *objects], notes=notes)
+
+
+def in_one_domain(
+    snapshot: Snapshot, shape: NodeShape, config: KubeSchedulerConfiguration
+) -> tuple[Snapshot, NodeShape]:
+    """Put all new nodes into one domain of each level of the network, since the sizes of their racks are unknown."""
+    profiles = [each for each in config.profiles if "NetworkTopology" in each.enabled_names()]
+    args = (it.args for each in profiles for it in each.plugin_config)
+    keys = [key for each in args if isinstance(each, NetworkTopologyArgs) for key in each.levels]
+    labels = {key: "a" for key in keys if key not in (HOSTNAME, ZONE, OLD_ZONE)}
+    objects = [each for each in snapshot.objects if each["kind"] != "HyperNode"]
+    hyper_nodes = []
+    for each in (it for it in snapshot.objects if it["kind"] == "HyperNode"):
+        with naming(each, snapshot.places):
+            hyper_nodes.append(msgspec.convert({"spec": each.get("spec") or {}}, HyperNode).spec)
+    tiers = {each.tier: each.tier_name for each in sorted(hyper_nodes, key=lambda it: bool(it.tier_name))}
+    member = {"type": "Node", "selector": {"labelMatch": {}}}
+    for tier, name in sorted(tiers.items()):
+        spec = {"tier": tier, "tierName": name, "members": [member]}
+        objects.append(
+            {"apiVersion": GROUP_VERSION, "kind": "HyperNode", "metadata": {"name": f"all-{tier}"}, "spec": spec}
+        )
+        member = {"type": "HyperNode", "selector": {"exactMatch": {"name": f"all-{tier}"}}}
+    notes = (_ONE_DOMAIN,) if profiles and (labels or tiers) else ()
+    snapshot = replace(snapshot, objects=objects, notes=(*snapshot.notes, *notes))
+    return snapshot, replace(shape, labels={**labels, **shape.labels})
 
 
 def _assumed(key: Id) -> JsonObject:

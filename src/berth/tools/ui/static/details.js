@@ -24,7 +24,7 @@ function aboutNode({ nodes, chosen, podsByNode, progress }) {
   const node = nodes.find((each) => each.name === chosen.node);
   if (!node) return make("p", {}, "The cluster has no such node.");
   const pods = podsByNode.get(node.name)?.toSorted((a, b) => byName(a.pod, b.pod));
-  const facts = Object.entries({ Zone: [node.zone], Pool: [node.pool], Taints: node.taints }).filter(([, texts]) => texts?.[0]);
+  const facts = Object.entries({ Rack: [node.rack], Zone: [node.zone], Pool: [node.pool], Taints: node.taints }).filter(([, texts]) => texts?.[0]);
   const row = ([name, size]) => [resourceText(name), amountText(name, size), amountText(name, node.free[name])];
   return [
     node.cordoned && make("p", {}, "It is cordoned."),

@@ -25,7 +25,7 @@ export function drawNodes(view) {
   const found = view.answer?.explanation;
   const known = view.nodes.map((node) => (view.podsByNode.has(node.name) ? { ...node, pods: view.podsByNode.get(node.name) } : node));
   const nodes = view.repair ? withRepair(known, view.answer.use, view.repair) : known;
-  const placesAfter = new Map(view.run ? nodes.map(({ name, zone, pool }) => [name, { zone, pool }]) : []);
+  const placesAfter = new Map(view.run ? nodes.map(({ name, zone, pool, rack }) => [name, { zone, pool, rack }]) : []);
   const before = (view.run?.before ?? []).map((node) => ({ ...placesAfter.get(node.name), ...node }));
   const { isMap } = view.state;
   const barred = isMap ? nodes.filter((node) => view.podsByNode.has(node.name) || node.events?.length) : nodes;
@@ -34,8 +34,8 @@ export function drawNodes(view) {
   const sizes = allBarred.map((node) => sizeOf(node, resource)).filter(Boolean);
   const areUnequal = new Set(sizes.map((size) => amountText(resource, size))).size > 1;
   const widths = view.widths ?? (largest(sizes) > MOST_UNEQUAL * Math.min(...sizes) ? "equal" : "scale");
-  const fields = ["pool", "zone"].filter((field) => new Set(nodes.map((node) => node[field] ?? "")).size > 1);
-  const grouping = fields.find((field) => field === view.grouping || (view.grouping === null && isMap)) ?? "";
+  const fields = ["rack", "pool", "zone"].filter((field) => new Set(nodes.map((node) => node[field] ?? "")).size > 1);
+  const grouping = fields.find((field) => field === view.grouping || (view.grouping === null && (isMap || field === "rack"))) ?? "";
   const look = {
     resource,
     asked,
@@ -142,7 +142,7 @@ function bar(node, look) {
   );
 }
 
-/** Zone and pool are left out if all nodes share them, or if the heading names them. */
+/** Rack, zone and pool are left out if all nodes share them, or if the heading names them. */
 function nodeMarks(node, { fields, grouping, isMap }) {
   const place = fields.filter((field) => isMap || field !== grouping).map((field) => node[field]).filter(Boolean);
   const taint = (text) => make("small.warm", { title: text }, `taint ${text.replace(/^node(-role)?\.kubernetes\.io\/|:NoSchedule$/g, "")}`);

@@ -44,7 +44,7 @@ function addNodes(copies, change) {
   const model = copies.get(change.like);
   const allocatable = { ...model?.allocatable, ...change.allocatable };
   for (const name of change.nodes) {
-    copies.set(name, { name, zone: model?.zone, pool: model?.pool, allocatable, free: allocatable, pods: [], events: ["new node, drawn without DaemonSets"] });
+    copies.set(name, { name, zone: model?.zone, pool: model?.pool, rack: model?.rack, allocatable, free: allocatable, pods: [], events: ["new node, drawn without DaemonSets"] });
   }
 }
 

@@ -1,0 +1,124 @@
+"""The hard limits of a gang in the network, the domains that come closest to taking it, and what to do about them."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import NamedTuple
+
+import numpy as np
+
+from berth.api.pod import Pod
+from berth.core.cluster.columns import ABSENT, Amounts
+from berth.core.cluster.groups import Group
+from berth.core.cluster.topology.limits import Limit, TopologyError
+from berth.core.cluster.topology.segments import Segment, limits_of, segments_of
+from berth.core.cluster.topology.tree import Level, NetworkTree, rows_of
+from berth.core.framework.profile import Profile
+from berth.core.scheduling.asking.questions import Questions
+from berth.core.scheduling.shared_rules import shape_of
+from berth.tools.explain.words import domain_noun
+
+
+class HardLimits(NamedTuple):
+    """The level that must hold a pod's whole gang, and the level of its first limited *segment*."""
+
+    tree: NetworkTree = NetworkTree()
+    of_gang: Level | None = None
+    of_segment: Level | None = None
+    segment: Segment | None = None
+
+    @property
+    def narrowest(self) -> Level | None:
+        return min(filter(None, (self.of_gang, self.of_segment)), key=lambda each: each.tier, default=None)
+
+
+def rack_level(profiles: Iterable[Profile]) -> Level | None:
+    """Return the level of racks, from the first profile that knows one."""
+    trees = (each.topology_plugin.tree() for each in profiles if each.topology_plugin)
+    return next((each.shared_levels[-1] for each in trees if each.shared_levels), None)
+
+
+def hard_limits(questions: Questions, pod: Pod) -> HardLimits:
+    """Return the limits of a pod's gang. It has none here if they cannot be honoured."""
+    profile = questions.profiles.get(pod.spec.scheduler_name)
+    group = questions.cluster.group_of(pod)
+    if profile and profile.topology_plugin and group:
+        tree = profile.topology_plugin.tree()
+        with suppress(TopologyError):  # `advice_on_limits` tells of it
+            limits, segments = _asked(questions, group)
+            keys = (tree.named(each.spec.topology_key) for each in questions.cluster.groups.ancestry(group))
+            of_gang = min(filter(None, (tree.narrowest(limits), *keys)), key=lambda each: each.tier, default=None)
+            first = next(iter(segments), None)
+            return HardLimits(tree, of_gang, tree.narrowest([segments[first]]) if first else None, first)
+    return HardLimits()
+
+
+def slots_for(questions: Questions, pod: Pod) -> Amounts:
+    """Return for each row how many more pods like *pod* fit, by resources, taints, node affinity and host ports."""
+    table = questions.cluster.table
+    with questions.asking():
+        profile = questions.profiles[pod.spec.scheduler_name]
+        shape = shape_of(profile, table, [questions.info(pod).on("")], table.live_rows())
+    slots: Amounts = np.minimum(shape.slots, table.allowed_pods)
+    return slots
+
+
+def promise_of_rows(questions: Questions, pod: Pod) -> Amounts | None:
+    """Rate each row by how little its domains lack for the pod's gang, or return None if the gang has no limit.
+
+    The rating is negative where the gang may not go.
+    """
+    limits = hard_limits(questions, pod)
+    group = questions.cluster.group_of(pod)
+    if limits.narrowest is None or group is None:
+        return None
+    slots = slots_for(questions, pod)
+    promise = np.zeros_like(slots)
+    is_allowed = limits.narrowest.codes != ABSENT
+    segment = limits.segment or Segment("", None)
+    if level := limits.of_gang:
+        promise += _by_domain(level, slots) * segment.needed
+    if level := limits.of_segment:
+        promise += _by_domain(level, slots) % segment.needed
+    for level, placed in ((limits.of_gang, group.scheduled_members()), (limits.of_segment, segment.scheduled)):
+        if level and len(used := rows_of(questions.cluster.table, placed)):
+            is_allowed &= np.isin(level.codes, level.codes[used])
+    return np.where(is_allowed, promise, -1)
+
+
+def advice_on_limits(questions: Questions, pod: Pod, group: Group) -> str:
+    """Return the next step if the limits of a group cannot be honoured, or else an empty text."""
+    plugin = questions.profiles[pod.spec.scheduler_name].topology_plugin
+    try:
+        limits, segments = _asked(questions, group)
+    except TopologyError:
+        return "correct that field or annotation"
+    if not (limits := [*limits, *segments.values()]):
+        return ""
+    if plugin is None:
+        return "have the plugin NetworkTopology enabled, or remove the limit"
+    if (tree := plugin.tree()).fault:
+        has_objects = "no HyperNode exists" not in tree.fault
+        return "have the HyperNodes corrected" if has_objects else "have the levels set (in the chart: topology.levels)"
+    try:
+        tree.narrowest(limits)
+    except TopologyError:
+        return "name one of these levels"
+    return ""
+
+
+def advice_on_room(questions: Questions, pod: Pod) -> str:
+    """Return the next step for a gang that finds no room within its limit, or an empty text if it has none."""
+    level = hard_limits(questions, pod).narrowest
+    return f"make room in that {domain_noun(level.name)}, add nodes to it, or widen the limit" if level else ""
+
+
+def _asked(questions: Questions, group: Group) -> tuple[list[Limit], dict[Segment, Limit]]:
+    """Return the limits of a group with its ancestors, and those of its waiting segments. Raises `TopologyError`."""
+    waiting = list(map(questions.info, group.waiting()))
+    members = *waiting, *group.scheduled_members()
+    limits = [limit for each in questions.cluster.groups.ancestry(group) for limit in limits_of(each, members)]
+    return limits, {each: each.rule.limit for each in segments_of(group, waiting) if each.rule and each.rule.limit}
+
+
+def _by_domain(level: Level, slots: Amounts) -> Amounts:
+    return np.bincount(level.codes, slots).astype(np.int64)[level.codes]

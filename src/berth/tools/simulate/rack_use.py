@@ -1,0 +1,61 @@
+"""`RackMeter`: counts the racks that each gang takes at its start, and the fewest that could have taken it."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from berth.core.cluster.columns import ABSENT, Amounts, Indices, distinct
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.ranks import has_devices
+from berth.core.cluster.topology.tree import by_domain, rows_of
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.network_facts import hard_limits, rack_level, slots_for
+from berth.tools.simulate.results import GangRacks
+
+
+class RackMeter:
+    """Follows the bindings of a world. Call `look` after each cycle, before other pods take room."""
+
+    def __init__(self, world: SimulatedCluster) -> None:
+        self._world = world
+        self._start_s = world.now_s
+        self._seen = len(world.history)
+        self.gangs: list[GangRacks] = []
+
+    def look(self) -> None:
+        world = self._world
+        cluster = world.cluster
+        bound = dict.fromkeys(each.pod for each in world.history[self._seen :] if each.what == "bound")
+        self._seen = len(world.history)
+        groups = (cluster.group_of(pod) for pod in filter(None, map(world.pod, bound)))
+        for group in {each.key: each for each in groups if each}.values():
+            members = list(group.scheduled_members())
+            if len(members) > 1 and all(each.key in bound or cluster.is_assumed(each.uid) for each in members):
+                self._measure(group, list(filter(has_devices, members)) or members)
+
+    def _measure(self, group: Group, members: Sequence[PodInfo]) -> None:
+        questions = self._world.scheduler.questions()
+        table = questions.cluster.table
+        first = members[0]
+        profile = questions.profiles.get(first.pod.spec.scheduler_name)
+        if profile is None or (level := rack_level([profile])) is None:
+            return
+        # A node outside the tree counts as a rack of its own.
+        racks = np.where(level.codes == ABSENT, len(level.names) + np.arange(len(level.codes)), level.codes)
+        rows = rows_of(table, members)
+        fewest = None
+        if all(each.asked == first.asked and not each.pod.spec.resource_claims for each in members):
+            slots = slots_for(questions, first.pod) + np.bincount(rows, minlength=len(racks))
+            limit = hard_limits(questions, first.pod).of_gang
+            areas = by_domain(limit.codes, table.live_rows()).values() if limit else [table.live_rows()]
+            fewest = min(filter(None, (_fewest(racks[it], slots[it], len(rows)) for it in areas)), default=None)
+        at_s = round(self._world.now_s - self._start_s, 3)
+        name = f"{group.namespace}/{group.name}"
+        self.gangs.append(GangRacks(name, at_s, len(members), level.name, len(distinct(racks[rows])), fewest))
+
+
+def _fewest(racks: Indices, slots: Amounts, count: int) -> int:
+    """Return how many of the largest racks have *count* slots, or 0 if all have fewer."""
+    sums = np.sort(np.bincount(racks, slots))[::-1].cumsum()
+    return np.searchsorted(sums, count).item() + 1 if sums[-1] >= count else 0

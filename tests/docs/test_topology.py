@@ -1,0 +1,18 @@
+"""The commands of docs/topology.md print what the page shows."""
+
+import re
+
+import pytest
+from docs.parts.markdown import DOCS
+
+from berth.cli.main import main
+
+BLOCKS = re.findall(r"```console\n\$ berth (.*?)\n(.*?)```", (DOCS / "topology.md").read_text("utf-8"), re.DOTALL)
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["simulate", "explain"])
+def test_the_example_prints_what_the_page_shows(number, monkeypatch, capsys):
+    command, shown = BLOCKS[number]
+    monkeypatch.chdir(DOCS.parent / "examples" / "racks")
+    main([*command.split(), "--namespace=default", *["--time=5m"] * command.startswith("explain")])
+    assert re.search(re.escape(shown).replace("…", ".*"), capsys.readouterr().out, re.DOTALL)
