@@ -192,6 +192,16 @@ def test_with_departures_and_late_reports_no_pod_is_refused_and_none_waits_in_va
     assert min(asked, default=5) > max(free for each in site.kubelets for free in each.free)
 
 
+def test_a_pod_that_came_and_went_may_have_pushed_a_late_one_to_another_zone():
+    site = Site().one_by_one(a=1).add(passing=3).add(late=2).end("passing").add(large=4)
+    assert (site.waiting, site.refused) == ({"large"}, [])
+
+
+def test_a_late_pod_may_have_come_between_two_departures():
+    site = Site().one_by_one(a=2, b=2, c=4).end("c").add(late=2).end("b").add(large=4)
+    assert (site.waiting, site.refused) == ({"large"}, [])
+
+
 def test_a_gang_fills_a_node_with_small_members():
     site = Site(1, "Coscheduling").add(group="job", **{f"p{number}": 1 for number in range(8)})
     assert (site.waiting, site.refused) == (set(), [])

@@ -23,6 +23,7 @@ class Step(NamedTuple):
 
 
 Steps = tuple[Step, ...]
+Pods = tuple[Steps, ...]
 
 
 @lru_cache(maxsize=_CACHED)
@@ -115,7 +116,7 @@ def _take(amount: int, zones: Iterable[int], pool: list[int]) -> Counter[int]:
 
 
 @lru_cache(maxsize=_CACHED)
-def fits(machine: Machine, free: Table, freed: frozenset[Table], late: tuple[Steps, ...], pod: Steps) -> bool:
+def fits(machine: Machine, free: Table, freed: frozenset[Table], late: Pods, passed: Pods, pod: Steps) -> bool:
     """Say whether a kubelet admits *pod* in every order, and refuses no other pod for it.
 
     Args:
@@ -123,12 +124,13 @@ def fits(machine: Machine, free: Table, freed: frozenset[Table], late: tuple[Ste
         free: the amounts in its report.
         freed: what the pods that are gone since may have freed. One of these tables is true.
         late: the pods that the report does not cover.
+        passed: pods that came and went since the report.
         pod: the new pod.
     """
     if prod(count + 1 for count in Counter((*late, pod)).values()) <= _MOST_STAGES:
-        if not any(_may_refuse(machine, free, each, late, (pod,)) for each in freed):
+        if not any(_may_refuse(machine, free, each, late, passed, (pod,)) for each in freed):
             return True
-        if not any(_may_refuse(machine, free, each, late, ()) for each in freed):
+        if not any(_may_refuse(machine, free, each, late, passed, ()) for each in freed):
             return False
     # There are too many orders, or a late pod may be refused anyway. So each may be in every zone.
     rows = enumerate(free)
@@ -136,24 +138,38 @@ def fits(machine: Machine, free: Table, freed: frozenset[Table], late: tuple[Ste
     return all(admitted(machine, _plus(_plus(free, each), taken), pod) for each in freed)
 
 
-def _may_refuse(machine: Machine, free: Table, freed: Table, late: tuple[Steps, ...], new: tuple[Steps, ...]) -> bool:
+def _may_refuse(machine: Machine, free: Table, freed: Table, late: Pods, passed: Pods, new: Pods) -> bool:
     """Say whether some order of admission refuses a pod.
 
-    A *late* pod may have got its zone before *freed* came back, if it fitted then. The *new* ones come afterwards.
+    A *late* pod may have got its zone before *freed* came back, and while the *passed* pods were there. The *new* ones
+    come afterwards.
     """
-    unseen = [(free, late, False)]
+    unseen: list[tuple[Table, Pods, Pods, Table]] = [(free, late, passed, freed)]
     seen = set(unseen)
     while unseen:
-        left, waiting, is_back = unseen.pop()
-        nexts = set() if is_back else {(_plus(left, freed), tuple(sorted(waiting + new)), True)}
+        left, waiting, passing, coming = unseen.pop()
+        nexts = set[tuple[Table, Pods, Pods, Table]]()
+        if coming:
+            nexts.add((_plus(left, coming), tuple(sorted(waiting + new)), (), ()))
+        if coming and waiting:  # pods leave one by one; the lower zones may have been the last to get room
+            zone = max((zone for row in coming for zone, it in enumerate(row) if it), default=0)
+            rest = tuple((*row[:zone], *(0,) * (len(row) - zone)) for row in coming)
+            nexts.add((_plus(left, minus(coming, rest)), waiting, passing, rest))
+        for index, each in enumerate(passing):
+            if after := admitted(machine, left, each):
+                nexts.add((after, waiting, passing[:index] + passing[index + 1 :], _plus(coming, minus(left, after))))
         for index in map(waiting.index, set(waiting)):
             if after := admitted(machine, left, waiting[index]):
-                nexts.add((after, waiting[:index] + waiting[index + 1 :], is_back))
-            elif is_back:
+                nexts.add((after, waiting[:index] + waiting[index + 1 :], passing, coming))
+            elif not coming:
                 return True
         unseen += nexts - seen
         seen |= nexts
     return False
+
+
+def minus(one: Table, other: Table) -> Table:
+    return tuple(tuple(a - b for a, b in zip(*rows, strict=True)) for rows in zip(one, other, strict=True))
 
 
 def _plus(one: Table, other: Table) -> Table:

@@ -5,11 +5,12 @@ from functools import lru_cache
 from itertools import combinations
 from typing import Final, NamedTuple
 
-from berth.contrib.numa.alignment import Steps, fits, steps_of
+from berth.contrib.numa.alignment import Pods, Steps, fits, minus, steps_of
 from berth.contrib.numa.needs import Needs
 from berth.contrib.numa.reports import Report, Table, fingerprint
 
 _MOST_DOUBTS: Final = 6  # pods that a report may or may not cover; each doubles the fingerprints to compute
+_MOST_PASSED: Final = 2  # pods that came and went since a report, and are played; each triples the orders
 _MOST_WAYS: Final = 64  # in which the pods that are gone may have been spread over the zones; each is played
 
 _Part = tuple[int, ...]  # the amounts of a step that a pod keeps
@@ -41,6 +42,7 @@ class Ledger:
         self._report = report
         self._is_matched = False
         self._covered: Residents = {}
+        self._bound: dict[str, Resident] = {}  # of the pods that are not covered, also those that are gone
         self._zones: dict[tuple[str, int], int] = {}  # by UID and part, where the reports leave no doubt
         covered = self._by_fingerprint(pods)
         self._adopt(self._by_use() if covered is None else covered, is_matched=covered is not None)
@@ -49,7 +51,7 @@ class Ledger:
         """Take note of the node's newest report, and of its real pods."""
         is_new = report is not self.latest
         has_missed = self._report is not self.latest
-        recent = {**self._covered, **self.pods, **pods}
+        recent = {**self._covered, **self._bound, **self.pods, **pods}
         self.latest = report
         self.pods = pods
         if self._is_matched and report is self._report:
@@ -63,13 +65,25 @@ class Ledger:
             if is_exact or has_missed or not self._is_matched or report.machine != self._report.machine:
                 self._adopt(covered, is_matched=False)
 
+    def note_binding(self, bound: Residents) -> None:
+        """Remember that the kubelet gets these pods. Others may vanish from the node without a trace there."""
+        gone = [uid for uid in self._bound if uid not in self.pods]
+        for uid in gone[:-_MOST_PASSED]:
+            del self._bound[uid]
+        self._bound.update(bound)
+
     def admits(self, needs: Needs, pods: Residents) -> bool:
         """Say whether the kubelet surely admits a pod beside *pods*. These lack the victims of a preemption."""
         report = self._report
         machine = report.machine
-        late = (steps_of(each.needs, machine) for uid, each in pods.items() if uid not in self._covered)
-        steps = steps_of(needs, machine)
-        return fits(machine, report.available, self._freed(pods), tuple(sorted(filter(None, late))), steps)
+        late = self._uncovered(pods.items())
+        passed = self._uncovered(each for each in self._bound.items() if each[0] not in pods) if late else ()
+        freed = self._freed(pods)
+        return fits(machine, report.available, freed, late, passed[-_MOST_PASSED:], steps_of(needs, machine))
+
+    def _uncovered(self, pods: Iterable[tuple[str, Resident]]) -> Pods:
+        steps = (steps_of(each.needs, self._report.machine) for uid, each in pods if uid not in self._covered)
+        return tuple(sorted(filter(None, steps)))
 
     def _by_fingerprint(self, recent: Residents) -> Residents | None:
         report = self.latest
@@ -113,6 +127,8 @@ class Ledger:
         self._report = report
         self._covered = covered
         self._is_matched = is_matched
+        has_late = not self.pods.keys() <= covered.keys()
+        self._bound = {uid: each for uid, each in self._bound.items() if has_late and uid not in covered}
         self._zones = {}
         parts = self._parts(covered)
         used = _used(report)
@@ -150,7 +166,7 @@ class Ledger:
             if key[0] not in pods and key not in self._zones:
                 more = {_without(way, part, zone) for way in ways for zone in _holding(way, part)}
                 ways = more if 0 < len(more) <= _MOST_WAYS else ways  # or else it frees nothing
-        return frozenset(_minus(before, way) for way in ways)
+        return frozenset(minus(before, way) for way in ways)
 
 
 @lru_cache(maxsize=256)  # enough for all sizes of tables
@@ -175,11 +191,7 @@ def _surplus(report: Report, pods: Residents) -> list[int]:
 
 
 def _used(report: Report) -> Table:
-    return _minus(report.allocatable, report.available)
-
-
-def _minus(one: Table, other: Table) -> Table:
-    return tuple(tuple(a - b for a, b in zip(*rows, strict=True)) for rows in zip(one, other, strict=True))
+    return minus(report.allocatable, report.available)
 
 
 def _holding(used: Table, part: _Part) -> list[int]:

@@ -97,6 +97,10 @@ class NodeResourceTopologyMatch(Plugin):
             scores[needs] = score_of(needs, report, self.args.scoring_strategy.type, self._weights)
         return scores[needs]
 
+    def post_bind(self, pod: Pod, node_name: str) -> None:
+        if ledger := self._ledgers.get(node_name):
+            ledger.note_binding(_residents([pod], ledger.pods, self._templates))
+
     def _begin(self, pod: Pod) -> Needs:
         """Follow the nodes that have changed, and return the pod's needs.
 
