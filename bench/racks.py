@@ -2,9 +2,10 @@
 
 python -m bench racks --jobs 2500 --seed 1
 
-Jobs of 1 to 64 whole nodes arrive at 85 % load, in virtual time. The columns count only gangs, which have no limits:
+Jobs of 1 to 64 whole nodes arrive at 85 % load, in virtual time. The gangs have no limits.
 
   used/needed  the racks used, divided by those that the same gangs need in an empty cluster
+  all jobs     the same with the jobs of one node, which always use the one rack that they need
   fewest       the gangs that took the fewest blocks, and then racks, that the free nodes allowed at that moment
   changes      how often the next rank is in another rack; "least" is the racks of each gang, less one
 """
@@ -22,13 +23,14 @@ from pathlib import Path
 import msgspec
 from testkit.builders.config import with_profile
 from testkit.drivers.rack_cluster import RackCluster, rack_profile
-from testkit.generators.rack_jobs import GPUS_PER_NODE, TREES, nodes_of, seeded_jobs, tree_of
+from testkit.generators.rack_jobs import GPUS_PER_NODE, TREES, Tally, nodes_of, seeded_jobs, tree_of
 from testkit.live.quotas import team_pods
 
 from berth.tools.simulate.results import Simulation
 
 SMALL_PODS = 32  # of half a node each, so they fit in two racks of 8
-_ROW = "{:22}{:8}{:>7}{:>13}{:>9}{:>9}{:>7}{:>13}{:>7}"
+_COLUMNS = ("tree", "plugin", "gangs", "used/needed", "all jobs", "fewest", "changes", "least", "mean wait s", "CPU s")
+_ROW = "{:22}{:8}{:>7}{:>13}{:>10}{:>9}{:>9}{:>7}{:>13}{:>7}"
 
 
 def small_pods(*, has_plugin: bool) -> tuple[int, int]:
@@ -50,6 +52,11 @@ def small_pods(*, has_plugin: bool) -> tuple[int, int]:
     return len(nodes), len({tree[node] for node in nodes})
 
 
+def _shares(it: Tally, single_jobs: int) -> tuple[str, str, str]:
+    of_all = f"{(it.used + single_jobs) / (it.needed + single_jobs):.3f}"
+    return (f"{it.used / it.needed:.3f}", of_all, f"{it.tightest / it.gangs:.1%}") if it.gangs else ("", of_all, "")
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(
         prog="python -m bench racks", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -62,7 +69,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if options.jobs < 1:
         parser.error(f"--jobs must be at least 1, got {options.jobs}")
     switches = [options.plugin] if options.plugin else ["on", "off"]
-    print(_ROW.format("tree", "plugin", "gangs", "used/needed", "fewest", "changes", "least", "mean wait s", "CPU s"))
+    print(_ROW.format(*_COLUMNS))
     for name, make in TREES.items():
         tree = make()
         for switch in switches:
@@ -70,7 +77,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             cluster = RackCluster(tree, has_plugin=switch == "on", holds_room=not options.no_held_room)
             cluster.play(seeded_jobs(options.jobs, len(tree), options.seed))
             it = cluster.tally
-            shares = (f"{it.used / it.needed:.3f}", f"{it.tightest / it.gangs:.1%}") if it.gangs else ("", "")
+            shares = _shares(it, options.jobs - it.gangs)
             times = f"{statistics.mean(cluster.waits_s):.1f}", f"{time.process_time() - start_s:.0f}"
             print(_ROW.format(name, switch, it.gangs, *shares, it.changes, it.least_changes, *times), flush=True)
     for switch in switches:
