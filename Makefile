@@ -141,7 +141,7 @@ stories: env ## seeded stories of quotas, gangs and failures in virtual time, fo
 beside: env ## Berth and kube-scheduler on the same full nodes: no room is given twice
 	@$(BIN)/python -m suites.beside --kubernetes $(K8S) $(ARGS)
 
-kueue: env ## `kubectl why` and gangs beside Kueue's real manager, which it builds once with Go
+kueue: env ## `kubectl why`, gangs and racks beside Kueue's real manager, which it builds once with Go
 	@$(BIN)/python -m suites.kueue --kubernetes $(K8S) $(ARGS)
 
 volcano: env ## gangs and quotas with Volcano's real controller manager, which it builds once with Go
