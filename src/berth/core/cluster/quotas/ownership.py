@@ -12,7 +12,7 @@ member is, because that member would end with it.
 """
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -127,6 +127,15 @@ class Ownership:
 
     def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
         return self._division(queue).irreplaceable
+
+    def loses_a_role(self, queue: QuotaQueue, gang: Group, going: Collection[PodUid]) -> bool:
+        division = self._division(queue)
+        if any(division.irreplaceable.get(uid) for uid in gang.placed if uid in going):
+            return True
+        units = division.units
+        charges = [each for uid in gang.placed if uid in units and (each := self._ledger.charges.get(uid))]
+        staying = {_role(each) for each in charges if each.info.uid not in going}
+        return any(units[each.info.uid].is_minimum and _role(each) not in staying for each in charges)
 
     def has_excess_minimum(self, queue: QuotaQueue, group: Group) -> bool:
         """Say whether the running minimum of a group exceeds a queue's guarantee, so that all its members borrow."""

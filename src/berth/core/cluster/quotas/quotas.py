@@ -8,7 +8,7 @@ A terminating pod counts for limits until it is gone, since it still takes its r
 """
 
 import enum
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -19,6 +19,7 @@ from berth.api.pod import Pod
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX
 from berth.api.requests import PODS, quantity_text
 from berth.core.cluster.changelog import Mark
+from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.accounts import Accounts, Cache
@@ -283,6 +284,10 @@ class Quotas(Accounts):
     def placed_units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         """Return the running units of a queue, owned or borrowed, without those of its children."""
         return self._ownership.units(queue)
+
+    def loses_a_role(self, queue: QuotaQueue, gang: Group, going: Collection[PodUid]) -> bool:
+        """Say whether a member of the gang's minimum is *going*, and no member stays that could stand in for it."""
+        return self._ownership.loses_a_role(queue, gang, going)
 
     def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
         """Return the pods of a queue that go after the spare members of their jobs. With True, the job goes too."""

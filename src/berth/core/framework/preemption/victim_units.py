@@ -124,7 +124,7 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
         if len(lost) > spare:
             return True
         queue = cluster.quotas.queue_of(lost[0].pod) if lost else None
-        if queue and any(cluster.quotas.irreplaceable(queue).get(pod.uid) for pod in lost):
+        if queue and cluster.quotas.loses_a_role(queue, gang, going):
             return True
         staying = Counter(_task_of(pod) for pod in gang.scheduled_members() if pod.uid not in going)
         return any(staying[task] < gang.spec.task_minimums.get(task, 0) for task in map(_task_of, lost))
