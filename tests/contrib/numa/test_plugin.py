@@ -253,6 +253,13 @@ def test_the_default_profile_of_the_chart_of_scheduler_plugins_starts_without_re
     assert a_world(a_gpu_node("n1"), config=config).place(a_team_pod("default", "p", 8)).node == "n1"
 
 
+def test_a_profile_may_name_the_points_of_the_original():
+    config = config_with()
+    points = ("filter", "score", "reserve", "postBind")
+    config["profiles"][0]["plugins"] = {point: {"enabled": [{"name": PLUGIN}]} for point in points}
+    assert a_world(a_gpu_node("n1"), config=config).place(a_team_pod("default", "p", 8)).node == "n1"
+
+
 def test_simulate_reads_the_reports_of_the_example():
     text = printed(f"--config={EXAMPLE}/scheduler.yaml {EXAMPLE}/cluster.yaml")
     assert "too little is known to be free within the NUMA zones" in text

@@ -66,6 +66,7 @@ class NodeResourceTopologyMatch(Plugin):
     """Keeps pods off the nodes whose kubelet would refuse them with TopologyAffinityError."""
 
     looks_at = "pods"
+    idle_points = ("reserve", "postBind")  # the original keeps its cache there
     args: NodeResourceTopologyMatchArgs
     reports = Watch("topology.node.k8s.io/v1alpha2", "noderesourcetopologies", by_node=True)
 

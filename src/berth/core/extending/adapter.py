@@ -62,6 +62,7 @@ class Adapter:
         self.traits = Traits(
             is_users=True,
             points=tuple(points),
+            idle_points=plugin.idle_points,
             needs_raw_json=plugin.whole,
             caches_scores=True,
             preempts=self.methods.protect,
