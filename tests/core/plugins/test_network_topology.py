@@ -318,6 +318,14 @@ def test_segments_start_whole(racks, count, minimum, expected):
     assert along_ranks(settled(*racked(a=racks), *gang(count, "g", IN_RACKS_OF_4, minimum))) == expected
 
 
+def test_the_segments_of_a_pod_group_need_ranks_of_the_workers_but_not_of_a_launcher():
+    group = merge_patch(VOLCANO.group("g", 5), {"metadata": {"annotations": IN_RACKS_OF_4}})
+    launcher = VOLCANO.join(a_pod("launcher-xk2"), "g")
+    assert len(settled(*racked(a=[4]), group, launcher, *workers(VOLCANO, "g", range(4))).bound()) == 5
+    simulation = settled(*racked(a=[4]), group, launcher, *(VOLCANO.join(gpu_pod(it), "g") for it in "wxyz"))
+    assert "segments need ranks" in simulation.described("g")
+
+
 def test_an_optional_segment_names_its_lack_and_starts_when_a_rack_has_room():
     simulation = settled(*racked(a=[4, 3]), *gang(8, "g", IN_RACKS_OF_4, 4))
     assert 'segment 1 of g needs one rack, and the best is "a/r1", where 3 of 4' in simulation.described("g")

@@ -12,11 +12,12 @@ from typing import Any
 
 import msgspec
 
+from berth.api.meta import PodUid
 from berth.api.topology import LEVEL_ANNOTATION, SEGMENT_LEVEL_ANNOTATION, SEGMENT_SIZE_ANNOTATION
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.limits import Limit, SegmentRule, TopologyError, annotated_limit, annotated_rule
-from berth.core.cluster.topology.ranks import ranks_of
+from berth.core.cluster.topology.ranks import Rank, has_devices, ranks_of
 
 
 class Segment(msgspec.Struct, eq=False):
@@ -123,10 +124,12 @@ def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Se
     found: dict[tuple[SegmentRule, Any], Segment] = {}
     last: dict[object, tuple[int, Segment]] = {}  # by role: the first rank of its last segment, and that segment
     pods = [*members, *group.scheduled_members()]
-    for rank, pod in sorted(zip(ranks_of(pods), pods, strict=True), key=itemgetter(0)):
+    ranked = sorted(zip(ranks_of(pods), pods, strict=True), key=itemgetter(0))
+    launchers = _launchers(ranked)
+    for rank, pod in ranked:
         is_pending = not pod.pod.spec.node_name
         rule = next(_rules_for(group, pod, is_pending=is_pending), None)
-        if rule is None:
+        if rule is None or (pod.uid in launchers and not rule.keys):
             segment = loose
         elif rule.keys:
             values = tuple(pod.pod.metadata.labels[key] for key in rule.keys)
@@ -148,6 +151,16 @@ def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Se
         size = len(each.pending) if each in short or group.succeeded else rule.size - len(each.scheduled)
         each.needed = 1 if each.scheduled and group.runs else max(1, min(size, rule.size))
     return [each for _, each in sorted(found.items(), key=lambda item: -item[0][0].size)]
+
+
+def _launchers(ranked: Sequence[tuple[Rank, PodInfo]]) -> set[PodUid]:
+    """Return the members that need no rank for the segments of their PodGroup, such as a launcher or Ray's head.
+
+    Several members without a rank may be the workers, unless only others have devices.
+    """
+    without = [pod for rank, pod in ranked if rank.number < 0 and not _has_own_rule(pod)]
+    are_helpers = not any(map(has_devices, without)) and any(has_devices(pod) for _, pod in ranked)
+    return {pod.uid for pod in without} if len(without) == 1 or are_helpers else set()
 
 
 def _rules_for(group: Group, pod: PodInfo, *, is_pending: bool) -> Iterator[SegmentRule]:

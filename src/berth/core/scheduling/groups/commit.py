@@ -197,7 +197,7 @@ def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:
 def _with_cause(status: Status, cause: Cause | None) -> Status:
     if cause is None or cause.sentence in status.message:
         return status
-    return Status(status.code, (f"{without_counts(status).message}; {cause.sentence}",))
+    return Status(status.code, (f"{without_counts(status).message.removesuffix('.')}; {cause.sentence}",))
 
 
 def _lowest_priority(group: Group) -> float:
