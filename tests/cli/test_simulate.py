@@ -84,11 +84,20 @@ def test_a_kind_may_have_its_group_as_kubectl_prints_it() -> None:
 
 
 def test_a_workload_that_is_not_played_fails_the_check(capsys: pytest.CaptureFixture[str]) -> None:
-    cache = {**an_object("example.com/v1", "Cache", "main", namespace="default"), "spec": {"replicas": 2}}
+    cache = an_object("ray.io/v1", "RayCluster", "main", namespace="default")
     assert printed("now.yaml --fail-if-waiting", cache, code=3).startswith("No pod waits, but 1 workload could not be")
-    assert "cannot check Cache default/main. --allow-unplayed" in capsys.readouterr().err
+    assert "cannot check RayCluster default/main. --allow-unplayed" in capsys.readouterr().err
     document = yaml.safe_load(printed("now.yaml --fail-if-waiting --allow-unplayed -o yaml", cache))
-    assert document["notPlayed"] == ["Cache default/main"]
+    assert document["notPlayed"] == ["RayCluster default/main"]
+
+
+def test_an_unknown_kind_fails_the_check_until_it_is_declared(capsys: pytest.CaptureFixture[str]) -> None:
+    rule = an_object("example.com/v1", "Rule", "main")
+    assert "a kind that Berth does not know" in printed("now.yaml --fail-if-waiting", rule, code=3)
+    assert capsys.readouterr().err.endswith("If none does, add --no-pods-from=Rule.example.com\n")
+    printed("now.yaml --fail-if-waiting --no-pods-from=Rule.example.com", rule)
+    printed("now.yaml --fail-if-waiting --no-pods-from=Rule.example.org", rule, code=3)
+    printed("now.yaml --fail-if-waiting --allow-unplayed", rule)
 
 
 def test_a_cron_job_is_named_but_passes_the_check() -> None:

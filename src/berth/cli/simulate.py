@@ -1,5 +1,6 @@
 """`berth simulate`: plays a what-if on a copy of a cluster."""
 
+import shlex
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
@@ -99,6 +100,13 @@ def simulate_parser() -> ArgumentParser:
         help=f"exit with {_WAITS} if any run leaves a pod waiting, dropped or not created, or a workload is not played",
     )
     add("--allow-unplayed", action="store_true", help="let --fail-if-waiting pass over workloads that are not played")
+    add(
+        "--no-pods-from",
+        action="append",
+        default=[],
+        metavar="KIND.GROUP",
+        help="objects of this unknown kind lead to no pods, so --fail-if-waiting passes over them; may be repeated",
+    )
     add("-o", "--output", default="", metavar="FORMAT", help=", ".join(_OUTPUTS))
     add_plan_options(parser)
     add_world_options(parser)
@@ -186,7 +194,19 @@ def _simulate(options: Namespace) -> int:
             safe(f"--fail-if-waiting cannot check {listed(dict.fromkeys(unplayed))}. --allow-unplayed accepts that."),
             file=sys.stderr,
         )
-    return _WAITS if waits or unplayed else 0
+    unknown = [] if options.allow_unplayed else _unknown_kinds(snapshot, options.no_pods_from)
+    if unknown:
+        sys.stdout.flush()
+        flags = shlex.join(f"--no-pods-from={each}" for each in unknown)
+        text = f"--fail-if-waiting cannot tell whether an operator creates pods for {listed(unknown)}."
+        print(safe(f"{text} If none does, add {flags}"), file=sys.stderr)
+    return _WAITS if waits or unplayed or unknown else 0
+
+
+def _unknown_kinds(snapshot: Snapshot, without_pods: Sequence[str]) -> list[str]:
+    """Return the unknown kinds of new objects, except those that the user has declared to be *without_pods*."""
+    declared = {each.lower() for each in without_pods}
+    return sorted({it.name for it in snapshot.skipped if it.reason == "unknown" and it.name.lower() not in declared})
 
 
 def _render(options: Namespace, simulation: Simulation) -> str:

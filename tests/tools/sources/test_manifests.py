@@ -18,44 +18,59 @@ def read(tmp_path):
     return read
 
 
-def custom(kind, spec, **meta):
-    return {"apiVersion": "example.com/v1", "kind": kind, "metadata": {"name": "a", **meta}, "spec": spec}
+def custom(kind, spec, group="example.com", **meta):
+    return {"apiVersion": f"{group}/v1", "kind": kind, "metadata": {"name": "a", **meta}, "spec": spec}
 
 
+CONTAINERS = {"containers": [{"image": "a", "resources": {"requests": {"cpu": 1}}}]}
 CUSTOM = {
-    "replicas": (custom("Cache", {"replicas": 2}), True),
-    "requests deep within": (custom("Db", {"sets": [{"resources": {"requests": {"cpu": 1}}}]}), True),
-    "a template": (a_workload("Job", "a") | {"apiVersion": "batch.example.com/v1"}, True),
-    "a cluster with all defaults": (custom("QueueCluster", None), True),
-    "a kind of old OpenShift": (a_workload("DeploymentConfig", "a") | {"apiVersion": "v1"}, True),
-    "an export without pods": (custom("Cache", {"replicas": 2}, uid="u"), True),
-    "an unknown version": (a_workload("Deployment", "a") | {"apiVersion": "apps/v2"}, True),
-    "an unknown kind of the core": (custom("Servce", {}) | {"apiVersion": "v1"}, False),
-    "the file of a build tool": (custom("Config", {"artifacts": [{"image": "a"}]}), False),
-    "no replicas": (custom("Cache", {"replicas": 0}), False),
-    "a rule about pods": (custom("ClusterPolicy", {"pattern": {"containers": [{"image": "*"}]}}), False),
-    "resources of the API": (custom("Backup", {"resources": ["pods"]}), False),
+    "a policy that starts DaemonSets": (custom("ClusterPolicy", {}, "nvidia.com"), "workload"),
+    "its namesake that checks pods": (custom("ClusterPolicy", CONTAINERS, "kyverno.io"), "custom"),
+    "a template with containers": (custom("ServingRuntime", CONTAINERS, "serving.kserve.io"), "custom"),
+    "what uses that template": (custom("InferenceService", {}, "serving.kserve.io"), "workload"),
+    "a subgroup": (custom("Image", {"image": "a"}, "caching.internal.knative.dev"), "custom"),
+    "the one workload of such a group": (custom("IstioOperator", {}, "install.istio.io"), "workload"),
+    "a group that only ends alike": (custom("Thing", {}, "notistio.io"), "unknown"),
+    "an unknown kind with replicas": (custom("Cache", {"replicas": 2}), "unknown"),
+    "an unknown kind without fields": (custom("Rule", None), "unknown"),
+    "an unknown namesake of a Job": (a_workload("Job", "a") | {"apiVersion": "batch.example.com/v1"}, "unknown"),
+    "an unknown kind that exists": (custom("Cache", {"replicas": 2}, uid="u"), "custom"),
+    "a kind of old OpenShift": (a_workload("DeploymentConfig", "a") | {"apiVersion": "v1"}, "workload"),
+    "an export without pods": (custom("RayCluster", {}, "ray.io", uid="u"), "workload"),
+    "an unknown version": (a_workload("Deployment", "a") | {"apiVersion": "apps/v2"}, "version"),
+    "an unknown kind of the core": (custom("Servce", {}) | {"apiVersion": "v1"}, "custom"),
+    "the file of a build tool": (custom("Config", {"artifacts": [{"image": "a"}]}, "skaffold"), "custom"),
 }
 
 
-@pytest.mark.parametrize(("obj", "has_pods"), CUSTOM.values(), ids=CUSTOM)
-def test_a_workload_that_is_not_played_is_told_from_other_objects(obj, has_pods, read):
-    assert [each.hides_pods for each in read([obj]).skipped] == [has_pods]
+@pytest.mark.parametrize(("obj", "reason"), CUSTOM.values(), ids=CUSTOM)
+def test_only_group_and_kind_tell_whether_an_object_has_pods(obj, reason, read):
+    assert [each.reason for each in read([obj]).skipped] == [reason]
+
+
+def test_a_claim_template_may_state_its_kind(read):
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "colour": "red"}
+    claim["spec"] = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    world = ended(a_node(), *read([a_workload("StatefulSet", "db", volumeClaimTemplates=[claim])]).objects)
+    assert [each.partition("ignored: ")[2] for each in world.notes] == ["spec.volumeClaimTemplates[0].colour."]
 
 
 def test_a_custom_workload_whose_pods_are_in_another_source_is_not_skipped(read):
     pods = ended(a_node(), a_workload("Job", "a")).all("Pod")
-    assert read([custom("Cache", {"replicas": 2}, uid="u")], pods).notes == ()
+    assert read([custom("RayCluster", {}, "ray.io", uid="u")], pods).notes == ()
 
 
 def test_one_note_counts_what_all_sources_skip(read):
     hook = replaced(a_workload("Job", "check"), ("metadata", "annotations"), {"helm.sh/hook": "test"})
     ingress = {"apiVersion": "extensions/v1beta1", "kind": "Ingress", "metadata": {"name": "a"}}
-    (note,) = read([custom("Cache", {"replicas": 2}), custom("Rule", {})], [custom("Rule", {}), hook, ingress]).notes
+    first = [custom("RayCluster", {}, "ray.io"), custom("Rule", {}), custom("Issuer", {}, "cert-manager.io")]
+    (note,) = read(first, [custom("Rule", {}), hook, ingress]).notes
     assert note == (
-        "Skipped: 1 workload whose controller is not played, so the pods are missing (Cache a); "
+        "Skipped: 1 workload whose controller is not played, so the pods are missing (RayCluster a); "
+        "2 objects of a kind that Berth does not know, so any pods that an operator creates are missing "
+        "(2 Rule.example.com); "
         "1 Helm hook for tests, rollbacks or deletions (Job default/check); "
-        "2 objects of custom or unknown kinds (2 Rule)."
+        "1 object of other kinds (Issuer)."
     )
 
 

@@ -4,9 +4,9 @@ import re
 import unicodedata
 from difflib import get_close_matches
 from pathlib import PurePath
-from typing import Any, Final
+from typing import Final
 
-from berth.api.json_objects import JsonObject, without
+from berth.api.json_objects import JsonObject
 from berth.core.config.releases import MINORS
 from berth.simulated.apiserver.kinds.catalogue import built_in
 from berth.simulated.apiserver.kinds.served_resources import ServedResource
@@ -39,15 +39,6 @@ _BY_FILE_NAME: Final = {
 }
 _SELF_LINK: Final = re.compile(r"/(api|apis/(?P<group>[^/]+))/\w+(/namespaces/[^/]+)?/(?P<plural>\w+)/[^/]+(/status)?")
 _LIKENESS: Final = 0.85  # takes Deploymnet for Deployment, but not DeploymentConfig
-_POD_COUNTS: Final = frozenset({"replicas", "replicaCount", "instances", "numberOfInstances"})
-_POD_PARTS: Final = frozenset({"containers", "podTemplate", "nodeSets", "image", "imageName", "chart"})
-# These describe or check the pods of others, or configure a tool.
-_WITHOUT_PODS: Final = re.compile(
-    r"(Cluster)?Config|\w*(Policy|Class|Constraint|\wTemplate|\wConfiguration|Definition|Profile|Stream|Autoscaler)"
-)
-_WITH_PODS_BY_NAME: Final = re.compile(
-    r"\w+Cluster|Application(Set)?|Kustomization|Prometheus|Alertmanager|Kafka|Workflow"
-)
 
 
 def is_custom(group: str) -> bool:
@@ -62,30 +53,6 @@ def meant_kind(group: str, kind: str) -> ServedResource | None:
     by_name = {each.singular: each for each in reversed(BUILT_IN.values()) if each.kind in NEEDED}
     close = get_close_matches(unicodedata.normalize("NFKC", kind).lower(), by_name, n=1, cutoff=_LIKENESS)
     return by_name[close[0]] if close else None
-
-
-def seems_to_have_pods(obj: JsonObject) -> bool:
-    """Guess from its kind and its fields whether a custom object makes an operator create pods."""
-    if _WITHOUT_PODS.fullmatch(obj["kind"]):
-        return False
-    if _WITH_PODS_BY_NAME.fullmatch(obj["kind"]):
-        return True
-    unseen: list[Any] = [without(obj, "metadata", "status")]
-    while unseen:
-        value = unseen.pop()
-        if isinstance(value, list):
-            unseen += value
-        elif isinstance(value, dict):
-            if any(map(_tells_of_pods, value, value.values())):
-                return True
-            unseen += value.values()
-    return False
-
-
-def _tells_of_pods(name: str, value: Any) -> bool:
-    if name == "resources":
-        return isinstance(value, dict) and not value.keys().isdisjoint({"requests", "limits"})
-    return bool(value) and (name in _POD_PARTS or (name in _POD_COUNTS and isinstance(value, int)))
 
 
 def implied_kind(obj: JsonObject, file: str) -> ServedResource | None:

@@ -22,6 +22,7 @@ from berth.tools.explain.words import listed
 from berth.tools.sources import known_kinds, old_devices
 from berth.tools.sources.known_kinds import BUILT_IN, NEEDED, WITH_PODS
 from berth.tools.sources.old_forms import in_todays_form
+from berth.tools.sources.operator_kinds import creates_pods
 from berth.tools.sources.printed_text import manifest_text
 from berth.tools.sources.skipped_note import short_place
 
@@ -164,7 +165,9 @@ class ManifestReader:
         """Collect an object. One that has *no_effect* is noted as skipped, but kept, since a plugin may read it."""
         title = title_of(obj)
         meta = obj["metadata"]
-        if no_effect:
+        if no_effect == "unknown":
+            self.skipped.append(Skipped(no_effect, f"{obj['kind']}.{obj['apiVersion'].rpartition('/')[0]}"))
+        elif no_effect:
             name = obj["kind"] if no_effect == "custom" else title
             is_namesake = obj["kind"] in NEEDED and "." in obj["apiVersion"]
             self.skipped.append(Skipped(no_effect, f"{name} of {obj['apiVersion']}" if is_namesake else name))
@@ -177,9 +180,10 @@ class ManifestReader:
     def _skip_object(self, obj: JsonObject, name: str, field: str) -> None:
         self.skipped.append(Skipped("invalid", f"{field} of {name}"))
         group = obj["apiVersion"].rpartition("/")[0]
-        if known_kinds.is_custom(group) and known_kinds.seems_to_have_pods(obj):
-            exists = isinstance(obj.get("metadata"), dict) and obj["metadata"].get("uid")
-            self.skipped.append(Skipped("exported" if exists else "workload", name))
+        exists = isinstance(obj.get("metadata"), dict) and bool(obj["metadata"].get("uid"))
+        reason = _reason_for_custom(group, obj["kind"], exists=exists) if known_kinds.is_custom(group) else "custom"
+        if reason != "custom":
+            self.skipped.append(Skipped(reason, f"{obj['kind']}.{group}" if reason == "unknown" else name))
 
 
 def _in_another_version(obj: JsonObject, resource: ServedResource) -> Skipped:
@@ -244,14 +248,20 @@ def _reason_for_no_effect(obj: JsonObject, group: str, resource: ServedResource 
         return None if exists else "no-effect"
     if resource and kind == "CronJob":
         return None if exists else "cron-job"
-    if kind == "ReplicationController" if resource else _is_custom_workload(obj, group):
+    if resource and kind == "ReplicationController":
         return "exported" if exists else "workload"
-    return "custom" if resource is None and (known_kinds.is_custom(group) or group in ("", "apps", "batch")) else None
+    if resource is None and (known_kinds.is_custom(group) or group in ("", "apps", "batch")):
+        return _reason_for_custom(group, kind, exists=bool(exists))
+    return None
 
 
-def _is_custom_workload(obj: JsonObject, group: str) -> bool:
-    """Return True for a custom object that seems to have pods. That includes old OpenShift kinds in the core group."""
-    return (known_kinds.is_custom(group) or "." not in group) and known_kinds.seems_to_have_pods(obj)
+def _reason_for_custom(group: str, kind: str, *, exists: bool) -> Reason:
+    """Say why a custom object is skipped. If it *exists* in a cluster, then so do its pods, whatever its kind is."""
+    has_pods = creates_pods(group, kind)
+    if has_pods:
+        return "exported" if exists else "workload"
+    is_of_operator = "." in group and known_kinds.is_custom(group)  # an API server demands the dot
+    return "unknown" if has_pods is None and is_of_operator and not exists else "custom"
 
 
 def _head(obj: Any, place: str) -> _Head:

@@ -36,6 +36,8 @@ _GO_NAMES: Final = {
     Letter.DOUBLE: "float64",
     Letter.BYTES: "[]uint8",
 }
+# A StatefulSet embeds whole claims. Their type is valid in JSON, but protobuf's messages have no fields for it.
+_EMBEDDED_TYPE: Final = {("core.PersistentVolumeClaim", "apiVersion"), ("core.PersistentVolumeClaim", "kind")}
 _ZERO: Final[dict[str, Any]] = {
     Letter.TEXT: "",
     Letter.BOOL: False,
@@ -112,7 +114,8 @@ def _message(known: Message, obj: JsonObject, old: object, place: str, unknown: 
         if field is None:
             if known is not _METADATA_ONLY:
                 dropped.append(name)
-                unknown.append(f"{place}{name}")
+                if (known.name, name) not in _EMBEDDED_TYPE:
+                    unknown.append(f"{place}{name}")
         elif value is None:
             if not field.always:
                 dropped.append(name)

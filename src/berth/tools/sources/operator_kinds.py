@@ -1,0 +1,66 @@
+"""The kinds of well-known operators, and whether their objects lead to pods.
+
+Names and fields do not tell that: NVIDIA's ClusterPolicy starts DaemonSets and Kyverno's does not, and KServe's
+runtimes have containers that nobody runs until a model asks for them.
+"""
+
+from typing import Final
+
+# By API group, the kinds whose objects make an operator create pods at once. The group's other kinds create none.
+_WITH_PODS: Final = {
+    "acid.zalan.do": "postgresql",
+    "agones.dev": "Fleet GameServer GameServerSet",
+    "apps.kruise.io": "CloneSet StatefulSet DaemonSet BroadcastJob UnitedDeployment",
+    "apps.openshift.io": "DeploymentConfig",
+    "argoproj.io": "Application ApplicationSet ArgoCD EventBus EventSource Rollout Sensor Workflow Experiment",
+    "batch.volcano.sh": "Job",
+    "ceph.rook.io": "CephCluster CephFilesystem CephNFS CephObjectStore CephRBDMirror CephFilesystemMirror",
+    "elasticsearch.k8s.elastic.co": "Elasticsearch",
+    "helm.cattle.io": "HelmChart",
+    "helm.toolkit.fluxcd.io": "HelmRelease",
+    "install.istio.io": "IstioOperator",
+    "jobset.x-k8s.io": "JobSet",
+    "kafka.strimzi.io": "Kafka KafkaBridge KafkaConnect KafkaMirrorMaker2 KafkaNodePool",
+    "keda.sh": "ScaledJob",
+    "kibana.k8s.elastic.co": "Kibana",
+    "kubevirt.io": "KubeVirt VirtualMachine VirtualMachineInstance VirtualMachineInstanceReplicaSet",
+    "kustomize.toolkit.fluxcd.io": "Kustomization",
+    "leaderworkerset.x-k8s.io": "LeaderWorkerSet",
+    "monitoring.coreos.com": "Alertmanager Prometheus PrometheusAgent ThanosRuler",
+    "nvidia.com": "ClusterPolicy NVIDIADriver",
+    "opentelemetry.io": "OpenTelemetryCollector OpAMPBridge TargetAllocator",
+    "postgresql.cnpg.io": "Cluster Pooler",
+    "rabbitmq.com": "RabbitmqCluster",
+    "ray.io": "RayCluster RayJob RayService",
+    "serving.knative.dev": "Configuration Revision Service",
+    "serving.kserve.io": "InferenceGraph InferenceService LLMInferenceService LocalModelCache",
+    "sparkoperator.k8s.io": "SparkApplication SparkConnect",
+    "tekton.dev": "PipelineRun TaskRun",
+    "trainer.kubeflow.org": "TrainJob",
+}
+# Groups, with their subgroups, whose objects create no lasting pods.
+_WITHOUT_PODS: Final = (
+    *("autoscaling.k8s.io", "bitnami.com", "cert-manager.io", "cilium.io", "external-secrets.io", "gatekeeper.sh"),
+    *("internal.knative.dev", "istio.io", "karpenter.k8s.aws", "karpenter.sh", "kueue.x-k8s.io", "kyverno.io"),
+    *("metallb.io", "nfd.k8s-sigs.io", "route.openshift.io", "secrets-store.csi.x-k8s.io", "security.openshift.io"),
+    *("snapshot.storage.k8s.io", "source.toolkit.fluxcd.io", "traefik.containo.us", "traefik.io"),
+)
+# Single kinds, of groups whose other kinds are not known.
+_SINGLE: Final = {
+    **{("kubeflow.org", kind): True for kind in ("MPIJob", "Notebook", "PyTorchJob", "TFJob", "XGBoostJob")},
+    **{
+        ("gateway.networking.k8s.io", kind): False  # a Gateway gets pods from some implementations only
+        for kind in ("GatewayClass", "GRPCRoute", "HTTPRoute", "ReferenceGrant", "TCPRoute", "TLSRoute", "UDPRoute")
+    },
+    ("", "DeploymentConfig"): True,  # old manifests of OpenShift have it in the core group
+    ("cloud.google.com", "BackendConfig"): False,
+}
+
+
+def creates_pods(group: str, kind: str) -> bool | None:
+    """Return whether an object of this custom kind makes an operator create pods, or None if the kind is unknown."""
+    if group in _WITH_PODS:
+        return kind in _WITH_PODS[group].split()
+    if any(f".{group}".endswith(f".{each}") for each in _WITHOUT_PODS):
+        return False
+    return _SINGLE.get((group, kind))
