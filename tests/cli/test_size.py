@@ -150,10 +150,21 @@ def test_a_pod_that_no_number_helps_gets_the_flags_that_do(app: AnyObject, flags
     assert sized(app, flags=" ".join([*flags, "--max-nodes 4"]))["unplaceable"] == []
 
 
+def test_the_claims_of_all_exported_pods_of_a_stateful_set_are_suggested() -> None:
+    owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": "db", "controller": True}
+    pods = []
+    for index in range(3):
+        volume = {"name": "data", "persistentVolumeClaim": {"claimName": f"data-db-{index}"}}
+        pod = replaced(manifest_of(a_pod(f"db-{index}", cpu="1")), ("spec", "volumes"), [volume])
+        pods.append(replaced(pod, ("metadata", "ownerReferences"), [owner]))
+    (lack,) = sized(*pods, code=3)["unplaceable"]
+    assert lack["flags"] == [f"--assume pvc/default/data-db-{index}" for index in range(3)]
+
+
 def test_the_other_pods_still_get_their_number_and_all_that_is_left_out_is_named() -> None:
     windows = a_workload("DaemonSet", "win", pod={"nodeSelector": {"kubernetes.io/os": "windows"}})
     modest = replaced(manifest_of(web()), ("spec", "template", "spec", "containers"), [{"name": "c", "image": "c"}])
-    custom = an_object("a.io/v1", "Store", "db", namespace="default", spec={"replicas": 2})
+    custom = an_object("ray.io/v1", "RayCluster", "db", namespace="default")
     text = printed(
         NODE,
         custom,
@@ -165,7 +176,7 @@ def test_the_other_pods_still_get_their_number_and_all_that_is_left_out_is_named
         code=3,
     )
     assert "What helps: --node cpu=9" in text
-    assert "the pods of Store default/db are not counted." in text
+    assert "the pods of RayCluster default/db are not counted." in text
     assert "their pods are not counted: Job default/later." in text
     assert "1 node holds 2 other pods." in text
     assert "default/win selects none of these nodes; it would with --label kubernetes.io/os=windows." in text

@@ -27,16 +27,20 @@ _CLASSES: Final = {"priorityClassName": "PriorityClass", "runtimeClassName": "Ru
 def unplaceable(attempt: Attempt, shape: NodeShape, waiting: Sequence[Unplaced]) -> list[Unplaced]:
     """Return the *waiting* pods with the flags that would help them, and the workloads that cannot create pods."""
     pods = attempt.by_workload(attempt.world.waiting())
-    found = [_with_advice(attempt, shape, each, pods[each.workload][0]) for each in waiting]
+    found = [_with_advice(attempt, shape, each, pods[each.workload]) for each in waiting]
     return [*found, *_not_created(attempt.world)]
 
 
-def _with_advice(attempt: Attempt, shape: NodeShape, unplaced: Unplaced, pod: Pod) -> Unplaced:
+def _with_advice(attempt: Attempt, shape: NodeShape, unplaced: Unplaced, pods: Sequence[Pod]) -> Unplaced:
     """Add to *unplaced* the flags that would help, and a sentence if a pod affinity makes more nodes useless."""
-    spec = section(attempt.world.get("Pod", pod.metadata.namespace, pod.metadata.name) or {}, "spec")
+    pod = pods[0]
+    namespace = pod.metadata.namespace
+    spec, *others = (section(attempt.world.get("Pod", namespace, it.metadata.name) or {}, "spec") for it in pods)
     must_join = items(section(section(spec, "affinity"), "podAffinity"), _REQUIRED)
     more = " Its pod affinity rules out empty nodes." if must_join and unplaced.kind in ("full", "pieces") else ""
     flags = dict.fromkeys(_flags(attempt, shape, unplaced, pod, spec))
+    for other in others:  # each pod of a StatefulSet has claims of its own
+        flags |= dict.fromkeys(_storage_flags(attempt.world, namespace, other))
     return replace(unplaced, sentence=unplaced.sentence + more, flags=list(flags))
 
 
