@@ -12,7 +12,7 @@ export function drawDetails(view) {
   const head = make(
     "div.head",
     {},
-    make("h2", {}, pod ? short(pod) : node),
+    make("h2", { title: pod || node }, brief(pod ? short(pod) : node)),
     state && make(state === "waiting" ? "span.tag.warm" : "span.tag", {}, state),
     view.state.isLive && make("button", { name: "again", title: `Asked at ${clockText(view.askedS)}` }, "Refresh"),
     make("button", { name: "close" }, "Close"),

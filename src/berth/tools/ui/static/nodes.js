@@ -6,7 +6,7 @@ import { amountText, brief, byName, counted, isIn, nameOf, nodeLink, requestsTex
 const COLOURS = 8;
 const LEVELS = ["below 25 %", "from 25 %", "from 50 %", "from 75 %", "from 95 %"];
 const MOST_UNEQUAL = 2; // if sizes differ by more, the small bars would lose their labels
-const MOST_OVERHANG = 1.4; // a huge waiting pod must not squeeze the bars
+const MOST_OVERHANG = 1.15; // a huge waiting pod must not squeeze the bars
 const colours = new Map(); // by workload; it keeps its colour while it is shown
 
 const sizeOf = (node, resource) => node.allocatable[resource] ?? 0;
@@ -129,13 +129,13 @@ function bar(node, look) {
     return make(`a.piece.${colours.get(workloadOf(pod)) ?? ""}.${pod.mark ?? ""}`, { ...attributes, style }, make("span", {}, nameOf(workloadOf(pod))));
   });
   const refusal = refusalText(verdicts.get(node.name) ?? [], resource, asked - freeOf(node, resource));
-  const outline = asked > 0 && make("span.wanted", { title: refusal, style: { width: width(asked) } }, make("span", {}, refusal));
+  const outline = asked > 0 && make("span.wanted", { title: refusal, style: { width: width(asked) } });
   const size = sizeOf(node, resource);
   const events = node.events?.join(" · ");
   return make(
     events ? "li.bar.touched" : "li.bar",
     { "aria-current": node.name === chosen.node },
-    make("span.name", {}, nodeLink(node.name), nodeMarks(node, look)),
+    make("span.name", {}, nodeLink(node.name), nodeMarks(node, look), asked > 0 && refusal && make("small.refusal", {}, refusal)),
     make("div.track", {}, make("span.size", { style: { width: width(size) } }), pieces, outline),
     make("span.free", {}, events ? "changed" : freeText(node, resource), look.areUnequal && size > 0 && make("small", {}, `of ${besideBar(resource, size)}`)),
     events && make("small.events", {}, events),
