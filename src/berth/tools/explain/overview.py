@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group
 from berth.core.scheduling.asking.questions import Questions
+from berth.tools.explain.daemon_causes import daemon_key, for_nodes, own_node
 from berth.tools.explain.document import VERSION, Because, Explanation, Overview, SharedCause
 from berth.tools.explain.explanation import explain, last_message
 from berth.tools.explain.last_attempt import gist
@@ -24,10 +25,12 @@ def overview(
 ) -> Overview:
     """Group the *pods* by the cause of their state. Of pods that no rule can tell apart, only one is explained.
 
-    Pods of one cause are split further by the key that *apart_by* returns.
+    Pods of one cause are split further by the key that *apart_by* returns. The pods of a DaemonSet share a cause,
+    although each waits for another node.
     """
     known: dict[Hashable, list[str]] = {}
     by_cause: dict[Hashable, tuple[Explanation, list[str]]] = {}
+    nodes: dict[Hashable, list[str]] = {}
     for pod in sorted(pods, key=lambda pod: natural(pod.key)):
         key = explanation_inputs(questions, pod)
         group = questions.cluster.group_of(pod)
@@ -36,14 +39,18 @@ def overview(
         keys = known.get(key) or known.get(group_key)
         if keys is None:
             found = explain_one(pod)
-            cause = None if found.state == "fits" else (found.cause, apart_by(pod, found))
+            cause: Hashable = daemon_key(pod, found)
+            if cause:
+                nodes.setdefault(cause, []).append(own_node(questions.info(pod)))
+            elif found.state != "fits":
+                cause = found.cause, apart_by(pod, found)
             keys = by_cause.setdefault(cause, (found, []))[1]
             if group and _holds_for_all_members(found, group):
                 known[group_key] = keys
             elif not group or found.state != "fits":  # a further member may find no room
                 known[key] = keys
         keys.append(pod.key)
-    causes = (SharedCause(tuple(keys), example) for example, keys in by_cause.values())
+    causes = (SharedCause(tuple(keys), for_nodes(it, nodes.get(cause, ()))) for cause, (it, keys) in by_cause.items())
     return Overview(VERSION, tuple(sorted(causes, key=lambda cause: -len(cause.pods))))
 
 

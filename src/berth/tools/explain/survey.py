@@ -15,6 +15,7 @@ from berth.core.framework.status import Code, Status
 from berth.core.plugins.node_unschedulable import CORDON
 from berth.core.scheduling.asking.questions import Questions
 from berth.core.scheduling.asking.verdicts import Verdicts, equal_columns
+from berth.tools.explain.daemon_causes import on_own_node, own_node
 from berth.tools.explain.document import NodeKind, Verdict
 from berth.tools.explain.obstacles import Obstacle, Obstacles
 from berth.tools.explain.room import FIT, Room, short_resources
@@ -126,7 +127,16 @@ class Survey:
                 if outer.because.kind == "label" and inside[0].plugins == [_TAINTS]:  # a pool for special pods
                     return self._among(inside, len(self._table))
                 return self._confined(outer, inside)
-        return self._among(kinds, len(self._table))
+        found = self._among(kinds, len(self._table))
+        if node := self._node_of_daemon(_rows(kinds)):
+            return on_own_node(found, node, may_preempt=self._may_preempt(kinds[0].rows.item()))
+        return found
+
+    def _node_of_daemon(self, rows: Rows) -> str:
+        """Return the name of the node if *rows* has only the one to which a DaemonSet has pinned the pod."""
+        pod = self._verdicts.pod
+        node = own_node(pod) if pod.pod.metadata.is_of_daemon_set and len(rows) == 1 else ""
+        return node if node and node == self._table.name(rows.item()) else ""
 
     def _confining(self, kinds: Sequence[_Alike]) -> list[str]:
         """Return the plugins that restrict the pod to a part of the cluster, such as NodeAffinity.
@@ -147,6 +157,11 @@ class Survey:
         inner = self._among(inside, len(rows))
         nodes = Share(len(rows), len(rows))
         lack = inner.because
+        because = replace(lack, kind=outer.because.kind, subject=outer.because.subject)
+        is_pinned = outer.because.kind == "pinned"
+        if is_pinned and (node := self._node_of_daemon(rows)):
+            found = on_own_node(inner, node, may_preempt=self._may_preempt(rows.item()))
+            return replace(found, because=because)
         rest = f", and there {inner.clause.replace('fit here', 'fit')}"
         rest = rest.replace(", and there the only node ", ", and that node ")
         if rest.startswith(", and there ") and " the only node" in rest:  # the cluster has others
@@ -158,18 +173,15 @@ class Survey:
             inner = replace(inner, more=())
             if outer.because.kind == "spread":
                 rest = ", and that node is full" if len(rows) == 1 else f", and {nodes} there are full"
-            elif outer.because.kind == "pinned" and len(rows) == 1:
-                there = list(self._table.pods(rows.item()).values())
-                is_least = not evictable(self._cluster, Preemptor.of(self._verdicts.pod), there)
-                rest = (
-                    ", which is full of pods as important as itself"
-                    if is_least
-                    else f", which has {most} of {asked} free"
-                )
+            elif is_pinned and len(rows) == 1:
+                rest = ", which is full of pods as important as itself"
+                rest = f", which has {most} of {asked} free" if self._may_preempt(rows.item()) else rest
                 inner = replace(inner, advice="ask for less, or make room there")
-        because = replace(lack, kind=outer.because.kind, subject=outer.because.subject)
-        advice = inner.advice.replace("add a node", "add a node there")
+        advice = inner.advice.replace("add a node", "name another node" if is_pinned else "add a node there")
         return Obstacle(because, outer.allowed + rest, advice, more=(*outer.more, *inner.more))
+
+    def _may_preempt(self, row: int) -> bool:
+        return bool(evictable(self._cluster, Preemptor.of(self._verdicts.pod), list(self._table.pods(row).values())))
 
     def _among(self, kinds: Sequence[_Alike], total: int) -> Obstacle:
         """Describe the obstacles on the first of the *kinds*, beginning with the one that rejects the most nodes."""
@@ -193,13 +205,20 @@ class Survey:
         near = [kind for kind in kinds if len(kind.plugins) == 1 and not kind.distance.is_ruled_out]
         short = [kind for kind in near if kind.plugins == [FIT]]
         closed = [kind for kind in near if kind.plugins[0] in (_TAINTS, _CORDONS)]
+        if kinds[0] not in (*short, *closed):
+            return ""
+        nearest = {kind.plugins[0]: kind for kind in reversed(closed)}  # one of each, so a taint hides no cordon
+        clauses = [
+            self._obstacles.of(kind.statuses[plugin], kind.rows, total).clause
+            for plugin, kind in sorted(nearest.items())
+            if kind is not kinds[0]
+        ]
         if short and kinds[0] in closed:
             count = sum(len(kind.rows) for kind in short)
             detail = self._detail(short[0], FIT) if len(short) == 1 else ""
-            return f"{counted(count, 'other node')} {'lacks' if count == 1 else 'lack'} room{detail and f' ({detail})'}"
-        if closed and kinds[0] in short:
-            return self._obstacles.of(closed[0].statuses[closed[0].plugins[0]], closed[0].rows, total).clause
-        return ""
+            verb = "lacks" if count == 1 else "lack"
+            clauses.append(f"{counted(count, 'other node')} {verb} room{detail and f' ({detail})'}")
+        return "; ".join(clauses)
 
 
 def _distance_for_cause(kind: _Alike) -> _Distance:

@@ -44,6 +44,9 @@ DEFAULT_PRICES: Final[Prices] = {
     "limit": 2,  # of a queue; up to twice as much, by the raise. So is the next.
     "guarantee": 3,
     "volume": 6,  # for each new or freed PersistentVolume
+    "reserve": 4,  # huge pages, on all nodes of a DaemonSet that lack them
+    "exclude": 7,  # a DaemonSet keeps off the nodes that cannot take it
+    "rival": 8,  # another DaemonSet gives way; dearer than the last, since running pods end
     "node": 10,
     # Surcharges. Each outweighs all that is usual above it.
     "foreign": 100,  # the pod goes to nodes that are meant for others: control plane, GPUs, another pool or platform

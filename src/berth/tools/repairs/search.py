@@ -34,6 +34,7 @@ from berth.tools.repairs.announced_node import waits_for_node
 from berth.tools.repairs.changes import Change, Offer, added_nodes
 from berth.tools.repairs.cluster_offers import offers_of_cluster, priority_offers, resizes_for_victims
 from berth.tools.repairs.commands import commands_for
+from berth.tools.repairs.daemon_sets import daemon_set_repairs
 from berth.tools.repairs.edits import with_spec
 from berth.tools.repairs.limit_ranges import breaks_limit_range
 from berth.tools.repairs.move_offer import MOVE_OFFER, can_combine, move_commands, with_moves
@@ -93,12 +94,14 @@ def find_repairs(
     def is_late() -> bool:
         return stopwatch() > end_s
 
+    with world.stopping(is_late):
+        of_daemon_set = list(daemon_set_repairs(world, pod, options.prices, is_late))
     with world.stopping(is_late), world.trial():
         prover = Prover(world, members, is_late)
         search = _Search(prover, options, [*priorities, MOVE_OFFER])
-        sentences = [search.run()]
+        sentences = [search.run(has_others=bool(of_daemon_set))]
     waits = waits_for_node(prover.workload, Events(world.source.events), options.prices)
-    repairs = sorted((*waits, *search.best.values()), key=lambda each: (each.price, each.text))
+    repairs = sorted((*waits, *of_daemon_set, *search.best.values()), key=lambda each: (each.price, each.text))
     if prover.workload.is_too_large and repairs:
         sentences.append("The rollout is too large to be played: only the waiting pods were changed.")
     if own_plugins := sorted(search.rejecting & world.effective.user_plugins.keys()):
@@ -131,8 +134,8 @@ class _Search:
         self._surcharged: set[tuple[str, ...]] = set()  # keys of `best`
         self.rejecting: set[str] = set()
 
-    def run(self) -> str:
-        """Fill `best` with repairs, and return a sentence on what was tried."""
+    def run(self, *, has_others: bool) -> str:
+        """Fill `best` with repairs, and return a sentence on what was tried. *has_others*: some are known already."""
         sets = list[Offers]([()])
         covered = list[str]()
         for name in _SETS[: self._options.depth]:
@@ -149,7 +152,7 @@ class _Search:
                 return f"Tried within {self._options.time_s:.3g} s: {', '.join(covered)}."
             covered.append(f"all {name}")
         where = ", on the nearest nodes of each kind" if self._left_out_nodes else ""
-        if self.best:
+        if self.best or has_others:
             return f"{' and '.join(covered).capitalize()} were tried{where}."
         sizes = ("", ", alone or in pairs", ", alone, in pairs or in triples")[len(covered) - 1]
         return f"None of the changes that Berth knows helps{sizes}{where}."

@@ -18,6 +18,7 @@ _INDENT: Final = " " * 7
 _FITS: Final = "It fits now. If it stays Pending, check that its scheduler runs."
 _POD_STATES: Final = re.compile("^(Assigned|Target|Unscheduled|Unschedulable)")
 _ACTIONS: Final = re.compile("(Add|Delete|Update.*)$")
+_CLOUD_NODE: Final = re.compile(r"(?<![\w.=-])[a-z0-9][a-z0-9.-]*\.internal(?![\w/=-])")  # but no label's value
 _PLACES: Final = {
     "unschedulable": "waits for an event",
     "backoff": "backs off",
@@ -43,6 +44,7 @@ _WAKES: Final = {
 
 def explanation_text(found: Explanation, *, wide: bool = False) -> str:
     """Format the explanation of one pod. *wide* adds a row for each node, raw scores, commands and the event."""
+    found = found if wide else _with_short_nodes(found)
     facts = [f"{label:12}{text}" for label, text in labelled_facts(replace(found, quotes=()), wide)]
     blocks = [
         [found.summary, *found.quotes, *_scores(found, wide)],
@@ -78,11 +80,38 @@ def overview_text(found: Overview, *, wide: bool = False, in_full: bool = False)
 def causes_text(found: Explanation | Overview) -> str:
     """Format only the causes, for display while the search for repairs is still running."""
     if isinstance(found, Explanation):
-        return "\n".join(map(safe, (f"{found.pod.partition('/')[2]}: {found.cause}", *found.quotes)))
+        cause = _with_short_nodes(found).cause
+        return "\n".join(map(safe, (f"{found.pod.partition('/')[2]}: {cause}", *found.quotes)))
     counts = Counter[str]()
     for each in found.causes:
-        counts[_cause_text(each.example)] += len(each.pods)
+        counts[_cause_text(_with_short_nodes(each.example))] += len(each.pods)
     return "\n".join(map(safe, (*_first_lines(found), *(f"{count:5}  {text}" for text, count in counts.items()))))
+
+
+def _with_short_nodes(found: Explanation) -> Explanation:
+    """Leave out the domains of a cloud's node names, unless two nodes would then look alike. Commands keep them."""
+    names = [name for kind in found.nodes for name in kind.names]
+    hosts = Counter(name.partition(".")[0] for name in names)
+    short = {name: host for name in names if hosts[host := name.partition(".")[0]] == 1}
+
+    def brief(text: str) -> str:
+        words, tool, command = text.partition("kubectl ")
+        return _CLOUD_NODE.sub(lambda name: short.get(name[0], name[0]), words) + tool + command
+
+    def brief_kind(kind: NodeKind) -> NodeKind:
+        verdicts = tuple(replace(each, detail=brief(each.detail)) for each in kind.no)
+        return replace(kind, names=tuple(map(brief, kind.names)), no=verdicts)
+
+    return replace(
+        found,
+        summary=brief(found.summary),
+        cause=brief(found.cause),
+        remedy=brief(found.remedy),
+        repairs=tuple(replace(each, text=brief(each.text), node=brief(each.node)) for each in found.repairs),
+        nodes=tuple(map(brief_kind, found.nodes)),
+        scores=tuple(replace(each, names=tuple(map(brief, each.names))) for each in found.scores),
+        preemption=found.preemption and replace(found.preemption, text=brief(found.preemption.text)),
+    )
 
 
 def _first_lines(found: Overview) -> list[str]:
@@ -101,7 +130,7 @@ def _cause_text(example: Explanation) -> str:
 
 
 def _cause_lines(cause: SharedCause, wide: bool) -> list[str]:
-    example = cause.example
+    example = cause.example if wide else _with_short_nodes(cause.example)
     commands = [f"  {command}" for each in example.repairs[:1] for command in each.commands if wide]
     if commands and len(cause.pods) > 1:
         commands.insert(0, f"  # for {example.pod}, and the other pods of its workload")

@@ -8,6 +8,7 @@ from berth.api.pod import Pod
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.scheduling.asking.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.daemon_causes import shared_part
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.explain.explanation import explain, last_message
 from berth.tools.explain.last_attempt import gist
@@ -89,7 +90,7 @@ def _reason(questions: Questions, pod: Pod) -> _Reason:
 
 
 def _reason_in(found: Explanation) -> _Reason:
-    return _FITS if found.state == "fits" else _Reason(found.because.kind, found.cause)
+    return _FITS if found.state == "fits" else _Reason(found.because.kind, shared_part(found.cause))
 
 
 def _workloads(pods: Iterable[Pod]) -> list[WaitingWorkload]:

@@ -1,0 +1,260 @@
+"""Repairs for the pods of a DaemonSet that change its nodes, its rival for a host port, or where it runs.
+
+Each pod has only one node, so such a repair must cover all nodes with a waiting pod at once. There are no amounts to
+search for. Each repair is built from the nodes' verdicts, and then played on the copy.
+"""
+
+import json
+import shlex
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from itertools import takewhile
+from typing import Final, NamedTuple
+
+from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.pod import Pod
+from berth.api.quantity import value
+from berth.api.requests import HUGE_PAGES_PREFIX, MEMORY
+from berth.core.cluster.pods import PodInfo
+from berth.core.plugins.node_ports import WantedPorts
+from berth.simulated.controllers.state import controller_of
+from berth.simulated.worlds.core_link import decoded
+from berth.simulated.worlds.simulated_api_server import key_in_store
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.simulated.worlds.snapshot import InputError
+from berth.tools.explain.daemon_causes import own_node
+from berth.tools.explain.repair import Repair
+from berth.tools.explain.words import HOSTNAME, listed, natural
+from berth.tools.repairs.changes import OPERATOR, YOU, unit_of, units_in
+from berth.tools.repairs.edits import amount_in, exact_text, pod_spec, with_allocatable, with_spec
+from berth.tools.repairs.prices import Prices, price_of
+from berth.tools.repairs.workload import Workload
+
+_REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
+_NO_NODE: Final = {"matches-no-node": "true"}  # a node selector that stops a DaemonSet, and is easy to undo
+_TEST_ONLY: Final = "# a kubelet reports the pages by itself; the next lines are for test clusters without kubelets"
+
+
+class _Step(NamedTuple):
+    """One change: its words, its form in JSON, its commands, and its effect on the copy."""
+
+    kind: str
+    text: str
+    who: str
+    data: JsonObject
+    commands: Sequence[str]
+    written: Sequence[JsonObject] = ()
+    removed: Sequence[JsonObject] = ()
+    is_drastic: bool = False
+
+
+def daemon_set_repairs(
+    world: SimulatedCluster, pod: Pod, prices: Prices, is_late: Callable[[], bool]
+) -> Iterator[Repair]:
+    """Yield the proven repairs for all waiting pods of the DaemonSet of *pod*. Other pods get none."""
+    if not pod.metadata.is_of_daemon_set or world.cluster.group_of(pod):
+        return
+    workload = Workload(world, [pod])
+    questions = world.scheduler.questions()
+    pods = takewhile(lambda _: not is_late(), (decoded(it, Pod) for it in (*workload.members, *workload.replicas)))
+    infos = (world.cluster.info(each) for each in pods if not questions.attempt(each).node_name)
+    by_node = {own_node(each): each for each in infos}
+    waiting = {name: by_node[name] for name in sorted(by_node, key=natural) if world.get("Node", "", name)}
+    helps = [*_huge_pages(world, waiting), *_rivals(world, waiting)]
+    for steps in (helps, list(_exclusion(world, workload, waiting))):
+        if steps and (repair := _proven(world, workload, steps, prices, len(waiting))) and not is_late():
+            yield repair
+
+
+def _proven(
+    world: SimulatedCluster, workload: Workload, steps: Sequence[_Step], prices: Prices, stuck: int
+) -> Repair | None:
+    """Play the *steps*. Return their repair if fewer than the *stuck* pods wait then, and no further ones of others."""
+    waited = {each.uid for each in world.waiting()}
+    try:
+        with world.trial():
+            for step in steps:
+                for obj in step.written:
+                    world.put(obj)
+                for obj in step.removed:
+                    world.remove(obj)
+            for obj in (*workload.members, *workload.replicas):  # a pod that is written again is tried again
+                if stored := world.stored(obj):
+                    world.put(stored)
+            world.run()
+            left = min(workload.count_lacking(), workload.lacking)
+            harms = any(each.uid not in waited | workload.waiting_uids() for each in world.waiting())
+            node = section(world.stored(workload.members[0]) or {}, "spec").get("nodeName", "")
+    except InputError:  # the API server would refuse the change too
+        return None
+    if harms or left >= stuck:
+        return None
+    costs = [{each.kind: 1.0, "drastic": each.is_drastic} for each in steps]
+    return Repair(
+        kind="+".join(sorted({each.kind for each in steps})),
+        price=price_of([*costs, {"partial": 1 + left / workload.lacking if left else 0}], prices),
+        text=", and ".join(each.text for each in steps),
+        who=" and ".join(dict.fromkeys(each.who for each in steps)),
+        changes=tuple(each.data if len(steps) == 1 else {"kind": each.kind, **each.data} for each in steps),
+        node=node,
+        fits=int(bool(node)),
+        commands=tuple(line for each in steps for line in each.commands),
+        places=workload.lacking - left,
+        of=workload.lacking,
+    )
+
+
+def _free(world: SimulatedCluster, node: str, resource: str) -> int:
+    table = world.cluster.table
+    index = table.resource_index(resource)
+    row = table.row_of(node)
+    return 0 if index is None or row is None else int(table.allocatable[index][row] - table.requested[index][row])
+
+
+def _pods_on(world: SimulatedCluster, node: str) -> list[PodInfo]:
+    row = world.cluster.table.row_of(node)
+    return [] if row is None else list(world.cluster.table.pods(row).values())
+
+
+def _huge_pages(world: SimulatedCluster, waiting: dict[str, PodInfo]) -> Iterator[_Step]:
+    """Yield the step that reserves the missing huge pages. They come out of a node's memory, which must be free."""
+    nodes = dict[str, JsonObject]()
+    on_machines = dict[str, list[str]]()
+    amounts = dict[str, int]()
+    for name, pod in waiting.items():
+        sizes = (each for each in pod.asked if each.startswith(HUGE_PAGES_PREFIX))
+        lacks = {it: units_in(it, pod.asked[it] - _free(world, name, it)) * unit_of(it) for it in sizes}
+        lacks = {resource: lack for resource, lack in lacks.items() if lack > 0}
+        if not lacks or sum(lacks.values()) + pod.asked.get(MEMORY, 0) > _free(world, name, MEMORY):
+            continue
+        node = world.get("Node", "", name) or {}
+        before = node["status"]["allocatable"]
+        node = with_allocatable(node, MEMORY, amount_in(before, MEMORY) - sum(lacks.values()))
+        for resource, lack in lacks.items():
+            total = amount_in(before, resource) + lack
+            node = with_allocatable(node, resource, total)
+            amounts[resource] = max(lack, amounts.get(resource, 0))
+            size_kib = value(resource.removeprefix(HUGE_PAGES_PREFIX)) // 1024
+            path = f"/sys/kernel/mm/hugepages/hugepages-{size_kib}kB/nr_hugepages"
+            on_machines.setdefault(f"echo {total // unit_of(resource)} > {path}", []).append(name)
+        nodes[name] = node
+    if not nodes:
+        return
+    pages = listed(f"{exact_text(resource, amount)} of {resource}" for resource, amount in amounts.items())
+    commands = [f"# as root on {_json(names)}: {line}" for line, names in on_machines.items()]
+    commands += ["# then restart the kubelet there, and reserve the pages at boot too", _TEST_ONLY]
+    for name, node in nodes.items():
+        status = {
+            field: {key: it for key, it in section(node["status"], field).items() if key in (MEMORY, *amounts)}
+            for field in ("capacity", "allocatable")
+        }
+        commands.append(_patch(f"node/{name}", "", {"status": status}, "--subresource status "))
+    text = f"reserve {pages} on {listed(nodes)}, and restart the kubelet there"
+    yield _Step("reserve", text, OPERATOR, {"hugePages": amounts, "nodes": list(nodes)}, commands, [*nodes.values()])
+
+
+def _rivals(world: SimulatedCluster, waiting: dict[str, PodInfo]) -> Iterator[_Step]:
+    """Yield a step for each other DaemonSet that holds a wanted host port, which takes it off these nodes."""
+    holders = dict[tuple[str, str], dict[str, list[Pod]]]()
+    ports = dict[tuple[str, str], set[int]]()
+    for name, pod in waiting.items():
+        for other in _pods_on(world, name):
+            meta = other.pod.metadata
+            taken = WantedPorts(pod.host_ports).conflicts(other.host_ports)
+            if taken and meta.is_of_daemon_set and meta.controller_uid != pod.pod.metadata.controller_uid:
+                key = meta.namespace, next(each.name for each in meta.owner_references if each.controller)
+                holders.setdefault(key, {}).setdefault(name, []).append(other.pod)
+                ports.setdefault(key, set()).update(each.port for each in taken)
+    for (namespace, name), by_node in holders.items():
+        pods = [each for there in by_node.values() for each in there]
+        placed = (each.info.pod.metadata for each in world.cluster.placed_pods())
+        is_all = sum(each.controller_uid == pods[0].metadata.controller_uid for each in placed) == len(pods)
+        rival = world.get("DaemonSet", namespace, name)
+        if rival:
+            commands = _commands_to_keep_off(world, rival, list(by_node))
+        elif is_all:
+            commands = [_template_patch(namespace, name, {"nodeSelector": _NO_NODE})]
+        else:
+            commands = [f"# add to the node affinity of DaemonSet {_json(name)}: not {_json(list(by_node))}"]
+        held = listed(map(str, sorted(ports[namespace, name])))
+        yield _Step(
+            "rival",
+            f"take the DaemonSet {name}, which holds port {held}, off {listed(by_node)}, if this one replaces it there",
+            f"owner of {name}",
+            {"daemonSet": f"{namespace}/{name}", "nodes": list(by_node)},
+            commands,
+            [_kept_off(world, rival, list(by_node))] if rival else [],
+            [world.get("Pod", namespace, each.metadata.name) or {} for each in pods],
+        )
+
+
+def _exclusion(world: SimulatedCluster, workload: Workload, waiting: dict[str, PodInfo]) -> Iterator[_Step]:
+    """Yield the step that keeps the DaemonSet off the nodes of its waiting pods, if it runs on others.
+
+    That is drastic if a node is merely full, since the node would lack its agent for a passing reason.
+    """
+    running = {each["spec"]["nodeName"] for each in workload.running}
+    has_other_nodes = bool(running) or workload.lacking > len(waiting)
+    if workload.manifest is None or not waiting or not has_other_nodes or running & waiting.keys():
+        return
+    names = list(waiting)
+    yield _Step(
+        "exclude",
+        f"do without this DaemonSet on {listed(names)}: keep it off by node affinity",
+        YOU,
+        {"rule": "nodeAffinity", "nodes": names},
+        _commands_to_keep_off(world, workload.manifest, names),
+        [_kept_off(world, workload.manifest, names)],
+        is_drastic=not all(map(partial(_is_unsuited, world), waiting, waiting.values())),
+    )
+
+
+def _is_unsuited(world: SimulatedCluster, node: str, pod: PodInfo) -> bool:
+    """Return True if *pod* would not fit the node even if only the pods of DaemonSets ran there."""
+    daemons = [each for each in _pods_on(world, node) if each.pod.metadata.is_of_daemon_set]
+    allocatable = section(section(world.get("Node", "", node) or {}, "status"), "allocatable")
+    return any(WantedPorts(pod.host_ports).conflicts(each.host_ports) for each in daemons) or any(
+        asked + sum(each.taken.get(resource, 0) for each in daemons) > amount_in(allocatable, resource)
+        for resource, asked in pod.asked.items()
+    )
+
+
+def _affinity_without(world: SimulatedCluster, daemon_set: JsonObject, nodes: Sequence[str]) -> JsonObject:
+    """Return the patch of a pod's spec that rules out the *nodes* in each term of its node affinity."""
+    labels = (section((world.get("Node", "", each) or {})["metadata"], "labels") for each in nodes)
+    hostnames = [each.get(HOSTNAME) for each in labels]
+    field = "matchExpressions"
+    rules = [{"key": HOSTNAME, "operator": "NotIn", "values": hostnames}]
+    if not all(hostnames):
+        field = "matchFields"
+        rules = [{"key": "metadata.name", "operator": "NotIn", "values": [each]} for each in nodes]
+    required = section(section(section(pod_spec(daemon_set), "affinity"), "nodeAffinity"), _REQUIRED)
+    terms = [{**each, field: [*items(each, field), *rules]} for each in items(required, "nodeSelectorTerms") or [{}]]
+    return {"affinity": {"nodeAffinity": {_REQUIRED: {"nodeSelectorTerms": terms}}}}
+
+
+def _kept_off(world: SimulatedCluster, daemon_set: JsonObject, nodes: Sequence[str]) -> JsonObject:
+    """Return the DaemonSet for the copy. Its other pods would only restart in place, so that is not played."""
+    changed = with_spec(daemon_set, _affinity_without(world, daemon_set, nodes))
+    return replaced(changed, ("spec", "updateStrategy"), {"type": "OnDelete"})
+
+
+def _commands_to_keep_off(world: SimulatedCluster, daemon_set: JsonObject, nodes: Sequence[str]) -> list[str]:
+    patch = _template_patch(*key_in_store(daemon_set), _affinity_without(world, daemon_set, nodes))
+    if owner := controller_of(daemon_set):
+        return [f"# make this change in {_json(owner['kind'] + ' ' + owner['name'])}, which would undo it: {patch}"]
+    return [patch]
+
+
+def _template_patch(namespace: str, name: str, spec: JsonObject) -> str:
+    return _patch(f"daemonset/{name}", namespace, {"spec": {"template": {"spec": spec}}})
+
+
+def _patch(name: str, namespace: str, patch: JsonObject, flags: str = "") -> str:
+    named = shlex.join([name, "-n", namespace] if namespace else [name])
+    return f"kubectl patch {named} {flags}--type merge -p {shlex.quote(_json(patch))}"
+
+
+def _json(content: object) -> str:
+    """Encode JSON in printable ASCII, so that no name can end a shell comment."""
+    return json.dumps(content, separators=(",", ":"))
