@@ -138,7 +138,7 @@ class ManifestReader:
         obj = in_todays_form(written)
         group = obj["apiVersion"].rpartition("/")[0]
         resource = BUILT_IN.get((group, obj["kind"]))
-        if not (resource or head.metadata.uid):
+        if not (resource or (head.metadata.uid and "." in group)):  # a cluster may have further kinds in such groups
             _check_spelling(head, place)
         if obj is not written and head.kind in NEEDED and not head.metadata.uid:
             is_renamed = obj["kind"] != head.kind
