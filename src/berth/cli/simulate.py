@@ -8,6 +8,7 @@ from typing import Any, Final, get_args
 
 from msgspec.structs import replace
 
+from berth.cli.copy_rules import with_default_rules
 from berth.cli.invocation import called
 from berth.cli.make_room import add_plan_options, check_plan_options, print_plan
 from berth.cli.progress_line import simulation_progress
@@ -32,11 +33,12 @@ from berth.tools.reports.over_time_plot import over_time_svg
 from berth.tools.reports.simulation_text import simulation_text
 from berth.tools.reports.terminal import encoded, safe
 from berth.tools.simulate.arrivals import has_times, misspelt_times
-from berth.tools.simulate.history import as_history
+from berth.tools.simulate.history import as_history, past_schedulers
 from berth.tools.simulate.playing import Play
 from berth.tools.simulate.results import Simulation
 from berth.tools.simulate.scenario import NewNodes, Order, Scenario
 from berth.tools.simulate.simulation import MAX_COPIES, Measures, run_simulation
+from berth.tools.simulate.table_jobs import with_fitted_jobs
 
 _OUTPUTS: Final = ("text", "wide", "json", "yaml", "html", "svg")
 _QUOTA: Final = Kind[Any]("ResourceQuota", dict, "v1", "resourcequotas")
@@ -171,12 +173,16 @@ def _simulate(options: Namespace) -> int:
         return print_plan(options, world)
     if options.output not in ("", *_OUTPUTS):
         raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
-    snapshot, scenario = _in_time(options, read_sources(options, options.sources, more_kinds=[_QUOTA]), scenario)
+    sources = read_sources(options, options.sources, more_kinds=[_QUOTA])
+    snapshot, scenario = _in_time(options, sources, scenario)
     template = read_sources(options, [options.until_full]) if options.until_full else None
     if template is not None and snapshot.config is None:
         snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})
     unnamed = DEFAULT_CONFIG if snapshot.config is None else "the source's configuration"
     configs = [(file or unnamed, config_of_copy(options, snapshot, file)) for file in options.config or [""]]
+    if options.history:
+        configs = [(name, with_default_rules(each, past_schedulers(sources), snapshot)) for name, each in configs]
+    snapshot = with_fitted_jobs(snapshot, [each for _, each in configs])
     measures = Measures(options.runs, template, options.max_pods)
     with simulation_progress() as progress_of:
         simulation, worlds = run_simulation(snapshot, configs, scenario, measures, progress_of)
@@ -213,7 +219,7 @@ def _render(options: Namespace, simulation: Simulation) -> str:
     if options.output == "svg":
         for note in simulation.notes:
             print(safe(f"Note: {note}"), file=sys.stderr)
-        return over_time_svg(simulation.runs)
+        return over_time_svg(simulation)
     if options.output in ("json", "yaml"):
         return encoded(simulation, options.output)
     return simulation_text(simulation, wide=options.output == "wide", with_shapes=options.until_full == "")

@@ -61,6 +61,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         kueue: like the events, these are only quoted. None unless the source is a live cluster.
         placeholders: no objects of a world either. Only explanations and dumps read them.
         pasts: the past use of teams, if it is known.
+        begins_s: the date from which arrivals count, in seconds since 1970, if a history or a table has dates.
     """
 
     objects: Sequence[JsonObject] = ()
@@ -80,6 +81,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     kueue: KueueLists | None = None
     placeholders: Sequence[JsonObject] = ()
     pasts: SavedPasts | None = None
+    begins_s: float | None = None
 
     @property
     def has_unread_devices(self) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from berth.api.requests import CPU, MEMORY
 from berth.tools.explain.words import counted, resource_text
-from berth.tools.simulate.results import OverTime, RunResult, WaitsOfSize
+from berth.tools.simulate.results import AllWaits, OverTime, RunResult, WaitsOfSize
 
 _UNITS = (("d", 86_400), ("h", 3600), ("m", 60), ("s", 1))
 
@@ -37,10 +37,23 @@ def over_time_rows(runs: Sequence[RunResult]) -> Iterator[Sequence[str]]:
     yield "first refusal", *(_refusal(each, names[:1]) for each in results)
     if any(run.dropped for run in runs):
         yield "dropped", *(counted(len(run.dropped), "pod") for run in runs)
+    sizes = waits_by_size(results)
+    for title, waits in sizes.items():
+        yield f"jobs of {title}", *map(_waits, waits)
+    if len(sizes) > 1:
+        yield "all jobs", *(_waits(each.waits) for each in results)
+
+
+def waits_by_size(results: Sequence[OverTime]) -> dict[str, list[WaitsOfSize | None]]:
+    """Return the waits in each run, by a title of the size such as ``up to 2 CPU``."""
     sizes = [{(it.resource, it.amount): it for it in each.sizes} for each in results]
-    for name, amount in sorted({size for each in sizes for size in each}, key=lambda each: (each[0] != CPU, each)):
-        title = f"jobs of up to {amount / 1000 if name == CPU else amount:g} {resource_text(name)}"
-        yield title, *(_waits(each.get((name, amount))) for each in sizes)
+    ordered = sorted({size for each in sizes for size in each}, key=lambda each: (each[0] != CPU, each))
+    return {
+        f"up to {amount / 1000 if name == CPU else amount:g} {resource_text(name)}": [
+            each.get((name, amount)) for each in sizes
+        ]
+        for name, amount in ordered
+    }
 
 
 def _use(result: OverTime, name: str) -> str:
@@ -64,7 +77,7 @@ def _refusal(result: OverTime, names: Sequence[str]) -> str:
     return f"{first.pod.removeprefix('default/')} after {time_text(first.at_s)}{''.join(use)}"
 
 
-def _waits(size: WaitsOfSize | None) -> str:
+def _waits(size: WaitsOfSize | AllWaits | None) -> str:
     if size is None:
         return "-"
     text = f"{size.started} of {size.jobs} started"
@@ -72,4 +85,7 @@ def _waits(size: WaitsOfSize | None) -> str:
         return text
     if not round(size.longest_wait_s):
         return f"{text} at once"
-    return f"{text}; wait: median {time_text(size.median_wait_s or 0)}, longest {time_text(size.longest_wait_s)}"
+    median, p95, longest = (time_text(it or 0) for it in (size.median_wait_s, size.p95_wait_s, size.longest_wait_s))
+    if size.started == 1:
+        return f"{text} after {longest}"
+    return f"{text}; wait: median {median}, p95 {p95}, longest {longest}"

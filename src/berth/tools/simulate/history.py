@@ -19,13 +19,54 @@ from berth.simulated.worlds.simulated_api_server import ROLLED_OUT
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR
 from berth.tools.explain.words import listed
+from berth.tools.simulate.past_needs import PastNeeds
+from berth.tools.simulate.table_jobs import is_table_job
 
 _KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations")
+_PHASES: Final = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
 _UID_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
 def as_history(snapshot: Snapshot) -> Snapshot:
     """Return the snapshot with its past pods and Jobs as annotated manifests. Raises `InputError`."""
+    created_s, runs_s, owners, unknown = _past_times(snapshot)
+    if any(map(is_table_job, snapshot.objects)):
+        if runs_s:
+            raise InputError("--history: want exported pods or a table of jobs, got both; a table needs no --history")
+        return snapshot
+    if not runs_s:
+        raise InputError(
+            "--history: want finished pods or Jobs, as from kubectl get -o yaml, but the sources have none. "
+            "If the cluster has deleted them, give a CSV file with the columns arrival, run time, cpu and memory"
+        )
+    start_s = min(created_s[uid] for uid in runs_s)
+    again = {uid: at_s - start_s for uid, at_s in created_s.items() if at_s >= start_s}
+    needs = PastNeeds(snapshot.objects)
+    objects = []
+    for obj in snapshot.objects:
+        uid = obj["metadata"].get("uid")
+        with _reading(obj, snapshot):
+            if uid in again:
+                objects.append(needs.met(_manifest(obj, again[uid], runs_s.get(uid)), obj))
+            elif not (uid and _is_job(obj) and uid in owners):
+                objects += _unless_left_behind(obj, again)
+    notes = [f"The history begins at {rfc3339(datetime.fromtimestamp(start_s, UTC))}."]
+    notes += [f"--history left out what has no start or no end: {listed(unknown)}."] if unknown else []
+    notes += needs.notes()
+    return replace(snapshot, objects=[*needs.added(), *objects], notes=(*snapshot.notes, *notes), begins_s=start_s)
+
+
+def past_schedulers(snapshot: Snapshot) -> set[str]:
+    """Return the names of the schedulers that have placed the exported pods, or those of finished Jobs."""
+    exported = [each for each in snapshot.objects if each["metadata"].get("uid")]
+    specs = [each["spec"] for each in exported if each["kind"] == "Pod" and section(each, "spec").get("nodeName")]
+    jobs = (each for each in exported if _is_job(each) and section(each, "status").get("succeeded"))
+    specs += (section(section(section(each, "spec"), "template"), "spec") for each in jobs)
+    return {str(name) for each in specs if (name := each.get("schedulerName"))}
+
+
+def _past_times(snapshot: Snapshot) -> tuple[dict[str, float], dict[str, float], set[str | None], list[str]]:
+    """Return the times of creation and the run times by uid, the owners of pods, and the titles of what lacks times."""
     exported = [each for each in snapshot.objects if each["metadata"].get("uid")]
     owners = set()
     created_s = {}
@@ -45,23 +86,7 @@ def as_history(snapshot: Snapshot) -> Snapshot:
             created_s[uid] = _seconds(obj["metadata"].get("creationTimestamp"))
             if times is not None:
                 runs_s[uid] = max(_seconds(times[1]) - _seconds(times[0]), 0) / _waves(obj)
-    if not runs_s:
-        raise InputError(
-            "--history: want finished pods or Jobs, as from kubectl get -o yaml, but the sources have none"
-        )
-    start_s = min(created_s[uid] for uid in runs_s)
-    again = {uid: at_s - start_s for uid, at_s in created_s.items() if at_s >= start_s}
-    objects = []
-    for obj in snapshot.objects:
-        uid = obj["metadata"].get("uid")
-        with _reading(obj, snapshot):
-            if uid in again:
-                objects.append(_manifest(obj, again[uid], runs_s.get(uid)))
-            elif not (uid and _is_job(obj) and uid in owners):
-                objects += _unless_left_behind(obj, again)
-    notes = [f"The history begins at {rfc3339(datetime.fromtimestamp(start_s, UTC))}."]
-    notes += [f"--history left out what has no start or no end: {listed(unknown)}."] if unknown else []
-    return replace(snapshot, objects=objects, notes=(*snapshot.notes, *notes))
+    return created_s, runs_s, owners, unknown
 
 
 @contextmanager
@@ -88,6 +113,8 @@ def _seconds(timestamp: object) -> float:
 
 def _pod_times(pod: JsonObject) -> tuple[object, object] | None:
     """Return the start and the end of a finished pod. Either may be missing."""
+    if phase(pod) not in _PHASES:
+        raise ValueError(f"status.phase: want one of {', '.join(_PHASES)}, got {phase(pod)!r:.80}")
     if phase(pod) not in ("Succeeded", "Failed"):
         return None
     status = pod["status"]
@@ -127,8 +154,13 @@ def _manifest(obj: JsonObject, arrives_after_s: float, runs_for_s: float | None)
 
 
 def _unless_left_behind(obj: JsonObject, again: dict[str, float]) -> Iterator[JsonObject]:
-    """Yield the object, but no claim that a pod generates again, and no allocation for a pod that is yet to come."""
-    if obj["kind"] != "ResourceClaim":
+    """Yield the object, but no claim that a pod generates again, and no allocation for a pod that is yet to come.
+
+    A namespace that is being deleted is open again, since its pods could be created.
+    """
+    if obj["kind"] == "Namespace" and "deletionTimestamp" in obj["metadata"]:
+        yield {**obj, "metadata": without(obj["metadata"], "deletionTimestamp"), "status": {"phase": "Active"}}
+    elif obj["kind"] != "ResourceClaim":
         yield obj
     elif (controller_of(obj) or {}).get("uid") not in again:
         consumers = items(section(obj, "status"), "reservedFor")

@@ -18,7 +18,7 @@ from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import PodEvent, SimulatedCluster
 from berth.tools.simulate.device_use import DeviceUse
-from berth.tools.simulate.results import MeanUse, OverTime, Refusal, Sample, WaitsOfSize
+from berth.tools.simulate.results import AllWaits, MeanUse, OverTime, Refusal, Sample, WaitsOfSize
 
 _LEAST_DEVICES: Final = 0.5  # the smallest class of sizes; each further one is twice as large
 _LEAST_CPU_MILLI: Final = 1000.0
@@ -85,7 +85,8 @@ class TimeMeter:
         spans_s = [end - start for start, end in pairwise((*(each.at_s for each in samples), elapsed_s))]
         names = dict.fromkeys(name for each in samples for name in each.capacity)
         resources = [_mean_use(name, samples, spans_s if elapsed_s else [1.0]) for name in names]
-        return OverTime(resources, samples, list(self._sizes()), self._first_refusal)
+        waits = _waits([each for each in self._jobs.values() if each.demand])
+        return OverTime(resources, samples, list(self._sizes()), self._first_refusal, waits)
 
     def _amounts(self) -> tuple[dict[str, float], dict[str, float]]:
         """Return the capacity and the use of CPU, memory and all devices."""
@@ -155,10 +156,14 @@ class TimeMeter:
             if job.demand:
                 by_size[_size(job.demand)].append(job)
         for size in sorted(by_size, key=lambda each: (each[0] != CPU, each)):
-            jobs = by_size[size]
-            waits = sorted(each.wait_s for each in jobs if each.wait_s is not None)
-            ranked = (waits[math.ceil(len(waits) * share) - 1] if waits else None for share in (0.5, 0.95, 1))
-            yield WaitsOfSize(*size, len(jobs), len(waits), sum(each.is_dropped for each in jobs), *ranked)
+            yield WaitsOfSize(*size, *msgspec.structs.astuple(_waits(by_size[size])))
+
+
+def _waits(jobs: Sequence[_Job]) -> AllWaits:
+    """Count the jobs. A percentile is the shortest wait that so many of the started jobs do not exceed."""
+    waits = sorted(each.wait_s for each in jobs if each.wait_s is not None)
+    ranked = (waits[math.ceil(len(waits) * percent / 100) - 1] if waits else None for percent in (50, 95, 100))
+    return AllWaits(len(jobs), len(waits), sum(each.is_dropped for each in jobs), *ranked)
 
 
 def _size(demand: dict[str, float]) -> tuple[str, float]:

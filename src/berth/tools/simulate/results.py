@@ -167,6 +167,17 @@ class WaitsOfSize(_Result, frozen=True):
     longest_wait_s: float | None
 
 
+class AllWaits(_Result, frozen=True):
+    """The same as `WaitsOfSize`, for the jobs of all sizes together."""
+
+    jobs: int
+    started: int
+    dropped: int
+    median_wait_s: float | None
+    p95_wait_s: float | None
+    longest_wait_s: float | None
+
+
 class Refusal(_Result, frozen=True):
     """A pod got no node, while so much was in use."""
 
@@ -183,6 +194,7 @@ class OverTime(_Result, frozen=True):
     samples: list[Sample]
     sizes: list[WaitsOfSize]
     first_refusal: Refusal | None
+    waits: AllWaits | None = None
 
 
 class GangRacks(_Result, frozen=True):
@@ -236,7 +248,8 @@ class Simulation(_Result, frozen=True, kw_only=True):
     """The whole result of `berth simulate`.
 
     *first_difference* has one choice for each run, or none. *notes* name the limits of the answer, and *not_played*
-    names the workloads of the sources whose pods are in no run.
+    names the workloads of the sources whose pods are in no run. *begins_at* is the date of the start, if a
+    history or a table has dates.
     """
 
     version: int = 1
@@ -246,3 +259,4 @@ class Simulation(_Result, frozen=True, kw_only=True):
     first_difference: list[NodeChoice]
     notes: list[str]
     not_played: list[str] = []
+    begins_at: str | None = None

@@ -2,11 +2,13 @@
 
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from datetime import UTC, datetime
 from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
+from berth.api.json_objects import rfc3339
 from berth.api.pod import Pod
 from berth.core.config.effective import EffectiveConfig
 from berth.simulated.controllers.state import Id
@@ -77,6 +79,7 @@ def run_simulation(
         first_difference=first_difference(runs, logs),
         notes=list(dict.fromkeys(notes)),
         not_played=[each.name for each in snapshot.skipped if each.hides_pods or each.reason == "cron-job"],
+        begins_at=None if snapshot.begins_s is None else rfc3339(datetime.fromtimestamp(snapshot.begins_s, UTC)),
     )
     return simulation, worlds
 

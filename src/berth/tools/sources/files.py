@@ -1,6 +1,7 @@
 """Reads files, folders, archives and the standard input, and joins sources."""
 
 import io
+import re
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -9,7 +10,7 @@ from typing import IO, Final
 
 from msgspec.structs import replace
 
-from berth.api.documents import TextError
+from berth.api.documents import TextError, text_of
 from berth.api.json_objects import JsonObject, parse_time
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import DEFAULT_NOW_S, InputError, Snapshot, with_placeholders_apart
@@ -18,15 +19,20 @@ from berth.tools.records.moments import moment_of, read_moment
 from berth.tools.records.segments import FIRST_BYTES, is_recording
 from berth.tools.sources.archives import files_in_archive, files_in_folder, is_archive, unpacked
 from berth.tools.sources.folders import read_members
+from berth.tools.sources.job_table import in_step, read_job_table
 from berth.tools.sources.manifests import ManifestReader
 from berth.tools.sources.old_forms import as_new_workloads, mappings, without_stale_owners
 from berth.tools.sources.recorded import snapshot_of
 from berth.tools.sources.skipped_note import START, skipped_note
+from berth.tools.sources.table_rows import is_table
 
 _SOME_NAMESPACES: Final = (
     "Without --all-namespaces, kubectl cluster-info dump saves only kube-system and one more namespace. "
     "So the nodes may have more pods."
 )
+_SPREADSHEETS: Final = (".xlsx", ".xlsm", ".xls", ".ods", ".numbers")
+_PROMETHEUS: Final = re.compile(r'\s*[{\[].*?"(resultType"\s*:\s*"|metric"\s*:\s*\{)', re.DOTALL)
+_PROMETHEUS_BYTES: Final = 200  # its answers show their form at once
 
 
 def read_files(names: Sequence[str | Path], namespace: str = "default", at: str = "") -> Snapshot:
@@ -39,7 +45,7 @@ def read_files(names: Sequence[str | Path], namespace: str = "default", at: str 
 
 def joined(sources: Sequence[Snapshot]) -> Snapshot:
     """Merge sources into one snapshot. The first one that knows the scheduler gives version and configuration."""
-    sources = list(map(with_placeholders_apart, sources))
+    sources = list(map(with_placeholders_apart, in_step(sources)))
     objects = [obj for each in sources for obj in each.objects if obj["kind"] != "Event"]
     skipped = [part for each in sources for part in each.skipped]
     if not any(each.version for each in sources) and not any(_exists(obj) and obj["kind"] == "Pod" for obj in objects):
@@ -62,24 +68,27 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
 
 
 def read_source(name: str, namespace: str, at: str, pod: str = "") -> Snapshot:
-    """Read one file, folder, archive or recording, to be passed to `joined`. See `read_moment` for *at* and *pod*."""
+    """Read a file, table, folder, archive or recording, to be passed to `joined`. `read_moment` has *at* and *pod*."""
     reader = ManifestReader(namespace)
     origin = "standard input" if name == "-" else name
     path = Path(name)
+    table = None
     try:
         if name == "-":
             if (data := sys.stdin.buffer.read()).startswith(FIRST_BYTES):
                 return snapshot_of(moment_of(data, origin), origin)
-            _read_file(io.BytesIO(data), origin, reader)
+            table = _read_file(io.BytesIO(data), origin, reader, namespace)
         elif is_recording(path):
             return snapshot_of(read_moment(path, at, pod), name)
         elif path.is_dir():
             read_members(files_in_folder(path), reader)
         else:
             with path.open("rb") as file:
-                _read_file(file if file.seekable() else io.BytesIO(file.read()), name, reader)
+                table = _read_file(file if file.seekable() else io.BytesIO(file.read()), name, reader, namespace)
     except OSError as error:
         raise InputError(f"{error.filename or origin}: {error.strerror}") from error
+    if table is not None:
+        return table
     notes = reader.notes()
     if not reader.objects:
         notes.append(f"There is no object in {origin}.")
@@ -91,14 +100,27 @@ def read_source(name: str, namespace: str, at: str, pod: str = "") -> Snapshot:
     )
 
 
-def _read_file(file: IO[bytes], name: str, reader: ManifestReader) -> None:
+def _read_file(file: IO[bytes], name: str, reader: ManifestReader, namespace: str) -> Snapshot | None:
+    """Return the jobs of a table, or else collect the file's objects in *reader*."""
+    if name.lower().endswith(_SPREADSHEETS):
+        raise InputError(f"{name}: want a table of jobs as CSV, got a workbook; save its sheet as CSV")
     if is_archive(file):
         read_members(files_in_archive(file, name), reader)
-        return
+        return None
+    data = unpacked(file.read(), name)
+    if is_table(data, name):
+        return read_job_table(data, name, namespace)
+    if _PROMETHEUS.match(head := text_of(data[:_PROMETHEUS_BYTES])) and "apiVersion" not in head:
+        raise InputError(
+            f"{name}:1: want Kubernetes objects or a table of jobs, got series of Prometheus; write a CSV file with "
+            "a row for each job, and the columns arrival, start, end, cpu and memory. The metrics kube_pod_created, "
+            "kube_pod_start_time, kube_pod_completion_time and kube_pod_container_resource_requests have the values"
+        )
     try:
-        reader.read(unpacked(file.read(), name), name)
+        reader.read(data, name)
     except TextError as error:
         raise InputError(f"{name}:{error.line}: not valid YAML or JSON: {error.problem}") from error
+    return None
 
 
 def _note_on_pod_limits(objects: Sequence[JsonObject]) -> str:

@@ -1,0 +1,182 @@
+"""Turns a table of jobs into Jobs that arrive and end, with a PodGroup for each that has several members."""
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Final, NamedTuple
+from zlib import crc32
+
+from msgspec.structs import replace
+
+from berth.api.json_objects import JsonObject, replaced, rfc3339
+from berth.api.volcano import QUEUE_ANNOTATION
+from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
+from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
+from berth.tools.explain.words import counted, listed
+from berth.tools.simulate.table_jobs import FROM_TABLE
+from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table, read_table
+from berth.tools.sources.table_values import TableValues
+
+_MOST_MEMBERS: Final = 100_000  # the limit of a Job's parallelism
+_MOST_DEVICES: Final = 10**9  # some extended resources count bytes or thousandths
+_LONGEST_NAME: Final = 63  # of a namespace, and of a Job, whose name becomes a label
+_NAME_ROOM: Final = 45  # leaves room for what makes a name unique
+_NOTHING: Final = ("", "-", "n/a", "na", "none", "null", "unknown")  # as exports write an empty cell
+_NAMES: Final = ("name", "team", "queue")
+
+
+class _Times(NamedTuple):
+    arrival_s: float
+    runs_for_s: float
+
+
+def read_job_table(data: bytes, name: str, namespace: str) -> Snapshot:
+    """Read a CSV file. Jobs without a team get *namespace*. Raises `InputError`."""
+    table = read_table(data, name)
+    _check_columns(table, name)
+    cells = (cell for row in table.rows.values() for meaning, cell in row.items() if meaning not in _NAMES)
+    values = TableValues(cells, table.separator)
+    is_dated: list[bool] = []
+    times = {line: found for line, row in table.rows.items() if (found := _times(row, values, is_dated))}
+    if not times:
+        raise InputError(f"{name}:{table.header_line}: want a row with a finished job below the header, got none")
+    begins_s = min(each.arrival_s for each in times.values()) if is_dated[0] else None
+    objects = []
+    places = {}
+    for number, (line, (arrival_s, runs_for_s)) in enumerate(times.items(), 1):
+        row = table.rows[line]
+        queue = _label(row.get("queue")) or _label(row.get("team"))
+        team = _label(row.get("team")) or queue or namespace
+        job = (_label(row.get("name")) or "job")[:_NAME_ROOM].rstrip("-")
+        while job == "job" or f"Job {team}/{job}" in places:
+            job = f"{job}-{number}"
+        annotations = {ARRIVES_AFTER: f"{arrival_s - (begins_s or 0):.3f}s"}
+        meta = {"name": job, "namespace": team, "labels": {FROM_TABLE: ""}, "annotations": annotations}
+        for obj in _manifests(row, values, meta, runs_for_s, queue):
+            objects.append(obj)
+            places[title_of(obj)] = f"{name}:{line}"
+    notes = _notes(table, name, [line for line in table.rows if line not in times])
+    if begins_s is not None:
+        ends = begins_s, max(each.arrival_s for each in times.values())
+        first, last = (rfc3339(datetime.fromtimestamp(each, UTC)) for each in ends)
+        zones = " Its dates have no time zone, so they are read as UTC." if values.lacks_zones else ""
+        notes.append(f"{name} has {counted(len(times), 'job')}, with arrivals from {first} to {last}.{zones}")
+    return Snapshot(objects, origin=name, notes=tuple(notes), places=places, begins_s=begins_s)
+
+
+def in_step(sources: Sequence[Snapshot]) -> Iterator[Snapshot]:
+    """Yield the sources, so that the dates of all tables count from the earliest, and no job replaces another."""
+    begins_s = min((each.begins_s for each in sources if each.begins_s is not None), default=None)
+    taken = set[str]()
+    for number, source in enumerate(sources, 1):
+        if not (source.objects and all(map(_is_row, source.objects))):
+            yield replace(source, begins_s=begins_s)
+            continue
+        delay_s = 0 if source.begins_s is None or begins_s is None else source.begins_s - begins_s
+        suffix = f"-{number}" if taken.intersection(source.places) else ""
+        objects = [_moved(each, delay_s, suffix) for each in source.objects]
+        places = dict(zip(map(title_of, objects), source.places.values(), strict=True))
+        taken.update(places)
+        yield replace(source, objects=objects, places=places, begins_s=begins_s)
+
+
+def _is_row(obj: JsonObject) -> bool:
+    return bool(obj["metadata"].get("labels") == {FROM_TABLE: ""})
+
+
+def _moved(obj: JsonObject, delay_s: float, suffix: str) -> JsonObject:
+    name = obj["metadata"]["name"] + suffix
+    annotations = {ARRIVES_AFTER: f"{(annotated_s(ARRIVES_AFTER, obj) or 0) + delay_s:.3f}s"}
+    obj = {**obj, "metadata": {**obj["metadata"], "name": name, "annotations": annotations}}
+    if obj["kind"] == "Job" and obj["spec"]["parallelism"] > 1:
+        return replaced(obj, ("spec", "template", "spec", "schedulingGroup", "podGroupName"), name)
+    return obj
+
+
+def _check_columns(table: Table, name: str) -> None:
+    known = table.columns.keys()
+    lacks = {
+        "a column arrival": not known & {"arrival", "start"},
+        "a column run time, or start and end": not ("run time" in known or known >= {"start", "end"}),
+        "a column with requests, such as cpu, memory or gpu": not known - {*TIMES, *OTHERS},
+    }
+    if rule := next((each for each, is_lacking in lacks.items() if is_lacking), None):
+        titles = ", ".join((*(each.title for each in table.columns.values()), *table.unknown))
+        raise InputError(f"{name}:{table.header_line}: want {rule}, got the columns {titles}")
+
+
+def _times(row: dict[str, Cell], values: TableValues, is_dated: list[bool]) -> _Times | None:
+    """Return the times of a job, or None if it has not finished. *is_dated* keeps the form of the first time."""
+
+    def moment_s(cell: Cell) -> float:
+        seconds, is_date = values.moment(cell)
+        if not is_dated:
+            is_dated.append(is_date)
+        if is_date != is_dated[0]:
+            raise cell.fault(f"want {'a date' if is_dated[0] else 'a time since the start'}, as in the cells before")
+        return seconds
+
+    if "run time" in row:
+        return _Times(moment_s(row.get("arrival") or row["start"]), values.duration_s(row["run time"]))
+    arrival_s = moment_s(row["arrival"]) if "arrival" in row else None
+    if _is_empty(row["start"]) or _is_empty(row["end"]):
+        return None
+    start_s = moment_s(row["start"])
+    if (end_s := moment_s(row["end"])) < start_s:
+        raise row["end"].fault(f"want a time after the start {row['start'].text}")
+    return _Times(start_s if arrival_s is None else arrival_s, end_s - start_s)
+
+
+def _manifests(
+    row: dict[str, Cell], values: TableValues, meta: JsonObject, runs_for_s: float, queue: str
+) -> Iterator[JsonObject]:
+    members = 1 if _is_empty(row.get("members")) else values.count(row["members"], 1, _MOST_MEMBERS)
+    requests = {
+        meaning: str(values.count(cell, 0, _MOST_DEVICES)) if "/" in meaning else values.quantity(cell)
+        for meaning, cell in row.items()
+        if meaning not in (*TIMES, *OTHERS) and not _is_empty(cell)
+    }
+    requests = {resource: amount for resource, amount in requests.items() if amount != "0"}
+    limits = {resource: it for resource, it in requests.items() if "/" in resource or resource.startswith("hugepages")}
+    container = {"name": "main", "image": "job", "resources": {"requests": requests, "limits": limits}}
+    spec: JsonObject = {"restartPolicy": "Never", "containers": [container]}
+    if devices := [each for each in limits if "/" in each]:  # as the admission plugin ExtendedResourceToleration does
+        spec["tolerations"] = [{"key": each, "operator": "Exists", "effect": "NoSchedule"} for each in devices]
+    if members > 1:
+        spec["schedulingGroup"] = {"podGroupName": meta["name"]}
+        policy = {"schedulingPolicy": {"gang": {"minCount": members}}}
+        yield {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "metadata": meta, "spec": policy}
+    annotations = {RUNS_FOR: f"{runs_for_s:.3f}s"} | ({QUEUE_ANNOTATION: queue} if queue else {})
+    template = {"metadata": {"annotations": annotations}, "spec": spec}
+    job = {"parallelism": members, "completions": members, "backoffLimit": 2**31 - 1, "template": template}
+    yield {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": job}
+
+
+def _is_empty(cell: Cell | None) -> bool:
+    return cell is None or cell.text.lower() in _NOTHING
+
+
+def _label(cell: Cell | None) -> str:
+    """Return a valid name for the text of a cell. Letters without a Latin form leave a checksum, so names differ."""
+    if cell is None or cell.text in ("", "-"):
+        return ""
+    text = "".join(it for it in unicodedata.normalize("NFKD", cell.text.casefold()) if not unicodedata.combining(it))
+    label = re.sub(r"[^a-z0-9]+", "-", text).strip("-")
+    if label and len(label) <= _LONGEST_NAME and not any(it.isalnum() and not it.isascii() for it in text):
+        return label
+    return f"{label[:_NAME_ROOM]}-{crc32(text.encode()):08x}".lstrip("-")
+
+
+def _notes(table: Table, name: str, unfinished: Sequence[int]) -> list[str]:
+    notes = []
+    if table.has_titles:
+        notes.append(f"{name}: the text above the header in line {table.header_line} is ignored.")
+    if table.unknown:
+        notes.append(f"{name}: unknown columns are ignored: {', '.join(table.unknown)}.")
+    if "arrival" not in table.columns:
+        notes.append(f"{name} has no column arrival, so each job arrives at its start.")
+    if unfinished:
+        lines = listed(f"line {each}" for each in unfinished)
+        notes.append(f"{name}: left out {counted(len(unfinished), 'job')} without a start or an end ({lines}).")
+    return notes

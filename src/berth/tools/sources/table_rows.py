@@ -1,0 +1,174 @@
+"""Splits a CSV file, as spreadsheets save it, into the columns of a table of jobs and its rows."""
+
+import csv
+import io
+import re
+from collections.abc import Iterator
+from difflib import get_close_matches
+from typing import Final, NamedTuple
+
+from berth.api.documents import text_of
+from berth.simulated.worlds.snapshot import InputError
+
+GPU: Final = "nvidia.com/gpu"
+TIMES: Final = ("arrival", "run time", "start", "end")
+OTHERS: Final = ("name", "team", "queue", "members")  # all further columns are resources
+_NAMES: Final = {
+    "arrival": "arrival arrivaltime arrives arrivesafter arrived submit submitted submittedat submittime submission "
+    "submissiontime created createdat creationtime creationtimestamp",
+    "run time": "runtime runsfor duration elapsed elapsedtime",
+    "start": "start started starttime startedat",
+    "end": "end ended endtime endedat finish finished finishtime finishedat completed completedat completiontime",
+    "name": "name job jobname",
+    "team": "team namespace",
+    "queue": "queue",
+    "members": "members pods replicas workers",
+    "cpu": "cpu cpus cores vcpu vcpus cpucores cpurequest numcpu numcpus",
+    "memory": "memory mem ram memoryrequest",
+    GPU: "gpu gpus gpurequest gpucount numgpu numgpus",
+    "ephemeral-storage": "ephemeralstorage",
+}
+_MEANINGS: Final = {name: meaning for meaning, names in _NAMES.items() for name in names.split()}
+_RESOURCE: Final = re.compile(r"[a-z0-9.-]+\.[a-z]+/[\w.-]+|hugepages-\d+[KMG]i", re.ASCII | re.IGNORECASE)
+_UNIT_IN_BRACKETS: Final = re.compile(r"(.*?)\s*[(\[](.*)[)\]]")
+_UNIT_AS_WORD: Final = re.compile(
+    r"(.*?)[ _-](?:in[ _])?(m?s|secs?|seconds|m|mins?|minutes|h|hours|d|days|[kmgt]i?b?|bytes|milli|millicores|utc)",
+    re.IGNORECASE,
+)
+_SEPARATORS: Final = ",;\t|"
+_SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*(?=[\r\n])', re.IGNORECASE)
+_INVISIBLE: Final = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\x1a"))
+_HEAD_BYTES: Final = 8192  # in which the header must be; so a large export costs no time here
+_MOST_TITLE_ROWS: Final = 20
+_SIGN_OF_MANIFESTS: Final = re.compile(r"""^\s*[{\[]|^[ -]*["']?(apiVersion|kind)["']?:""", re.MULTILINE)
+_SUFFIXES: Final = (".csv", ".tsv")
+
+
+class Column(NamedTuple):
+    """A column with its *number* from 1 and its *title* as written. *meaning* is empty if the title is unknown."""
+
+    number: int
+    title: str
+    meaning: str
+    unit: str
+
+
+class Cell(NamedTuple):
+    """A value without the spaces around it. *place* is file and line."""
+
+    text: str
+    column: Column
+    place: str
+
+    def fault(self, rule: str) -> InputError:
+        got = f"{self.text!r:.80}" if self.text else "an empty cell"
+        return InputError(f"{self.place}: column {self.column.number} ({self.column.title}): {rule}, got {got}")
+
+
+class Table(NamedTuple):
+    """The known *columns* by meaning, and the *rows* by line, with their cells by meaning."""
+
+    separator: str
+    columns: dict[str, Column]
+    rows: dict[int, dict[str, Cell]]
+    header_line: int
+    has_titles: bool
+    unknown: list[str]
+
+
+def is_table(data: bytes, name: str) -> bool:
+    """Tell by the file's name, or else by its header, whether it is meant as a table."""
+    head = _decoded(data[:_HEAD_BYTES])
+    if _SIGN_OF_MANIFESTS.search(head):
+        return False
+    return name.lower().removesuffix(".gz").endswith(_SUFFIXES) or _header(head) is not None
+
+
+def read_table(data: bytes, name: str) -> Table:
+    """Split a file. Empty rows, repeated headers and the rows above the header are left out. Raises `InputError`."""
+    text = _decoded(data)
+    if (header := _header(text[:_HEAD_BYTES])) is None:
+        first = next((each for each in text.splitlines() if each.strip()), "")
+        rule = "want a header that names the columns, such as arrival,run time,cpu,memory"
+        raise InputError(f"{name}:1: {rule}, got {first!r:.80}")
+    separator, header_line, titles = header
+    columns = [_column(number, title) for number, title in enumerate(titles, 1)]
+    known: dict[str, Column] = {}
+    for column in (each for each in columns if each.meaning):
+        if (first_column := known.setdefault(column.meaning, column)) is not column:
+            cell = Cell(column.title, column, f"{name}:{header_line}")
+            raise cell.fault(f"want one column for {column.meaning}, which column {first_column.number} is")
+    rows = {}
+    has_titles = False
+    unknown = {each.number: _with_hint(each.title, known) for each in columns if each.title and not each.meaning}
+    least = max(each.number for each in columns if each.title)
+    for line, cells in _records(text, separator, name):
+        if line <= header_line or cells == titles:
+            has_titles |= line < header_line
+            continue
+        if len(cells) < least or any(cells[len(titles) :]):
+            rule = f"want {len(titles)} cells as in the header, with quotes around a value that has {separator!r}"
+            raise InputError(f"{name}:{line}: {rule}, got {len(cells)}: {separator.join(cells)!r:.80}")
+        untitled = (it.number for it, cell in zip(columns, cells, strict=False) if cell and not it.title)
+        unknown |= {number: f"column {number}, which has no title" for number in untitled}
+        rows[line] = {it.meaning: Cell(cells[it.number - 1], it, f"{name}:{line}") for it in known.values()}
+    return Table(separator, known, rows, header_line, has_titles, list(unknown.values()))
+
+
+def _decoded(data: bytes) -> str:
+    """Decode UTF-8 or UTF-16, or else the code page in which Excel saves a plain CSV file in the West."""
+    text = text_of(data)
+    if "\ufffd" in text[:-1] and b"\0" not in data:  # the head of a file may end within a character
+        text = data.decode("cp1252", "replace")
+    if found := _SEPARATOR_LINE.match(text):  # the header shows the separator too
+        text = text[found.end() :]
+    return text.translate(_INVISIBLE)
+
+
+def _records(text: str, separator: str, name: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield each row that is not empty, with its first line."""
+    reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
+    line = 1
+    try:
+        for cells in reader:
+            if any("\n" in each and each.count(separator) >= len(cells) - 1 > 0 for each in cells):
+                raise InputError(f"{name}:{line}: want a closing quote, got a cell that swallows the next row")
+            if any(tidy := [" ".join(each.split()) for each in cells]):
+                yield line, tidy
+            line = reader.line_num + 1
+    except csv.Error as error:
+        raise InputError(f"{name}:{line}: want CSV with closed quotes: {error}") from error
+
+
+def _header(head: str) -> tuple[str, int, list[str]] | None:
+    """Return separator, line and titles of the row with the most known titles, if it has two."""
+    found = []
+    for separator in _SEPARATORS:
+        reader = csv.reader(io.StringIO(head.replace("\0", ""), newline=""), delimiter=separator, skipinitialspace=True)
+        line = 1
+        for _, cells in zip(range(_MOST_TITLE_ROWS), reader, strict=False):
+            titles = [" ".join(each.split()) for each in cells]
+            found.append((sum(bool(_column(0, each).meaning) for each in titles), (separator, line, titles)))
+            line = reader.line_num + 1
+    count, best = max(found, key=lambda each: each[0], default=(0, None))
+    return best if count > 1 else None
+
+
+def _column(number: int, title: str) -> Column:
+    with_unit = (form.fullmatch(title) for form in (_UNIT_IN_BRACKETS, _UNIT_AS_WORD))
+    for name, unit in ((title, ""), *(each.groups() for each in with_unit if each)):
+        if _RESOURCE.fullmatch(name):
+            return Column(number, title, name.lower() if "/" in name else f"hugepages{name[9:]}", unit.strip())
+        if meaning := _MEANINGS.get(_letters(name)):
+            return Column(number, title, meaning, unit.strip())
+    return Column(number, title, "", "")
+
+
+def _letters(title: str) -> str:
+    return re.sub(r"[\s_.:#*-]", "", title.casefold())
+
+
+def _with_hint(title: str, known: dict[str, Column]) -> str:
+    unused = [name for name, meaning in _MEANINGS.items() if meaning not in known]
+    meant = get_close_matches(_letters(title), unused, n=1, cutoff=0.75)
+    return f"{title} (did you mean {_MEANINGS[meant[0]]}?)" if meant else title
