@@ -43,15 +43,16 @@ def _subsets(things: Sequence[_T], most: int) -> Iterator[tuple[_T, ...]]:
     return (each for size in range(most) for each in combinations(things, size + 1))
 
 
-def _price_of_cut(asked: int, less: int, prices: Mapping[str, float]) -> float:
-    return prices["request"] * 10 * (1 - less / asked) + prices["drastic"] * (less < asked / 2)
+def _price_of_cut(asked: int, less: int, prices: Mapping[str, float], resource: str) -> float:
+    is_drastic = less < asked / 2 or resource == "devices" or "/" in resource
+    return prices["request"] * 10 * (1 - less / asked) + prices["drastic"] * is_drastic
 
 
 def _steps_of_pod(pod: Mapping[str, Any], prices: Mapping[str, float]) -> Iterator[Step]:
     for resource in _AMOUNTS:
         kind = "request" if resource in RESOURCES else resource
         for less in range(1, pod.get(resource, 0)):
-            yield Step(kind, _price_of_cut(pod[resource], less, prices), resource, {"p": {resource: less}})
+            yield Step(kind, _price_of_cut(pod[resource], less, prices, resource), resource, {"p": {resource: less}})
     for more in range(1, 9) if "skew" in pod else ():
         yield Step("spread", prices["spread"] * more, "skew", {"p": {"skew": pod["skew"] + more}})
     values: list[tuple[str, str, Any]] = [("toleration", each, True) for each in TAINTS]
@@ -80,7 +81,7 @@ def _resizes(name: str, facts: Facts, prices: Mapping[str, float]) -> Iterator[S
     for app, resource in product(APPS, RESOURCES):
         pods = [pod for pod in pods_on(facts, name) if facts[pod]["app"] == app]
         for less in range(1, asked := facts[pods[0]][resource] if pods else 0):
-            price = prices["resize"] * len(pods) + _price_of_cut(asked, less, prices)
+            price = prices["resize"] * len(pods) + _price_of_cut(asked, less, prices, resource)
             yield Step("resize", price, resource, {pod: {resource: less} for pod in pods}, (name,))
 
 

@@ -33,6 +33,8 @@ from berth.tools.explain.overview import MAX_EXPLAINED, overview
 from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.taints import HELD_BY_BERTH
 from berth.tools.explain.words import counted
+from berth.tools.repairs.mistakes.case import Mistake
+from berth.tools.repairs.mistakes.table import main_mistake, mistakes_of, with_mistake
 from berth.tools.repairs.search import SearchOptions, find_repairs
 
 _ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
@@ -66,6 +68,7 @@ class CopyAnswers:
         self._summary = "" if self._has_nodes else _ONE_NAMESPACE
         self._notes = self._notes_of_world()
         self._is_played = False
+        self._mistakes: dict[str, Mistake | None] = {}  # by the key of an explained pod
         self._turns = world.scheduler.questions().turns()  # a trial queues its pods anew
         self.just_bound = ""  # the key of a pod, if the copy shows the moment and the rules of its decision
 
@@ -154,7 +157,12 @@ class CopyAnswers:
     def _pending(self, is_wanted: Callable[[Pod], bool]) -> list[Pod]:
         """Return the wanted pods that have no node, or that cannot start on their node."""
         placed = filter(is_wanted, (each.info.pod for each in self.world.cluster.placed_pods()))
-        return [*filter(is_wanted, self.world.waiting()), *filter(self._quotes.start_obstacle, placed)]
+        return [*filter(is_wanted, self.world.waiting()), *filter(self._cannot_start, placed)]
+
+    def _cannot_start(self, pod: Pod) -> bool:
+        if pod.status.phase != "Pending":
+            return False
+        return bool(self._quotes.start_obstacle(pod) or next(mistakes_of(self.world, pod, "bound"), None))
 
     def about_many(self, pods: Sequence[Pod], missing: Sequence[MissingPods] = ()) -> Overview:
         """Group the *pods* by cause, and search for repairs. Each workload gets its own search."""
@@ -194,6 +202,11 @@ class CopyAnswers:
 
     def explained(self, pod: Pod) -> Explanation:
         """Explain one pod, without a search for repairs."""
+        found = self._by_rules(pod)
+        mistake = self._mistakes[pod.key] = main_mistake(self.world, pod, found)
+        return with_mistake(found, pod, mistake) if mistake else found
+
+    def _by_rules(self, pod: Pod) -> Explanation:
         questions = self.world.scheduler.questions()
         if self._has_nodes and not self._quotes.start_obstacle(pod):
             is_just_bound = pod.key == self.just_bound
@@ -214,7 +227,8 @@ class CopyAnswers:
         pod = self.world.pod(found.pod)
         if pod is None or found.state != "waiting" or found.because.kind in ("last-attempt", "not-tried", KEPT_ROOM):
             return False
-        if has_kueue_gate(pod):
+        mistake = self._mistakes.get(found.pod)
+        if has_kueue_gate(pod) or (mistake and mistake.is_prior and not mistake.offers):
             return False
         if any([each.detail for each in kind.no] == [HELD_BY_BERTH] for kind in found.nodes):  # the advice is enough
             return False
@@ -227,7 +241,11 @@ class CopyAnswers:
             options = replace(self._search, time_s=time_s)
             repairs, searched = find_repairs(self.world, pod, options, time.monotonic)
             proven = [each for each in repairs if all(map(self._is_judged, each.displaced))]
-            found = with_repairs(found, proven, searched if proven or not repairs else "")
+            searched = searched if proven or not repairs else ""
+            if (mistake := self._mistakes.get(found.pod)) and not mistake.offers:  # its advice comes before any repair
+                found = replace(found, repairs=tuple(proven), searched=searched)
+            else:
+                found = with_repairs(found, proven, searched)
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
 
     def _is_judged(self, key: str) -> bool:

@@ -70,6 +70,8 @@ class SimulatedCluster:
         self.effective = effective
         self._timing = timing = timing or Timing()
         self._origin = replace(snapshot, objects=(), seed=snapshot.seed if seed is None else seed)
+        # The manifests of new pods, without the defaults that the API server adds.
+        self.written_pods = [it for it in snapshot.objects if it["kind"] == "Pod" and not it["metadata"].get("uid")]
         self._server = server = SimulatedApiServer(effective.row.minor, snapshot.now_s)
         self._controllers = SimulatedControllers(server, jobs_end=timing.pods_end)
         self._lives = PodLives(server, self._controllers, timing)

@@ -152,10 +152,11 @@ def explain_by_status(questions: Questions, pod: Pod, now_s: float) -> Explanati
 
 
 def with_repairs(found: Explanation, repairs: Sequence[Repair], searched: str) -> Explanation:
-    """Add the *repairs* to an explanation, and make the first one its remedy."""
+    """Add the *repairs* to an explanation, and make the first one its remedy, unless it cuts deeply."""
     found = replace(found, repairs=tuple(repairs), searched=searched)
     has_rules = found.because.kind not in ("preemption", "other-scheduler")
-    return with_remedy(found, f"what helps: {repairs[0].text}") if repairs and has_rules else found
+    is_advised = repairs and has_rules and not repairs[0].cuts_deeply
+    return with_remedy(found, f"what helps: {repairs[0].text}") if is_advised else found
 
 
 def with_remedy(found: Explanation, remedy: str) -> Explanation:

@@ -48,7 +48,7 @@ class Quotes:
         if found.state == "waiting" and has_kueue_gate(pod):
             return _refused_by_kueue(found, pod, self.kueue.of(pod.metadata))
         if obstacle := self.start_obstacle(pod):
-            found = _not_started(found, pod, obstacle)
+            found = as_not_started(found, pod, obstacle)
         answer = self.events.autoscaler(pod) if found.state == "waiting" else None
         quotes = [sentence(each) for each in self._about_pod(pod, found)]
         if answer:
@@ -119,7 +119,7 @@ def _obstacle(clause: str, advice: str) -> Obstacle:
     return Obstacle(Because(NOT_STARTED), clause, advice)
 
 
-def _not_started(found: Explanation, pod: Pod, obstacle: Obstacle) -> Explanation:
+def as_not_started(found: Explanation, pod: Pod, obstacle: Obstacle) -> Explanation:
     """Reword an explanation for a bound pod that has not started. The cause omits the node, so replicas share it."""
     remedy = f"next step: {obstacle.advice}"
     start = f"{pod.metadata.name} is bound to {pod.spec.node_name}"

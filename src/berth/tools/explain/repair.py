@@ -20,6 +20,7 @@ class Repair(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
         commands: shell lines that make the changes.
         places: *of*, less the pods that still lack a node when the workload is at rest.
         of: the pods of the workload or the group that lack a node now. 0 if they were not counted.
+        cuts_deeply: it takes devices away, or most of a request. Such a repair is listed, but is never the remedy.
     """
 
     kind: str
@@ -35,3 +36,4 @@ class Repair(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     places: int = 0
     of: int = 0
     reclaimed: tuple[str, ...] = ()
+    cuts_deeply: bool = False

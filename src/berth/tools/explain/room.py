@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from berth.api.pod import Container, Pod
 from berth.api.quantity import nano_value
-from berth.api.requests import CPU, quantity_text
+from berth.api.requests import CPU, is_extended, quantity_text
 from berth.core.cluster.columns import Amounts, Rows
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
@@ -22,11 +22,12 @@ from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import Share, Viewer, amount_text, counted, listed, resource_text
 
 FIT: Final = "NodeResourcesFit"
+LIMIT_RANGER: Final = "kubernetes.io/limit-ranger"  # an annotation that says which defaults admission has set
 
 _CORE: Final = 1000  # milli-cores
 _MOST_RESOURCES: Final = 6  # named for one node; a pod may ask for thousands
-_SET: Final = "kubernetes.io/limit-ranger"  # says which defaults admission has set
 _ADVICE: Final = "ask for less, make room, or add a node"
+_ADVICE_ON_DEVICES: Final = "wait for other pods to end, make room, or add a node"
 
 
 def short_resources(status: Status) -> list[str]:
@@ -109,15 +110,16 @@ class Room:
         clause = f"no {node} has {amount_text(resource, asked)} free{' in one piece' if in_all >= asked else ''}"
         clause += ", beside the room that is kept for nominated pods" if self._has_nominated(rows) else ""
         because = Because("pieces" if in_all >= asked else "full", resource, asked, largest, in_all)
+        advice = _ADVICE_ON_DEVICES if is_extended(resource) else _ADVICE
         if not largest:
-            return Obstacle(because, f"{clause}: none is left", _ADVICE)
+            return Obstacle(because, f"{clause}: none is left", advice)
         most = f"the most is {quantity_text(resource, largest)}, on {where}"
         if in_all > largest:
             summed = (
                 f"{in_all / _CORE:.12g} CPU" if resource == CPU and in_all > _CORE else amount_text(resource, in_all)
             )
             most += f"; {summed} are free in total"
-        return Obstacle(because, clause, _ADVICE, more=(most,))
+        return Obstacle(because, clause, advice, more=(most,))
 
     def _never(self, resource: str, rows: Rows, node: str) -> Obstacle | None:
         asked = self._pod.asked[resource]
@@ -135,9 +137,9 @@ class Room:
             return None
         offer = f"the largest {node} has {quantity_text(resource, largest)}" if largest else f"no {node} has any"
         clause = f"it can never fit here: it asks for {amount_text(resource, asked)}, and {offer}{beside}"
-        advice = (
-            f"{'ask for less, or add a node with more' if largest else 'add a node with'} {resource_text(resource)}"
-        )
+        advice = f"add a node with {'more ' * bool(largest)}{resource_text(resource)}"
+        if largest and not is_extended(resource):
+            advice = f"ask for less, or {advice}"
         return Obstacle(Because("too-large", resource, asked, largest), clause, advice)
 
     def _has_nominated(self, rows: Rows) -> bool:
@@ -155,7 +157,8 @@ def _origins(pod: Pod, resource: str) -> Iterator[str]:
         yield f"its init container {largest.name} asks for more than its containers"
     if resource in pod.spec.overhead:
         yield f"the request includes {pod.spec.overhead[resource]} of overhead for its RuntimeClass"
-    if any(resource in each and " request for " in each for each in pod.metadata.annotations.get(_SET, "").split(";")):
+    defaults = pod.metadata.annotations.get(LIMIT_RANGER, "").split(";")
+    if any(resource in each and " request for " in each for each in defaults):
         yield "a LimitRange of its namespace has set the request"
 
 

@@ -30,6 +30,8 @@ class Change(msgspec.Struct, frozen=True):
         fails_text: words to append if that size was tried in vain.
         on_nodes: for an edit of nodes, gives the same change of only some of them.
         covers_reclaim: the pods of other queues that lose borrowed room add nothing to the price.
+        deletes_leaving: the *leaving* pods must be deleted, because their workload would not take them down.
+        renews: *of_pod* only shows how the present template would make the pod, which is deleted for that.
     """
 
     text: str
@@ -45,6 +47,8 @@ class Change(msgspec.Struct, frozen=True):
     of_workload: Edit | None = None
     leaving: tuple[JsonObject, ...] = ()
     covers_reclaim: bool = False
+    deletes_leaving: bool = False
+    renews: bool = False
 
 
 class Offer(msgspec.Struct, frozen=True, eq=False):
@@ -98,5 +102,11 @@ def lowered(resource: str, amount: int, size: int) -> int:
     return min(amount, (units_in(resource, amount) - size) * unit_of(resource))
 
 
-def costs_of_cut(before: int, after: int) -> dict[str, float]:
-    return {"request": 10 * (before - after) / before, "drastic": 2 * after < before}
+def deleted_pods(changes: Iterable[Change]) -> list[JsonObject]:
+    """Return the running pods that the *changes* delete."""
+    return [pod for each in changes if each.deletes_leaving for pod in each.leaving]
+
+
+def costs_of_cut(before: int, after: int, *, of_devices: bool = False) -> dict[str, float]:
+    """Return the costs of a smaller request. Any cut of devices is drastic: a program is set up for their number."""
+    return {"request": 10 * (before - after) / before, "drastic": of_devices or 2 * after < before}

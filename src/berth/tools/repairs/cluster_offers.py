@@ -118,7 +118,7 @@ def _fewer_devices(objects: Sequence[JsonObject], request: str, count: int, size
     return Change(
         f"ask for {counted(wanted, 'device')} instead of {count} in the {kind} {name}",
         YOU,
-        costs_of_cut(count, wanted),
+        costs_of_cut(count, wanted, of_devices=True),
         {"object": f"{kind}/{name}", "request": request, "from": count, "to": wanted},
         edits=tuple((each, edit) for each in objects),
         fails=wanted + 1,

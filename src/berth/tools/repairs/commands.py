@@ -14,7 +14,7 @@ from berth.api.topology import READ_ANNOTATIONS
 from berth.core.plugins.node_unschedulable import CORDON
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import key_in_store
-from berth.tools.repairs.changes import Change, changed_pod
+from berth.tools.repairs.changes import Change, changed_pod, deleted_pods
 from berth.tools.repairs.edits import as_written, has_had_volume
 from berth.tools.repairs.node_roles import fault_text
 from berth.tools.repairs.templates import Lookup, Pair, changed_workload
@@ -26,6 +26,9 @@ _REPLACE: Final = "kubectl replace --force -f -  # deletes first; keep a copy, i
 _REPLACE_WITHOUT_PODS: Final = "kubectl replace --force --cascade=orphan -f -  # its pods keep running"
 _MEND: Final = (
     "# mend the cause on the machine, and its taint goes; the next lines are for test clusters without kubelets"
+)
+_MEND_PLUGIN: Final = (
+    "# read the log of the device plugin among these pods; the next line is for test clusters without kubelets"
 )
 _STAND_INS: Final = {
     "Node": "# add a real node with these properties; the next lines are for test clusters without kubelets",
@@ -79,6 +82,10 @@ def _of_node(old: JsonObject, new: JsonObject) -> Iterator[str]:
     if fault_text(old) and not fault_text(new):
         yield f"kubectl describe node {_operands(name)}"
         yield _MEND
+    if patch := list(_differences("/status", section(old, "status"), section(new, "status"))):
+        yield f"kubectl get pods --all-namespaces --field-selector {shlex.quote(f'spec.nodeName={name}')}"
+        yield _MEND_PLUGIN
+        yield f"kubectl patch {_named(old)} --subresource status --type json -p {shlex.quote(_json(patch))}"
     if section(old, "spec").get("unschedulable") and not spec.get("unschedulable"):
         yield f"kubectl uncordon {_operands(name)}"
     for taint in items(section(old, "spec"), "taints"):
@@ -113,7 +120,8 @@ def _of_pods(
     given_up = [old for old, _ in anew if old["kind"] == _CLAIM and has_had_volume(old)]
     anew = [each for each in anew if each[0] not in given_up]
     lines += [f"kubectl delete {_named(*given_up)}  # the data of its volume is lost"] if given_up else []
-    restarts = bool(given_up) or any(old["kind"] == "ResourceClaimTemplate" for old, _ in anew)
+    renews = any(each.renews for each in changes)
+    restarts = renews or bool(given_up) or any(old["kind"] == "ResourceClaimTemplate" for old, _ in anew)
     shared = changed_workload(members[0], changes, get) if replicas else None
     for old in (*members, *replicas):
         new = changed_pod(old, changes)
@@ -127,8 +135,8 @@ def _of_pods(
             lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
         elif owner is None:
             anew.append((old, as_written(new)))
-        elif old == new and before == after and owner["kind"] != "Job":  # a Job counts a deleted pod as failed
-            deleted.append(old)
+        elif (old == new or (renews and before)) and before == after and owner["kind"] != "Job":
+            deleted.append(old)  # not for a Job, which counts a deleted pod as failed
         elif not before:
             maker = _json(f"{owner['kind']} {owner['name']}")
             patch = f"change {maker} so that it makes its pods with this patch: {_operations(old, new)}"
@@ -141,7 +149,7 @@ def _of_pods(
             deleted += _stuck_replica_set(old, members, get) if before["kind"] == "Deployment" else [old]
     # A StatefulSet uses the same names again, and kubectl may then wait for the new pods to go.
     claims = [each for each in deleted if each["kind"] == _CLAIM]
-    others = [each for each in deleted if each["kind"] != _CLAIM]
+    others = [each for each in (*deleted, *deleted_pods(changes)) if each["kind"] != _CLAIM]
     lines += [f"kubectl delete {_named(*claims)}  # no volume is bound, so no data is lost"] if claims else []
     lines += [f"kubectl delete {_named(*others)} --ignore-not-found --wait=false"] if others else []
     return [*([_replacement(anew, _REPLACE)] if anew else []), *dict.fromkeys(lines)]

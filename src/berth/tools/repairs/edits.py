@@ -16,6 +16,7 @@ from berth.api.requests import amount, pod_requests, quantity_text
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.group_specs import Form
 from berth.core.plugins.node_unschedulable import CORDON
+from berth.tools.explain.words import resource_text
 
 Edit = Callable[[JsonObject], JsonObject]
 
@@ -23,6 +24,7 @@ CONTAINER_LISTS: Final = ("initContainers", "containers")
 # Without a controller, a ReplicaSet would adopt copies of its pods, and delete them as surplus.
 COPY_OWNER: Final = {"apiVersion": "berth.dev/v1", "kind": "Simulation", "name": "copy", "uid": "-", "controller": True}
 _KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations", "ownerReferences")
+_BYTE_UNITS: Final = (("Gi", 2**30), ("G", 10**9), ("Mi", 2**20), ("M", 10**6), ("Ki", 2**10), ("k", 10**3))
 _TEMPLATE: Final = ("spec", "template", "spec")
 _SPEC_PATHS: Final = {"Pod": ("spec",), "PodGroup": ("spec",), "CronJob": ("spec", "jobTemplate", *_TEMPLATE)}
 
@@ -50,7 +52,27 @@ def amount_in(quantities: JsonObject, resource: str) -> int:
 def exact_text(resource: str, wanted: int) -> str:
     """Format an amount as a quantity, like `quantity_text`, but without rounding."""
     text = quantity_text(resource, wanted)
-    return text if amount(resource, nano_value(text)) == wanted else str(wanted)
+    if amount(resource, nano_value(text)) == wanted:
+        return text
+    return next((f"{wanted // size}{unit}" for unit, size in _BYTE_UNITS if not wanted % size), str(wanted))
+
+
+def exact_amount_text(resource: str, wanted: int) -> str:
+    """Format an amount with its resource, like `amount_text`, but without rounding."""
+    return f"{exact_text(resource, wanted)} {resource_text(resource)}"
+
+
+def with_renamed_resource(obj: JsonObject, old: str, new: str) -> JsonObject:
+    """Let all containers ask for the resource *new* instead of *old*."""
+
+    def renamed(container: JsonObject) -> JsonObject:
+        for field in ("requests", "limits"):
+            if old in (amounts := section(section(container, "resources"), field)):
+                container = replaced(container, ("resources", field), {**without(amounts, old), new: amounts[old]})
+        return container
+
+    spec = pod_spec(obj)
+    return with_spec(obj, {name: list(map(renamed, spec[name])) for name in CONTAINER_LISTS if spec.get(name)})
 
 
 def with_request(obj: JsonObject, resource: str, wanted: int) -> JsonObject:

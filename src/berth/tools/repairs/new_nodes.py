@@ -20,9 +20,9 @@ from berth.core.cluster.topology.tree import NetworkTree
 from berth.core.cluster.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.network_facts import HardLimits, hard_limits
-from berth.tools.explain.words import HOSTNAME, amount_text, domain_noun
+from berth.tools.explain.words import HOSTNAME, domain_noun
 from berth.tools.repairs.changes import OPERATOR, Change, Offer, unit_of, units_in
-from berth.tools.repairs.edits import amount_in, exact_text, with_allocatable
+from berth.tools.repairs.edits import amount_in, exact_amount_text, exact_text, with_allocatable
 from berth.tools.repairs.node_roles import FACT_LABELS, mended
 from berth.tools.repairs.proofs import Outcome
 from berth.tools.repairs.rejections import Rejection
@@ -139,36 +139,63 @@ def _sized(node: JsonObject, sizes: Mapping[str, int]) -> JsonObject:
 
 
 def _sizes_text(sizes: Mapping[str, int]) -> str:
-    return " and ".join(amount_text(resource, size) for resource, size in sizes.items())
+    return " and ".join(exact_amount_text(resource, size) for resource, size in sizes.items())
 
 
-def smallest_node(change: Change, attempt: Callable[[Change], Outcome]) -> Change:
-    """Shrink one new node to the smallest size that still helps."""
+def is_enlarged(world: SimulatedCluster, change: Change) -> bool:
+    """Return True if the new nodes of a *change* are larger than their model."""
+    like = world.get("Node", "", change.data["like"]) or {}
+    return _sized(like, change.data["allocatable"]) is not like
+
+
+def smallest_nodes(change: Change, attempt: Callable[[Change], Outcome], holds_all: Callable[[Change], bool]) -> Change:
+    """Shrink the new nodes to the smallest size that still helps.
+
+    *attempt* tries one pod. *holds_all* plays the workload, which is slow, so it guides the search only if the size for
+    one pod is not enough.
+    """
 
     def with_sizes(new: Mapping[str, int]) -> Change:
-        created = _sized(change.created[0], new), *change.created[1:]
+        created = tuple(_sized(each, new) if each["kind"] == "Node" else each for each in change.created)
         return replace(change, created=created, data={**change.data, "allocatable": dict(new)})
 
-    def is_enough(resource: str, units: int) -> bool:
-        outcome = attempt(with_sizes({**sizes, resource: units * unit_of(resource)}))
+    def holds_one(smaller: Change) -> bool:
+        outcome = attempt(smaller)
         return bool(outcome.node) and not outcome.displaced
 
-    sizes = dict(change.data["allocatable"])
+    def least(holds: Callable[[Change], bool]) -> dict[str, int]:
+        def is_enough(resource: str, units: int) -> bool:
+            return holds(with_sizes({**sizes, resource: units * unit_of(resource)}))
+
+        sizes = dict(change.data["allocatable"])
+        for resource, size in sizes.items():
+            units = bisect_left(range(units_in(resource, size)), True, key=partial(is_enough, resource))
+            sizes[resource] = units * unit_of(resource)
+        return {resource: size for resource, size in sizes.items() if size}
+
     before = attempt(change)
-    if not sizes or "labels" in change.data or change.data["nodes"] != [before.node] or before.displaced:
+    if not change.data["allocatable"] or before.node not in change.data["nodes"] or before.displaced:
         return change
-    for resource, size in sizes.items():
-        units = bisect_left(range(units_in(resource, size)), True, key=partial(is_enough, resource))
-        sizes[resource] = units * unit_of(resource)
-    if not (needed := {resource: size for resource, size in sizes.items() if size}):
-        return change
-    first = next(iter(needed))
-    node = with_sizes(needed).created[0]
-    bare = {**node, "metadata": {"name": before.node}, "spec": {}}
-    is_plain = attempt(replace(change, created=(bare,))).key == before.key
-    text = f"one more node{'' if is_plain else ' like ' + change.data['like']}, with {_sizes_text(needed)} or more"
-    if neighbours := [each for each in attempt(with_sizes(needed)).neighbours if each.taken.get(first)]:
+    needed = least(holds_one)
+    if needed and not holds_all(with_sizes(needed)):
+        needed = least(holds_all)
+    return _worded(with_sizes(needed), attempt, before) if needed else change
+
+
+def _worded(change: Change, attempt: Callable[[Change], Outcome], before: Outcome) -> Change:
+    """Describe shrunk nodes. Their model is named only if its labels, taints or objects matter."""
+    sizes = change.data["allocatable"]
+    first = next(iter(sizes))
+    number = len(change.data["nodes"])
+    nodes = (each for each in change.created if each["kind"] == "Node")
+    bare = tuple({**each, "metadata": {"name": each["metadata"]["name"]}, "spec": {}} for each in nodes)
+    is_plain = attempt(replace(change, created=bare)).key == before.key
+    text = "one more node" if number == 1 else f"{number} more nodes"
+    text += "" if is_plain else f" like {change.data['like']}"
+    labels = "".join(f"{key}={value} and " for key, value in change.data.get("labels", {}).items())
+    text += f", {'each ' * (number > 1)}with {labels}{_sizes_text(sizes)} or more"
+    if neighbours := [each for each in attempt(change).neighbours if each.taken.get(first)]:
         owners = [owner.name for each in neighbours for owner in each.pod.metadata.owner_references]
         takers = f"the {owners[0]} takes" if len(owners) == len(neighbours) == 1 else "other pods take"
         text += f" ({takers} {exact_text(first, sum(each.taken[first] for each in neighbours))})"
-    return replace(with_sizes(needed), text=text, fails=needed[first] - unit_of(first))
+    return replace(change, text=text, fails=sizes[first] - unit_of(first))

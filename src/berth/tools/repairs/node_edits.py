@@ -22,7 +22,7 @@ _MOST_NODES: Final = 256  # to change for one group; each is edited on the copy 
 _MOST_NAMED: Final = 3  # nodes in the text of a change, which should fit on a line
 
 
-class _NodeEdit(NamedTuple):
+class NodeEdit(NamedTuple):
     """An edit of nodes. *words* begin its description, such as ``uncordon``, and the names of the nodes follow."""
 
     kind: str
@@ -39,23 +39,24 @@ def node_edit_offers(world: SimulatedCluster, rejections: Sequence[Rejection], w
 
     Even if the pod tolerates a cordon or a taint, its removal may give an evicted pod a node.
     """
-    joined = dict[str, tuple[_NodeEdit, dict[str, None]]]()
+    joined = dict[str, tuple[NodeEdit, dict[str, None]]]()
     for rejection in rejections:
         for edit in (*_faults(rejection), *_cordons(rejection), *_taints(rejection), *_labels(rejection)):
-            yield _offer(world, edit, list(rejection.nodes[:_MOST_NODES]))
+            yield edit_offer(world, edit, list(rejection.nodes[:_MOST_NODES]))
             if waiting > 1 and len(rejection.nodes) < FEW_NODES:
                 joined.setdefault(edit.words, (edit, {}))[1].update(dict.fromkeys(rejection.nodes))
     for edit, names in joined.values():
-        yield _offer(world, edit, list(names)[:FEW_NODES])
+        yield edit_offer(world, edit, list(names)[:FEW_NODES])
 
 
-def _offer(world: SimulatedCluster, edit: _NodeEdit, candidates: list[str]) -> Offer:
+def edit_offer(world: SimulatedCluster, edit: NodeEdit, candidates: list[str]) -> Offer:
+    """Return the offer to make an *edit* on the first of the *candidates*, or on more of them."""
     nodes = {name: world.get("Node", "", name) or {} for name in candidates}
 
     def on_nodes(names: list[str]) -> Change:
         named = ", ".join(names) if len(names) <= _MOST_NAMED else f"{len(names)} nodes, such as {names[0]}"
         which = ", which" if len(names) == 1 else f"; {names[0]}"
-        fault = f"{which} {fault_text(nodes[names[0]])}" if edit.kind == "mend" else ""
+        fault = f"{which} {fault_text(nodes[names[0]])}" if edit.edit is mended else ""
         return Change(
             f"{edit.words} {named}{fault}",
             OPERATOR,
@@ -70,26 +71,26 @@ def _offer(world: SimulatedCluster, edit: _NodeEdit, candidates: list[str]) -> O
     return Offer(edit.kind, subject, lambda size: on_nodes(candidates[:size]), len(candidates), candidates[0])
 
 
-def _faults(rejection: Rejection) -> Iterator[_NodeEdit]:
+def _faults(rejection: Rejection) -> Iterator[NodeEdit]:
     if any(each.key in FAULTS for each in rejection.node.spec.taints):
-        yield _NodeEdit("mend", "mend", mended, {})
+        yield NodeEdit("mend", "mend", mended, {})
 
 
-def _cordons(rejection: Rejection) -> Iterator[_NodeEdit]:
+def _cordons(rejection: Rejection) -> Iterator[NodeEdit]:
     if rejection.node.spec.unschedulable:
-        yield _NodeEdit("uncordon", "uncordon", partial(with_cordon, is_cordoned=False), {})
+        yield NodeEdit("uncordon", "uncordon", partial(with_cordon, is_cordoned=False), {})
 
 
-def _taints(rejection: Rejection) -> Iterator[_NodeEdit]:
+def _taints(rejection: Rejection) -> Iterator[NodeEdit]:
     for taint in lasting_taints(rejection):
         words = f"take the taint {taint_text(taint)} off"
         data = {"taint": msgspec.to_builtins(taint)}
-        yield _NodeEdit(
+        yield NodeEdit(
             "untaint", words, partial(without_taint, taint=taint), data, is_meant_for_others(rejection, taint)
         )
 
 
-def _labels(rejection: Rejection) -> Iterator[_NodeEdit]:
+def _labels(rejection: Rejection) -> Iterator[NodeEdit]:
     """Yield the label edits that the pod's node affinity asks for. Facts, such as the zone, are never changed."""
     if "NodeAffinity" not in rejection.plugins:
         return
@@ -103,7 +104,7 @@ def _labels(rejection: Rejection) -> Iterator[_NodeEdit]:
         if not key.startswith(FACT_LABELS):
             words = f"take the label {key} off" if value is None else f"put the label {key}={value} on"
             edit = partial(with_label, key=key, value=value)
-            yield _NodeEdit("label", words, edit, {"key": key, "to": value})
+            yield NodeEdit("label", words, edit, {"key": key, "to": value})
 
 
 def on_existing_nodes(world: SimulatedCluster, changes: Sequence[Change]) -> list[Change]:

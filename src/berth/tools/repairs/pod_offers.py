@@ -8,7 +8,7 @@ import msgspec
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section, without
 from berth.api.pod import Pod
-from berth.api.requests import quantity_text
+from berth.api.requests import is_extended, quantity_text
 from berth.api.selectors import IN
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
@@ -91,7 +91,7 @@ def _less(resource: str, asked: int, is_group: bool, result: str, size: int) -> 
     return Change(
         f"ask for {amount_text(resource, wanted)}{each}, {quantity_text(resource, asked - wanted)} less",
         YOU,
-        costs_of_cut(asked, wanted),
+        costs_of_cut(asked, wanted, of_devices=is_extended(resource)),
         {"resource": resource, "from": asked, "to": wanted},
         partial(with_request_at_most, resource=resource, most=wanted),
         fails=fails,

@@ -15,7 +15,8 @@ DEFAULT_PRICES: Final[Prices] = {
     # Something is wrong or under way, and nobody loses anything.
     "wait": 0,  # for a node that an autoscaler has announced
     "typo": 0.1,  # in a key, a value, a unit or a name
-    "mend": 0.2,  # for each node that is out of service
+    "renew": 0.1,  # a waiting pod is made again, from its present template
+    "mend": 0.2,  # for each node that is out of service, or does not offer its devices
     "rollout": 0.3,  # may take an old pod down first
     "uncordon": 0.5,  # for each node
     # Small concessions.
@@ -23,6 +24,7 @@ DEFAULT_PRICES: Final[Prices] = {
     "move": 1,  # for each pod; so are the next two
     "resize": 1,
     "victim": 1,
+    "restart": 1,  # for each running pod of the same workload
     "reclaim": 2,  # for each pod of another queue that loses borrowed room
     "policy": 2,  # a spread stops counting the nodes that the pod may not use, or domains that do not exist
     "class": 2,  # a claim asks for storage that exists
@@ -30,6 +32,7 @@ DEFAULT_PRICES: Final[Prices] = {
     # The pod gets other rules.
     "toleration": 3,
     "selector": 3,
+    "related": 3,  # another kind of GPU
     "spread": 3,  # for each step of maxSkew
     "widen": 3,  # for each level by which a gang's hard limit grows
     "port": 3,
@@ -40,7 +43,7 @@ DEFAULT_PRICES: Final[Prices] = {
     "untaint": 4,  # for each node; so is the next
     "label": 4,
     "drop": 5,
-    "outage": 5,  # on top of "rollout", if only the repair starts that rollout
+    "outage": 5,  # on top of "rollout" if only the repair starts that rollout, and of a "restart" of all pods
     "limit": 2,  # of a queue; up to twice as much, by the raise. So is the next.
     "guarantee": 3,
     "volume": 6,  # for each new or freed PersistentVolume
@@ -51,7 +54,7 @@ DEFAULT_PRICES: Final[Prices] = {
     # Surcharges. Each outweighs all that is usual above it.
     "foreign": 100,  # the pod goes to nodes that are meant for others: control plane, GPUs, another pool or platform
     "partial": 1000,  # pods of the workload still wait; up to twice as much, by their share
-    "drastic": 10_000,  # more than half of a request is cut, or a host port or the data of a volume is given up
+    "drastic": 10_000,  # devices or most of a request are cut, or a host port or the data of a volume is given up
 }
 SURCHARGES: Final = ("foreign", "partial", "drastic")
 _NUMBER: Final = re.compile(r"[0-9]{1,9}(\.[0-9]+)?")

@@ -263,7 +263,7 @@ class Prover:
         victims, reclaimed = self._divided(list(filter(None, map(world.pod, dict.fromkeys(preempted)))))
         others_wait = not {each.key for each in reclaimed}.issuperset(others)
         evicts_own = any("/".join(key_in_store(each)) in preempted for each in workload.running)
-        if others_wait or evicts_own or (victims and (outcome.plan or not _may_be_evicted(world, victims))):
+        if others_wait or evicts_own or (victims and (outcome.plan or not may_be_evicted(world, victims))):
             return failed
         return replace(
             outcome, left=left, displaced=outcome.displaced if outcome.plan else victims, reclaimed=reclaimed
@@ -321,7 +321,7 @@ class Prover:
         )
 
 
-def _may_be_evicted(world: SimulatedCluster, victims: Sequence[Pod]) -> bool:
+def may_be_evicted(world: SimulatedCluster, victims: Sequence[Pod]) -> bool:
     """Return True if each victim has a controller, and the disruption budgets allow evicting all of them at once."""
     for budget in world.all("PodDisruptionBudget"):
         near = (each for each in victims if each.metadata.namespace == budget["metadata"]["namespace"])

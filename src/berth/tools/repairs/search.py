@@ -12,8 +12,10 @@ At last the whole workload is simulated. If three replicas wait and one new node
 nodes.
 """
 
+import logging
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import cache, partial
 from itertools import combinations
 from math import ceil, inf
@@ -37,8 +39,10 @@ from berth.tools.repairs.commands import commands_for
 from berth.tools.repairs.daemon_sets import daemon_set_repairs
 from berth.tools.repairs.edits import with_spec
 from berth.tools.repairs.limit_ranges import breaks_limit_range
+from berth.tools.repairs.mistakes.case import Mistake
+from berth.tools.repairs.mistakes.table import mistakes_of
 from berth.tools.repairs.move_offer import MOVE_OFFER, can_combine, move_commands, with_moves
-from berth.tools.repairs.new_nodes import node_offers, smallest_node
+from berth.tools.repairs.new_nodes import is_enlarged, node_offers, smallest_nodes
 from berth.tools.repairs.node_edits import (
     FEW_NODES,
     node_edit_offers,
@@ -51,6 +55,7 @@ from berth.tools.repairs.prices import DEFAULT_PRICES, SURCHARGES, Prices, price
 from berth.tools.repairs.proofs import Outcome, OutOfTimeError, Prover
 from berth.tools.repairs.quota_offers import quota_offers
 from berth.tools.repairs.rejections import nearest_rejections, waiting_members
+from berth.tools.repairs.restart_offer import restart_offers
 from berth.tools.repairs.rollout_offer import rollout_offers
 from berth.tools.repairs.storage_offers import storage_offers
 from berth.tools.repairs.thresholds import Sizes, least_sizes, thresholds
@@ -90,15 +95,17 @@ def find_repairs(
         return (), ""
     members = waiting_members(questions, pod)
     priorities = list(priority_offers(world, members))
+    mistakes = list(mistakes_of(world, pod, "waiting"))
 
     def is_late() -> bool:
         return stopwatch() > end_s
 
-    with world.stopping(is_late):
-        of_daemon_set = list(daemon_set_repairs(world, pod, options.prices, is_late))
-    with world.stopping(is_late), world.trial():
+    is_outdated = any(each.is_prior for each in mistakes)
+    with _without_warnings(), world.stopping(is_late):
+        of_daemon_set = [] if is_outdated else list(daemon_set_repairs(world, pod, options.prices, is_late))
+    with _without_warnings(), world.stopping(is_late), world.trial():
         prover = Prover(world, members, is_late)
-        search = _Search(prover, options, [*priorities, MOVE_OFFER])
+        search = _Search(prover, options, [*priorities, MOVE_OFFER], mistakes)
         sentences = [search.run(has_others=bool(of_daemon_set))]
     waits = waits_for_node(prover.workload, Events(world.source.events), options.prices)
     repairs = sorted((*waits, *of_daemon_set, *search.best.values()), key=lambda each: (each.price, each.text))
@@ -115,6 +122,18 @@ def find_repairs(
     return tuple(repairs if options.show_all else repairs[:_SHOWN]), " ".join(sentences)
 
 
+@contextmanager
+def _without_warnings() -> Iterator[None]:
+    """Silence the core's warnings. In a trial, they are about pods and nodes that do not exist."""
+    logger = logging.getLogger("berth.core")
+    level = logger.level
+    logger.setLevel(logging.ERROR)
+    try:
+        yield
+    finally:
+        logger.setLevel(level)
+
+
 class _Search:
     """The state of one search. A repair is kept only if it beats the best one with the same kinds of changes, or fewer.
 
@@ -122,10 +141,15 @@ class _Search:
         rejecting: the plugins that have rejected a node.
     """
 
-    def __init__(self, prover: Prover, options: SearchOptions, constant: Sequence[Offer]) -> None:
+    def __init__(
+        self, prover: Prover, options: SearchOptions, constant: Sequence[Offer], mistakes: Sequence[Mistake]
+    ) -> None:
         self._prover = prover
         self._options = options
         self._constant = constant
+        self._prior = [offer for each in mistakes if each.is_prior for offer in each.offers]
+        # Offers for the requests of an outdated pod would not suit its successor.
+        self._mending = [it for each in mistakes for it in each.offers if not self._prior or it.kind == "mend"]
         self.best: dict[tuple[str, ...], Repair] = {}
         self._known: dict[str, Offer] = {}  # equal offers are one object, so that a set is tried in one order only
         self._smallest: dict[Offer, Change] = {}
@@ -177,6 +201,8 @@ class _Search:
         return sorted(filter(self._may_win, longer.values()), key=order)
 
     def _offers_after(self, offers: Offers) -> list[Offer]:
+        if self._prior and not offers:
+            return list(map(self._shared, self._prior))
         prover = self._prover
         world = self._prover.world
         changes = _at(offers, self._most(offers))
@@ -202,6 +228,7 @@ class _Search:
                     found += storage_offers(world, prover.workload, unbound)
                 found += node_edit_offers(world, rejections, waiting)
                 found += rollout_offers(prover.workload, changes)
+                found += restart_offers(world, prover.workload, changes)
                 if victims := list(self._harmed.get(offers, {}).values()):
                     resizes = resizes_for_victims(world, prover.questions, victims)
                     found += (it for it in resizes if it.node not in added and only in ("", it.node))
@@ -210,7 +237,9 @@ class _Search:
         except InputError:  # as in `Prover.attempt`
             return []
         self._left_out_nodes |= left_out
-        return list(dict.fromkeys(map(self._shared, (*found, *self._constant))))
+        replaced = {(each.kind, each.subject) for each in self._mending}
+        found = [each for each in found if (each.kind, each.subject) not in replaced]
+        return list(dict.fromkeys(map(self._shared, (*self._mending, *found, *self._constant))))
 
     def _with_fewer_labels(self, offers: Offers) -> Iterator[Offers]:
         """Yield variants of the *offers* that label fewer nodes.
@@ -337,10 +366,30 @@ class _Search:
             if prover.attempt([*changes[:index], less, *changes[index + 1 :]]).node:
                 changes[index] = replace(change, fails=None, fails_text="")
         self._keep(offers, changes, outcome, price)
-        if [each.kind for each in offers] == ["node"]:
-            smaller = [smallest_node(changes[0], lambda it: prover.attempt([it]))]
-            if smaller != changes and prover.at_rest(smaller, prover.attempt(smaller)).left <= outcome.left:
+        for index in (index for index, each in enumerate(offers) if each.kind == "node" and MOVE_OFFER not in offers):
+            if (smaller := self._with_smallest_nodes(changes, index, outcome.left)) != changes:
                 self._keep(offers, smaller, outcome, price)
+
+    def _with_smallest_nodes(self, changes: list[Change], index: int, left: int) -> list[Change]:
+        """Shrink the new nodes of the change at *index*, so that at most *left* pods still wait.
+
+        Copies of an existing node keep their size, except for a single one that is the whole repair.
+        """
+
+        def among(change: Change) -> list[Change]:
+            return [*changes[:index], change, *changes[index + 1 :]]
+
+        def holds_all(change: Change) -> bool:
+            outcome = prover.at_rest(among(change), prover.attempt(among(change)))
+            return outcome.left <= left and not outcome.displaced
+
+        prover = self._prover
+        nodes = changes[index]
+        is_single = len(changes) == len(nodes.data["nodes"]) == 1 and "labels" not in nodes.data
+        if is_enlarged(prover.world, nodes):
+            return among(smallest_nodes(nodes, lambda it: prover.attempt(among(it)), holds_all))
+        smaller = smallest_nodes(nodes, lambda it: prover.attempt([it]), lambda _: True) if is_single else nodes
+        return among(smaller) if smaller != nodes and holds_all(smaller) else changes
 
     def _on_fewer_nodes(self, changes: list[Change], outcome: Outcome) -> tuple[list[Change], Outcome]:
         """Take nodes out of the *changes* while the repair still works and gets cheaper."""

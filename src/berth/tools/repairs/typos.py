@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from difflib import SequenceMatcher
 from functools import partial
 from itertools import islice
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -22,6 +22,7 @@ from berth.tools.repairs.edits import (
     pod_spec,
     toleration_for,
     with_field,
+    with_renamed_resource,
     with_spec,
 )
 from berth.tools.repairs.rejections import Rejection
@@ -33,8 +34,25 @@ _SIMILAR: Final = 0.8  # "workers" for "worker" is above it, "highcpu" for "high
 _SHORTEST_WORD: Final = 3  # shorter ones tell things apart, as in "pool-a" and "pool-b"
 _MOST_PODS_READ: Final = 2000  # for the labels that an affinity may mean; a question must not hold up the leader
 _RENAMED: Final = {"node-role.kubernetes.io/master": "node-role.kubernetes.io/control-plane"}
-# The least amount that hardly any container means, and the factor between its unit and the next smaller one.
-_UNITS: Final = {CPU: (100_000, 1000), MEMORY: (100 * 2**30, 1024), EPHEMERAL_STORAGE: (100 * 2**40, 1024)}
+
+
+class _Unit(NamedTuple):
+    """When a unit is plainly wrong: the amount is at *least* so large, and so many *times* that of the largest node.
+
+    *factor* lies between the unit and the next smaller one.
+    """
+
+    least: int
+    times: int
+    factor: int
+
+
+# Models and databases do ask for several times the memory of a usual node, but hardly for so much CPU.
+_UNITS: Final = {
+    CPU: _Unit(100_000, 4, 1000),
+    MEMORY: _Unit(100 * 2**30, 10, 1024),
+    EPHEMERAL_STORAGE: _Unit(100 * 2**40, 10, 1024),
+}
 
 
 def difference(one: str, other: str) -> float:
@@ -204,16 +222,17 @@ def resource_typos(rejection: Rejection) -> Iterator[Offer]:
 def _of_resource(rejection: Rejection, resource: str, asked: int) -> Iterator[Offer]:
     for name in rejection.node.status.allocatable:
         if is_typo(resource, name):
-            yield _correction("resources", resource, name, partial(_with_resources, resource, name))
+            yield _correction("resources", resource, name, partial(with_renamed_resource, old=resource, new=name))
     if resource in _UNITS:
-        least, factor = _UNITS[resource]
+        least, times, factor = _UNITS[resource]
         containers = (*rejection.pod.pod.spec.init_containers, *rejection.pod.pod.spec.containers)
         largest = max(amount_in(each.resources.requests, resource) for each in containers)
-        if largest >= least:
+        nodes = (amount_in(each.status.allocatable, resource) for each in rejection.all_nodes())
+        if largest >= least and largest >= times * max(nodes):
             meant = _in_smaller_unit(largest, factor)
             text = f"correct the unit: {amount_text(resource, meant)} instead of {quantity_text(resource, largest)}"
             data = {"resource": resource, "from": asked, "to": asked - largest + meant}
-            yield pod_offer("typo", resource, text, partial(_with_resources, resource, resource), data)
+            yield pod_offer("typo", resource, text, partial(_with_smaller_unit, resource), data)
 
 
 def _in_smaller_unit(amount: int, factor: int) -> int:
@@ -221,19 +240,15 @@ def _in_smaller_unit(amount: int, factor: int) -> int:
     return amount // (factor if amount % factor**3 == 0 else 1000)
 
 
-def _with_resources(old: str, new: str, obj: JsonObject) -> JsonObject:
-    """Rename the resource *old* to *new* in all containers. If both are equal, correct the unit of huge amounts."""
+def _with_smaller_unit(resource: str, obj: JsonObject) -> JsonObject:
+    """Correct the unit of the huge amounts of a *resource* in all containers."""
+    unit = _UNITS[resource]
 
     def corrected(container: JsonObject) -> JsonObject:
         for field in ("requests", "limits"):
-            amounts = dict(section(section(container, "resources"), field))
-            if old not in amounts:
-                continue
-            if old != new:
-                amounts[new] = amounts.pop(old)
-            elif (amount := amount_in(amounts, old)) >= _UNITS[old][0]:
-                amounts[old] = exact_text(old, _in_smaller_unit(amount, _UNITS[old][1]))
-            container = replaced(container, ("resources", field), amounts)
+            if (amount := amount_in(section(section(container, "resources"), field), resource)) >= unit.least:
+                meant = exact_text(resource, _in_smaller_unit(amount, unit.factor))
+                container = replaced(container, ("resources", field, resource), meant)
         return container
 
     spec = pod_spec(obj)

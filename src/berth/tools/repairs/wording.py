@@ -43,6 +43,7 @@ def repair_of(
         places=of - outcome.left,
         of=of,
         reclaimed=tuple(each.key for each in outcome.reclaimed),
+        cuts_deeply=any("request" in each.costs and each.costs["drastic"] for each in changes),
     )
 
 

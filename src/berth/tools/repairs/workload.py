@@ -8,7 +8,7 @@ from berth.api.pod import Pod
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, key_in_store
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.repairs.changes import Change, changed_pod
+from berth.tools.repairs.changes import Change, changed_pod, deleted_pods
 from berth.tools.repairs.templates import changed_workload, with_injected_containers, workload_with_template
 
 _MOST_ROLLED_OUT: Final = 50  # pods; a larger rollout would use up the time of the search
@@ -98,11 +98,11 @@ class Workload:
             world.put(each)
         for each in (*self._replica_sets(), old):
             self._wake(each)
-        if old["spec"]["template"] == new["spec"]["template"]:
+        if old["spec"]["template"] == new["spec"]["template"] and not any(each.renews for each in changes):
             world.put(new)
             return
         world.put(with_injected_containers(new, changed_pod(waiting[0], changes)))
-        for each in () if new["kind"] == "Deployment" else waiting:
+        for each in () if new["kind"] == "Deployment" else (*waiting, *deleted_pods(changes)):
             world.delete(each)
 
     def _wake(self, workload: JsonObject) -> None:

@@ -1,0 +1,142 @@
+"""Mistakes about extended resources: a node does not offer its devices, or offers them under another name."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+
+from berth.api.json_objects import JsonObject, section
+from berth.api.node import Node
+from berth.api.requests import is_extended
+from berth.tools.explain.words import amount_text, counted, listed, natural
+from berth.tools.repairs.changes import Offer, pod_offer
+from berth.tools.repairs.edits import amount_in, with_allocatable, with_renamed_resource
+from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.node_edits import NodeEdit, edit_offer
+from berth.tools.repairs.typos import is_typo
+
+# Labels by which feature discovery and clouds mark a node that has the hardware.
+_HARDWARE_LABELS: Final = {
+    "nvidia.com/gpu": (
+        "nvidia.com/gpu.present",
+        "nvidia.com/gpu.count",
+        "nvidia.com/gpu.product",
+        "feature.node.kubernetes.io/pci-10de.present",
+        "cloud.google.com/gke-accelerator",
+        "k8s.amazonaws.com/accelerator",
+    ),
+    "amd.com/gpu": ("feature.node.kubernetes.io/amd-gpu",),
+}
+_GPU: Final = re.compile(r"gpu|/mig-")
+_NO_DEVICE: Final = re.compile(r"mem|core|percent|ratio|monitor|tiles")  # these measure a GPU, or watch it
+_GIGABYTES: Final = re.compile(r"(\d+)gb")
+_MOST_RELATED: Final = 4  # each is an offer that must be tried
+
+
+def devices_not_offered(case: Case) -> Iterator[Mistake]:
+    """Find nodes whose capacity or labels show devices that they do not offer."""
+    table = case.world.cluster.table
+    for resource in filter(is_extended, case.asked):
+        rows = sorted(case.short_rows.get(resource, ()), key=lambda row: natural(table.name(row)))
+        needs = {row: case.asked[resource] + case.taken(row, resource) for row in rows}
+        nodes = {row: case.world.get("Node", "", table.name(row)) or {} for row in rows}
+        unhealthy = [
+            node
+            for row, node in nodes.items()
+            if _amount(node, "capacity", resource) >= max(needs[row], _amount(node, "allocatable", resource) + 1)
+        ]
+        if unhealthy:
+            yield _of_unhealthy(case, resource, unhealthy)
+            continue
+        empty = (row for row in rows if not _amount(nodes[row], "capacity", resource))
+        if signs := [(table.name(row), sign) for row in empty if (sign := _sign_of(table.node(row), resource))]:
+            name, sign = signs[0]
+            advice = f"check the driver and the device plugin for {resource} on {listed(name for name, _ in signs)}"
+            yield Mistake(f"{name} {sign}, but offers no {resource}", advice, resource=resource)
+
+
+def _amount(node: JsonObject, field: str, resource: str) -> int:
+    return amount_in(section(section(node, "status"), field), resource)
+
+
+def _of_unhealthy(case: Case, resource: str, nodes: list[JsonObject]) -> Mistake:
+    def offering_all(node: JsonObject) -> JsonObject:
+        return with_allocatable(node, resource, _amount(node, "capacity", resource))
+
+    names = [each["metadata"]["name"] for each in nodes]
+    offered = _amount(nodes[0], "allocatable", resource)
+    has = amount_text(resource, _amount(nodes[0], "capacity", resource))
+    clause = f"{names[0]} has {has}, but offers {f'only {offered}' if offered else 'none'}"
+    clause += ", because its device plugin is down or reports faults"
+    if len(names) > 1:
+        clause += f" (as on {counted(len(names) - 1, 'other node')})"
+    words = f"mend the device plugin for {resource} on"
+    offer = edit_offer(case.world, NodeEdit("mend", words, offering_all, {"key": resource}), names)
+    return Mistake(clause, f"{words} {listed(names)}", (offer,), resource)
+
+
+def _sign_of(node: Node, resource: str) -> str:
+    """Say what shows that the node has devices of which it offers none, under any name. Empty if nothing does."""
+    has = node.status.allocatable
+    if any(amount_in(has, name) for name in has if name == resource or _are_related(name, resource)):
+        return ""
+    labels = node.metadata.labels
+    if key := next((it for it in _HARDWARE_LABELS.get(resource, ()) if labels.get(it, "0") not in ("0", "false")), ""):
+        return f"has the label {key}={labels[key]}"
+    return "has had a device plugin" if resource in has else ""  # a kubelet keeps the name, with the amount 0
+
+
+def _are_related(one: str, other: str) -> bool:
+    """Return True if two resources are both GPUs or parts of one, or if one is the shared form of the other."""
+    if one == other or not (is_extended(one) and is_extended(other)):
+        return False
+    are_gpus = all(_GPU.search(it) and not _NO_DEVICE.search(it.partition("/")[2]) for it in (one, other))
+    return are_gpus or one.removesuffix(".shared") == other.removesuffix(".shared")
+
+
+def related_resource(case: Case) -> Iterator[Mistake]:
+    """Find free devices under a related name: slices of a GPU, shared GPUs, or those of another vendor."""
+    table = case.world.cluster.table
+    for resource in filter(is_extended, case.asked):
+        asked = case.asked[resource]
+        free = defaultdict[str, dict[str, int]](dict)
+        for row in case.short_rows.get(resource, ()):
+            has = table.node(row).status.allocatable
+            for name in (it for it in has if _are_related(it, resource) and it not in case.asked):
+                if (left := amount_in(has, name) - case.taken(row, name)) >= asked and not is_typo(resource, name):
+                    free[name][table.name(row)] = left
+        if not free:
+            continue
+        names = sorted(free, key=partial(_remoteness, resource))[:_MOST_RELATED]
+        exists = any(_amount(each, "allocatable", resource) for each in case.world.all("Node"))
+        offers = tuple(_swap(resource, name, asked, rank, exists=exists) for rank, name in enumerate(names))
+        node, left = max(free[names[0]].items(), key=lambda each: each[1])
+        lack = f"no suitable node has {amount_text(resource, asked)} free" if exists else f"no node offers {resource}"
+        clause = f"{lack}, but {node} has {amount_text(names[0], left)} free"
+        yield Mistake(clause, offers[0].at(1).text, offers, resource)
+
+
+def _vendor(resource: str) -> str:
+    return resource.partition("/")[0]
+
+
+def _remoteness(resource: str, other: str) -> tuple[bool, bool, int, str]:
+    """Return a sort key that puts the same vendor first, then whole devices, then the largest slices."""
+    size = _GIGABYTES.search(other)
+    return _vendor(other) != _vendor(resource), bool(size), -int(size[1]) if size else 0, other
+
+
+def _swap(old: str, new: str, asked: int, rank: int, *, exists: bool) -> Offer:
+    """Offer to ask for *new* instead of *old*.
+
+    It comes after a new node if the cluster has what the pod asks for, since that was then no slip. So it does if
+    several parts are to stand for several devices, since they may all be of one device.
+    """
+    is_part = "/mig-" in new or "shared" in new
+    proviso = "its image can use these" if _vendor(old) != _vendor(new) else "that suits its work"
+    proviso = "a part of a device is enough" if is_part and _vendor(old) == _vendor(new) else proviso
+    text = f"ask for {new} instead of {old}, if {proviso}"
+    surcharge = "foreign" if exists or (is_part and asked > 1) else ""
+    edit = partial(with_renamed_resource, old=old, new=new)
+    return pod_offer("related", old, text, edit, {"from": old, "to": new}, rank, surcharge=surcharge)

@@ -1,0 +1,109 @@
+"""The mistake of a limit without a request, which Kubernetes turns into a request of the same size."""
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.pod import Pod
+from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, pod_limits
+from berth.simulated.worlds.simulated_api_server import key_in_store
+from berth.tools.explain.words import resource_text
+from berth.tools.repairs.changes import YOU, Change, Offer, lowered, units_in
+from berth.tools.repairs.edits import (
+    CONTAINER_LISTS,
+    amount_in,
+    exact_amount_text,
+    exact_text,
+    pod_spec,
+    with_request_at_most,
+    with_spec,
+)
+from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.templates import workload_with_template
+
+_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+# The least part of the limit that is a plausible request. Too little CPU slows a pod, but too little else ends it.
+_LEAST_PART: Final = {CPU: 0.1, MEMORY: 0.25, EPHEMERAL_STORAGE: 0.25}
+_MOST_COST: Final = 2  # as for a cut of 20 %: nobody chose this request, so its size says little
+
+
+def request_from_limit(case: Case) -> Iterator[Mistake]:
+    """Find the lacking resources of which most is asked by containers that were written with only a limit."""
+    for resource in (each for each in _LEAST_PART if each in case.asked):
+        asked = case.asked[resource] - amount_in(case.pod.spec.overhead, resource)
+        equal = {
+            each["name"]: limit
+            for each in _containers(case.obj)
+            if (limit := _amount(each, "limits", resource)) and limit == _amount(each, "requests", resource)
+        }
+        if 2 * sum(equal.values()) <= asked or case.pod.spec.resources:
+            continue
+        unset = {
+            each["name"]: limit
+            for each in _containers(_as_written(case))
+            if resource not in section(section(each, "resources"), "requests")
+            if (limit := _amount(each, "limits", resource)) == equal.get(each.get("name", ""))
+        }
+        if 2 * sum(unset.values()) > asked and resource in case.short_rows:
+            name = max(unset, key=unset.__getitem__)
+            limit_text = exact_amount_text(resource, unset[name])
+            clause = f"its container {name} sets no request, so its limit of {limit_text} became the request"
+            advice = f"set the {resource_text(resource)} request that it needs"
+            most = units_in(resource, asked) - 1
+            offers = (Offer("request", resource, partial(_request, resource, asked), most),) if most else ()
+            yield Mistake(clause, advice, offers, resource, keeps_cause=True)
+
+
+def _containers(obj: JsonObject) -> list[JsonObject]:
+    return [each for field in CONTAINER_LISTS for each in items(pod_spec(obj), field)] if obj else []
+
+
+def _amount(container: JsonObject, field: str, resource: str) -> int:
+    return amount_in(section(section(container, "resources"), field), resource)
+
+
+def _as_written(case: Case) -> JsonObject:
+    """Return the pod's workload, or the pod as its author wrote it. It is empty if neither is known."""
+    if workload := workload_with_template(case.obj, case.world.get):
+        return workload
+    if applied := case.pod.metadata.annotations.get(_APPLIED):
+        try:
+            written = msgspec.json.decode(applied, type=Pod)
+            pod_limits(written)
+        except (msgspec.DecodeError, ValueError):  # anybody can write the annotation, and then it tells nothing
+            return {}
+        return {"kind": "Pod", "spec": msgspec.json.decode(msgspec.json.encode(written.spec))}
+    namespace, name = key_in_store(case.obj)
+    named = (it for it in case.world.written_pods if it["metadata"].get("name") == name)
+    return next((it for it in named if it["metadata"].get("namespace", namespace) == namespace), {})
+
+
+def _request(resource: str, asked: int, size: int) -> Change:
+    wanted = lowered(resource, asked, size)
+    fails = lowered(resource, asked, size - 1)
+    return Change(
+        f"set a request of at most {exact_amount_text(resource, wanted)}, and keep the limit",
+        YOU,
+        {"request": min(10 * (asked - wanted) / asked, _MOST_COST), "drastic": wanted < _LEAST_PART[resource] * asked},
+        {"resource": resource, "from": asked, "to": wanted},
+        partial(_with_same_limits, resource, wanted),
+        fails=fails,
+        fails_text=f"; with {exact_text(resource, fails)} it fits nowhere",
+    )
+
+
+def _with_same_limits(resource: str, wanted: int, obj: JsonObject) -> JsonObject:
+    new = with_request_at_most(obj, resource, wanted)
+    for field in (each for each in CONTAINER_LISTS if pod_spec(obj).get(each)):
+        pairs = zip(pod_spec(obj)[field], pod_spec(new)[field], strict=True)
+        kept = [
+            replaced(now, ("resources", "limits"), limits)
+            if (limits := section(was, "resources").get("limits"))
+            else now
+            for was, now in pairs
+        ]
+        new = with_spec(new, {field: kept})
+    return new

@@ -1,0 +1,171 @@
+"""The mistake of a waiting pod that is older than its template. Most controllers do not replace such a pod."""
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from typing import Final, NamedTuple
+
+from berth.api.json_objects import JsonObject, items, section, without
+from berth.simulated.controllers.revisions import REVISION_HASH
+from berth.simulated.controllers.state import controller_of
+from berth.tools.explain.room import LIMIT_RANGER
+from berth.tools.explain.words import listed, resource_text
+from berth.tools.repairs.changes import YOU, Change, Offer
+from berth.tools.repairs.edits import CONTAINER_LISTS, amount_in, as_written, pod_spec, with_field
+from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.templates import workload_with_template
+
+_RULES: Final = ("nodeSelector", "affinity", "topologySpreadConstraints")
+_KUEUE: Final = "kueue.x-k8s.io/queue-name"
+_GENERATION: Final = "deprecated.daemonset.template.generation"
+
+
+class _Newer(NamedTuple):
+    """An *owner* whose template is newer than the pod. Without *advice*, deleting the pod brings a new one."""
+
+    owner: JsonObject
+    advice: str = ""
+    made_from: JsonObject | None = None
+
+
+def _label(obj: JsonObject, key: str) -> str | None:
+    return section(obj["metadata"], "labels").get(key)
+
+
+def _of_stateful_set(case: Case, workload: JsonObject) -> _Newer | None:
+    latest = section(workload, "status").get("updateRevision")
+    if not latest or _label(case.obj, REVISION_HASH) in (None, latest):
+        return None
+    partition = section(section(workload["spec"], "updateStrategy"), "rollingUpdate").get("partition") or 0
+    first = section(workload["spec"], "ordinals").get("start") or 0
+    number = case.pod.metadata.name.rpartition("-")[2]
+    if number.isdecimal() and int(number) < first + partition:
+        return _Newer(workload, f"lower the partition of its rolling update to {int(number) - first}, then delete it")
+    return _Newer(workload)
+
+
+def _of_daemon_set(case: Case, workload: JsonObject) -> _Newer | None:
+    latest = section(workload["metadata"], "annotations").get(_GENERATION)
+    return _Newer(workload) if latest and _label(case.obj, "pod-template-generation") not in (None, latest) else None
+
+
+def _of_replica_set(_case: Case, workload: JsonObject) -> _Newer | None:
+    """A ReplicaSet keeps no revisions, so any edit of its spec counts."""
+    return _Newer(workload) if workload["metadata"].get("generation", 1) > 1 else None
+
+
+def _of_deployment(case: Case, workload: JsonObject) -> _Newer | None:
+    replica_set = _owner(case, case.obj)
+    if workload["spec"].get("paused"):
+        return _Newer(workload, "resume its rollout, which is paused", replica_set)
+    return _Newer(workload, "let its rollout replace it; if that is stuck, ask about the newer pods", replica_set)
+
+
+def _of_job(case: Case, workload: JsonObject) -> _Newer | None:
+    """A Job keeps its template when its CronJob changes. One that has begun its work, or that Kueue edits, is left."""
+    cron_job = _owner(case, workload)
+    has_begun = any(map(section(workload, "status").get, ("ready", "succeeded")))
+    if not cron_job or cron_job["metadata"].get("generation", 1) == 1 or has_begun or _label(workload, _KUEUE):
+        return None
+    advice = f"delete the Job {workload['metadata']['name']}; the next one gets the present template"
+    return _Newer(cron_job, advice, workload)
+
+
+def _owner(case: Case, obj: JsonObject) -> JsonObject | None:
+    owner = controller_of(obj)
+    return owner and case.world.get(owner["kind"], obj["metadata"]["namespace"], owner["name"])
+
+
+_BY_KIND: Final[Mapping[str, Callable[[Case, JsonObject], _Newer | None]]] = {
+    "StatefulSet": _of_stateful_set,
+    "DaemonSet": _of_daemon_set,
+    "ReplicaSet": _of_replica_set,
+    "Deployment": _of_deployment,
+    "Job": _of_job,
+}
+
+
+def older_than_template(case: Case) -> Iterator[Mistake]:
+    """Find out if the pod's template has changed since, in a field that decides where it fits."""
+    workload = workload_with_template(case.obj, case.world.get)
+    newer = workload and _BY_KIND[workload["kind"]](case, workload)
+    old = (newer and newer.made_from) or case.obj
+    if not (newer and pod_spec(newer.owner).get("containers") and pod_spec(old).get("containers")):
+        return
+    differences = list(_differences(pod_spec(old), pod_spec(_renewed(newer.owner, old))))
+    if not differences:
+        return
+    title = f"{newer.owner['kind']} {newer.owner['metadata']['name']}"
+    clause = f"it is older than the template of its {title}, which has {listed(dict.fromkeys(differences))}"
+    if newer.advice:
+        yield Mistake(clause, newer.advice, keeps_cause=True, is_prior=True)
+        return
+    text = "delete the pod, so that it is made from the present template"
+    edit = partial(_renewed_if_owned, newer.owner)
+    change = Change(text, YOU, {"renew": 1}, {"template": title}, edit, renews=True)
+    yield Mistake(clause, text, (Offer("renew", "renew", lambda _: change),), keeps_cause=True, is_prior=True)
+
+
+def _renewed_if_owned(workload: JsonObject, obj: JsonObject) -> JsonObject:
+    """Renew a pod of the *workload*. The other members of its group may have other templates."""
+    is_owned = (controller_of(obj) or {}).get("uid") == workload["metadata"]["uid"]
+    return _renewed(workload, obj) if is_owned else obj
+
+
+def _renewed(workload: JsonObject, obj: JsonObject) -> JsonObject:
+    """Give a pod the rules, requests and ports of the template. What admission may have added to the pod stays."""
+    template = pod_spec(workload)
+    spec = pod_spec(obj)
+    for name in _RULES:
+        rule = template.get(name)
+        if name == "affinity" and workload["kind"] == "DaemonSet":  # its node affinity pins the pod to its node
+            rule = {**section(spec, name), **without(rule or {}, "nodeAffinity")}
+        if name == "nodeSelector" and spec.get("runtimeClassName"):  # its RuntimeClass may have added labels
+            rule = section(spec, name) | (rule or {})
+        if (rule or None) != (as_written(spec.get(name)) or None):
+            obj = with_field(obj, name, rule)
+    own = items(spec, "tolerations")
+    if added := [each for each in items(template, "tolerations") if each not in own]:
+        obj = with_field(obj, "tolerations", [*own, *added])
+    for name in ("schedulerName", "priorityClassName"):
+        if template.get(name):
+            obj = with_field(obj, name, template[name])
+    for field in (each for each in CONTAINER_LISTS if spec.get(each)):
+        written = {each["name"]: each for each in items(template, field)}
+        obj = with_field(obj, field, [_like(written.get(each["name"]), each, obj) for each in spec[field]])
+    return obj
+
+
+def _like(written: JsonObject | None, container: JsonObject, pod: JsonObject) -> JsonObject:
+    """Give a container of the *pod* the amounts and host ports that are *written* in the template."""
+    if written is None:
+        return container
+    if _host_ports(written) != _host_ports(container) and not pod_spec(pod).get("hostNetwork"):
+        container = {**container, "ports": items(written, "ports")}
+    resources = {"limits": section(section(written, "resources"), "limits"), "requests": _asks(written)}
+    if LIMIT_RANGER in section(pod["metadata"], "annotations"):
+        resources = {name: section(section(container, "resources"), name) | own for name, own in resources.items()}
+    return {**container, "resources": resources}
+
+
+def _asks(container: JsonObject) -> JsonObject:
+    resources = section(container, "resources")
+    return section(resources, "limits") | section(resources, "requests")
+
+
+def _host_ports(container: JsonObject) -> set[int]:
+    return {each["hostPort"] for each in items(container, "ports") if each.get("hostPort")}
+
+
+def _differences(old: JsonObject, new: JsonObject) -> Iterator[str]:
+    """Yield in words what the spec *new* has otherwise, such as ``1Gi memory instead of 20Gi``."""
+    for field in CONTAINER_LISTS:
+        for was, now in zip(items(old, field), items(new, field), strict=True):
+            before = _asks(was)
+            after = _asks(now)
+            for name in (it for it in before | after if amount_in(before, it) != amount_in(after, it)):
+                yield f"{after.get(name, 'no')} {resource_text(name)} instead of {before.get(name, 'none')}"
+            if _host_ports(was) != _host_ports(now):
+                yield "other host ports"
+    for name in (*_RULES, "tolerations", "schedulerName", "priorityClassName"):
+        if (old.get(name) or None) != (new.get(name) or None):
+            yield f"{'other' if name.endswith('s') else 'another'} {name}"

@@ -1,0 +1,77 @@
+"""The table of mistakes, and the rewording of an explanation by the first one that is found.
+
+Example: a pod asks for a GPU, and no node offers one. The filters say that it can never fit. But one node has two GPUs
+in its capacity, so the answer names that node, and the search for repairs tries to mend it before it adds a node.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from berth.api.pod import Pod
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.document import Because, Explanation
+from berth.tools.explain.obstacles import Obstacle
+from berth.tools.explain.quotes import as_not_started
+from berth.tools.explain.words import sentence
+from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.mistakes.devices import devices_not_offered, related_resource
+from berth.tools.repairs.mistakes.limits import request_from_limit
+from berth.tools.repairs.mistakes.old_pods import older_than_template
+from berth.tools.repairs.mistakes.unseen import claim_without_scheduler, held_for_another
+
+
+class _Row(NamedTuple):
+    """A check, and the *states* of the pods for which it is made."""
+
+    states: tuple[str, ...]
+    find: Callable[[Case], Iterator[Mistake]]
+
+
+_QUOTED: Final = "last-attempt"  # the kind of cause of a waiting pod about which only its scheduler's message is known
+_ROWS: Final = (
+    _Row(("bound",), claim_without_scheduler),
+    _Row(("fits", _QUOTED), held_for_another),
+    _Row(("waiting",), older_than_template),
+    _Row(("waiting",), devices_not_offered),
+    _Row(("waiting",), related_resource),
+    _Row(("waiting",), request_from_limit),
+)
+# A pod with such a cause is under way, is held back on purpose, or was not judged by the filters.
+_SETTLED: Final = ("preemption", "gate", "kept-room", "other-scheduler")
+
+
+def mistakes_of(world: SimulatedCluster, pod: Pod, *states: str) -> Iterator[Mistake]:
+    """Yield the mistakes about a pod that has one of these *states*, in the order of the table."""
+    case = Case(world, pod)
+    rows = (row for row in _ROWS if case.obj and any(each in row.states for each in states))
+    return (mistake for row in rows for mistake in row.find(case))
+
+
+def main_mistake(world: SimulatedCluster, pod: Pod, found: Explanation) -> Mistake | None:
+    """Return the first mistake that lies behind the cause which was *found*."""
+    because = found.because
+    if because.kind in _SETTLED:
+        return None
+    resource = "" if because.kind.startswith("quota-") else because.resource
+    mistakes = mistakes_of(world, pod, found.state, because.kind)
+    return next((each for each in mistakes if each.resource in ("", resource)), None)
+
+
+def with_mistake(found: Explanation, pod: Pod, mistake: Mistake) -> Explanation:
+    """Make the *mistake* the first sentence of an explanation."""
+    because = Because(mistake.because) if mistake.because else found.because
+    if found.state == "bound":
+        return as_not_started(found, pod, Obstacle(because, mistake.clause, mistake.advice))
+    if found.state == "fits":
+        found = replace(found, state="waiting", node="", nodes=(), scores=(), weights={})
+    more = f" {found.cause}" if mistake.keeps_cause else ""
+    remedy = f"next step: {mistake.advice}"
+    return replace(
+        found,
+        summary=f"{pod.metadata.name} waits: {mistake.clause}; {remedy}.{more}",
+        cause=sentence(mistake.clause) + more,
+        because=because,
+        remedy=sentence(remedy),
+    )

@@ -1,0 +1,48 @@
+"""Causes that the filters of a copy cannot see: room that the leader holds, and a claim that no scheduler will bind."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from berth.api.json_objects import section
+from berth.api.storage import SELECTED_NODE, WAIT_FOR_FIRST_CONSUMER
+from berth.core.cluster.volumes import claims_of
+from berth.tools.explain.explanation import last_message
+from berth.tools.explain.quotes import NOT_STARTED
+from berth.tools.explain.words import HOSTNAME
+from berth.tools.repairs.mistakes.case import Case, Mistake
+
+_HELD: Final = re.compile(
+    r"(room|quota) is held for the waiting ((?:pod|PodGroup) [-./\w]*\w(?: of another namespace)?)", re.IGNORECASE
+)
+
+
+def held_for_another(case: Case) -> Iterator[Mistake]:
+    """Find in the pod's last real attempt that the room or the quota which it would take is held."""
+    if found := _HELD.search(last_message(case.pod)):
+        what = found[1].lower()
+        clause = f"its scheduler reports that {what} is held for the waiting {found[2]}"
+        advice = "wait until that has started" + ", or give this pod a higher priority" * (what == "room")
+        yield Mistake(clause, advice, is_prior=True, because="held-room")
+
+
+def claim_without_scheduler(case: Case) -> Iterator[Mistake]:
+    """Find a claim that waits for the scheduler's choice of a node, although the pod has named its node itself."""
+    pod = case.pod
+    get = case.world.get
+    if pod.status.phase != "Pending" or pod.metadata.deletion_timestamp:
+        return
+    for use in claims_of(pod, pod.spec.volumes):
+        claim = get("PersistentVolumeClaim", pod.metadata.namespace, use.name)
+        if not claim or claim["spec"].get("volumeName") or SELECTED_NODE in section(claim["metadata"], "annotations"):
+            continue
+        storage_class = get("StorageClass", "", claim["spec"].get("storageClassName") or "") or {}
+        node = get("Node", "", pod.spec.node_name)
+        if node and storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER:
+            host = section(node["metadata"], "labels").get(HOSTNAME, pod.spec.node_name)
+            clause = (
+                f'spec.nodeName bypasses the scheduler, so its claim "{use.name}" never binds: the StorageClass '
+                f'"{storage_class["metadata"]["name"]}" waits for the scheduler ({WAIT_FOR_FIRST_CONSUMER})'
+            )
+            advice = f"replace spec.nodeName by the node selector {HOSTNAME}={host}, and create the pod again"
+            yield Mistake(clause, advice, is_prior=True, because=NOT_STARTED)
