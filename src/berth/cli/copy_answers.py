@@ -34,7 +34,7 @@ from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.taints import HELD_BY_BERTH
 from berth.tools.explain.words import counted
 from berth.tools.repairs.mistakes.case import Mistake
-from berth.tools.repairs.mistakes.table import main_mistake, mistakes_of, with_mistake
+from berth.tools.repairs.mistakes.table import is_before_repairs, main_mistake, mistakes_of, with_mistake
 from berth.tools.repairs.search import SearchOptions, find_repairs
 
 _ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
@@ -242,7 +242,7 @@ class CopyAnswers:
             repairs, searched = find_repairs(self.world, pod, options, time.monotonic)
             proven = [each for each in repairs if all(map(self._is_judged, each.displaced))]
             searched = searched if proven or not repairs else ""
-            if (mistake := self._mistakes.get(found.pod)) and not mistake.offers:  # its advice comes before any repair
+            if (mistake := self._mistakes.get(found.pod)) and is_before_repairs(mistake, proven):
                 found = replace(found, repairs=tuple(proven), searched=searched)
             else:
                 found = with_repairs(found, proven, searched)

@@ -13,6 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.requests import is_extended
 from berth.api.selectors import IN
 from berth.core.cluster.columns import ABSENT
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
@@ -58,10 +59,7 @@ def node_offers(world: SimulatedCluster, rejections: Sequence[Rejection], waitin
     names = list(islice(free, min(waiting + rivals, _MOST_NODES)))
     for rank, rejection in enumerate(islice(shapes.values(), _MOST_SHAPES)):
         like = world.get("Node", "", rejection.node.metadata.name) or {}
-        sizes = {
-            name: amount_in(rejection.node.status.allocatable, name)
-            for name in (() if rejection.is_group else rejection.short)
-        }
+        sizes = {name: _size_when_new(like, name) for name in (() if rejection.is_group else rejection.short)}
         more = partial(_more, world, like, names, _labels_of_no_node(world, rejection))
         usual = partial(more, sizes, 1)
         if level and (code := level.codes.item(rejection.row)) != ABSENT:
@@ -71,6 +69,12 @@ def node_offers(world: SimulatedCluster, rejections: Sequence[Rejection], waitin
         if sizes:
             larger = {name: size + rejection.pod.asked[name] for name, size in sizes.items()}
             yield Offer("node", "node", partial(more, larger, waiting), len(names), rank=_MOST_SHAPES + rank)
+
+
+def _size_when_new(node: JsonObject, resource: str) -> int:
+    """Return what a new node of this shape offers. All its devices are sound, even if those of the model are not."""
+    fields = ("allocatable", "capacity") if is_extended(resource) else ("allocatable",)
+    return max(amount_in(section(section(node, "status"), each), resource) for each in fields)
 
 
 def _labels_of_no_node(world: SimulatedCluster, rejection: Rejection) -> dict[str, str]:

@@ -75,9 +75,9 @@ FIRST_LINES = {
     ),
     "a limit of memory": (
         [asking({"memory": "12Gi"}, "StatefulSet")],
-        "its limit of 12Gi memory became the request; what helps: set a request of at most 8Gi memory, and keep the",
+        "its limit of 12Gi memory became the request; what helps: set a request of at most 8Gi memory (the limit",
     ),
-    "a limit in a pod's manifest": ([a_pod("p", containers=containers(limits={"cpu": "9"}))], "at most 4 CPU, and"),
+    "a limit in a pod's manifest": ([a_pod("p", containers=containers(limits={"cpu": "9"}))], "at most 4 CPU (the"),
     "a limit far above what is free": ([asking({"memory": "64Gi"})], "request; what helps: one more node, with 64Gi"),
     "a request that was written": (
         [a_pod("p", containers=containers(limits={"cpu": "5"}, requests={"cpu": "5"}))],
@@ -106,6 +106,12 @@ def test_the_first_line(name):
 def test_a_plugin_is_mended_on_a_node_that_the_pod_must_also_tolerate():
     found = why(PLAIN, node_with({GPU: "0"}, {GPU: "1"}, taints=[a_taint("gpu")]), asking({GPU: "1"}), depth=2)
     assert found.repairs[0].kind == "mend+toleration"
+
+
+@pytest.mark.parametrize(("depth", "remedy"), [(1, "Next step: mend the device plugin"), (2, "and mend the device")])
+def test_a_plugin_is_mended_even_if_that_is_not_enough_for_all_pods(depth, remedy):
+    found = why(PLAIN, node_with({GPU: "0"}, {GPU: "1"}), asking({GPU: "1"}, replicas=2), depth=depth)
+    assert remedy in found.remedy
 
 
 def test_a_deep_cut_is_listed_but_not_advised():
@@ -176,6 +182,16 @@ def test_a_pod_that_would_come_back_unchanged_is_not_deleted(kind, spec, advice)
     assert (f"next step: {advice}" in found.summary, found.repairs) == (True, ())
 
 
+@pytest.mark.parametrize(("generation", "is_named"), [(2, True), (1, False)])
+def test_a_job_is_older_than_its_cron_job_only_if_that_was_edited(generation, is_named):
+    owner = {"apiVersion": "batch/v1", "kind": "CronJob", "name": "p", "uid": "uid-p", "controller": True}
+    spec = {"schedule": "0 3 * * *", "jobTemplate": {"spec": a_workload("Job", "p")["spec"]}}
+    meta = {"name": "p", "namespace": "default", "generation": generation}
+    cron_job = existing({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": meta, "spec": spec})
+    job = replaced(a_workload("Job", "p-1", cpu="5"), ("metadata", "ownerReferences"), [owner])
+    assert ("next step: delete the Job p-1" in why(PLAIN, cron_job, job).summary) == is_named
+
+
 def test_a_newer_image_is_no_cause():
     newer = {"containers": [cpu("5")["containers"][0] | {"image": "main:2"}]}
     assert why(*edited("StatefulSet", cpu("5"), newer)).cause.startswith("It can never fit")
@@ -208,6 +224,12 @@ def test_a_claim_that_binds_late_never_binds_for_a_pod_that_names_its_node(mode,
     assert (f"replace spec.nodeName by the node selector {HOST}=plain" in found.summary) == is_named
 
 
+def test_a_new_pod_that_names_its_node_is_warned_of_its_claim():
+    pod = a_pod("p", nodeName="plain", volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}])
+    world = ended(PLAIN, a_class("fast"), a_claim("c", "fast"), pod)
+    assert "never binds" in CopyAnswers(world, "test", SearchOptions()).explained(world.pod("default/p")).summary
+
+
 @pytest.mark.parametrize(
     "held",
     [
@@ -217,7 +239,7 @@ def test_a_claim_that_binds_late_never_binds_for_a_pod_that_names_its_node(mode,
     ],
 )
 def test_held_room_is_the_cause_although_the_copy_does_not_show_it(held):
-    message = f"0/1 nodes are available: 1 Insufficient cpu. {held.capitalize()[0]}{held[1:]}."
+    message = f"0/1 nodes are available: 1 Insufficient cpu. {held[0].upper()}{held[1:]}."
     failed = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
     found = why(PLAIN, existing(a_pod("p", cpu="1"), phase="Pending", conditions=[failed]))
     assert found.summary.startswith(f"p waits: its scheduler reports that {held}; next step: wait until")

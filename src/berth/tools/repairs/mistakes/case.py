@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.core.plugins.node_resources.shortages import checked_requests
 from berth.core.scheduling.asking.verdicts import NOT_ASKED
@@ -68,6 +69,13 @@ class Case:
                 for resource in self.asked if is_member else short:
                     found[resource] += sound
         return dict(found)
+
+    @property
+    def new_manifest(self) -> JsonObject:
+        """The pod as it was written, if it exists only on the copy. Otherwise it is empty."""
+        meta = self.pod.metadata
+        named = (it for it in self.world.written_pods if it["metadata"].get("name") == meta.name)
+        return next((it for it in named if it["metadata"].get("namespace", meta.namespace) == meta.namespace), {})
 
     def taken(self, row: int, resource: str) -> int:
         """Return how much of a *resource* the pods on a node have."""

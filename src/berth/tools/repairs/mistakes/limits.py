@@ -9,7 +9,6 @@ import msgspec
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.pod import Pod
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, pod_limits
-from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.tools.explain.words import resource_text
 from berth.tools.repairs.changes import YOU, Change, Offer, lowered, units_in
 from berth.tools.repairs.edits import (
@@ -76,16 +75,14 @@ def _as_written(case: Case) -> JsonObject:
         except (msgspec.DecodeError, ValueError):  # anybody can write the annotation, and then it tells nothing
             return {}
         return {"kind": "Pod", "spec": msgspec.json.decode(msgspec.json.encode(written.spec))}
-    namespace, name = key_in_store(case.obj)
-    named = (it for it in case.world.written_pods if it["metadata"].get("name") == name)
-    return next((it for it in named if it["metadata"].get("namespace", namespace) == namespace), {})
+    return case.new_manifest
 
 
 def _request(resource: str, asked: int, size: int) -> Change:
     wanted = lowered(resource, asked, size)
     fails = lowered(resource, asked, size - 1)
     return Change(
-        f"set a request of at most {exact_amount_text(resource, wanted)}, and keep the limit",
+        f"set a request of at most {exact_amount_text(resource, wanted)} (the limit stays)",
         YOU,
         {"request": min(10 * (asked - wanted) / asked, _MOST_COST), "drastic": wanted < _LEAST_PART[resource] * asked},
         {"resource": resource, "from": asked, "to": wanted},

@@ -4,7 +4,7 @@ Example: a pod asks for a GPU, and no node offers one. The filters say that it c
 in its capacity, so the answer names that node, and the search for repairs tries to mend it before it adds a node.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -14,6 +14,7 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.document import Because, Explanation
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.quotes import as_not_started
+from berth.tools.explain.repair import Repair
 from berth.tools.explain.words import sentence
 from berth.tools.repairs.mistakes.case import Case, Mistake
 from berth.tools.repairs.mistakes.devices import devices_not_offered, related_resource
@@ -57,6 +58,12 @@ def main_mistake(world: SimulatedCluster, pod: Pod, found: Explanation) -> Mista
     resource = "" if because.kind.startswith("quota-") else because.resource
     mistakes = mistakes_of(world, pod, found.state, because.kind)
     return next((each for each in mistakes if each.resource in ("", resource)), None)
+
+
+def is_before_repairs(mistake: Mistake, repairs: Sequence[Repair]) -> bool:
+    """Return True if the mistake's advice stays the remedy: it cannot be tried, or the best repair mends nothing."""
+    is_broken = any(each.kind == "mend" for each in mistake.offers)
+    return not mistake.offers or (is_broken and not any("mend" in each.kind for each in repairs[:1]))
 
 
 def with_mistake(found: Explanation, pod: Pod, mistake: Mistake) -> Explanation:

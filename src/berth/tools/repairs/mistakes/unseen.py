@@ -30,7 +30,7 @@ def claim_without_scheduler(case: Case) -> Iterator[Mistake]:
     """Find a claim that waits for the scheduler's choice of a node, although the pod has named its node itself."""
     pod = case.pod
     get = case.world.get
-    if pod.status.phase != "Pending" or pod.metadata.deletion_timestamp:
+    if pod.metadata.deletion_timestamp or not (pod.status.phase == "Pending" or case.new_manifest):  # a copy starts all
         return
     for use in claims_of(pod, pod.spec.volumes):
         claim = get("PersistentVolumeClaim", pod.metadata.namespace, use.name)
