@@ -13,7 +13,7 @@ from berth.api.json_objects import replaced
 from berth.cli.size import size
 from berth.testing import a_pod, an_object
 from berth.testing.world_api import AnyObject, manifest_of
-from berth.tools.simulate.sizing.search import least
+from berth.tools.simulate.sizing.guessing import least
 
 NODE = "--node cpu=4,memory=16Gi"
 PAGE = (Path(__file__).parents[2] / "docs" / "ask" / "capacity.md").read_text("utf-8")
@@ -210,3 +210,96 @@ def test_a_bad_flag_is_named(flag: str, capsys: pytest.CaptureFixture[str]) -> N
     with pytest.raises(SystemExit):
         printed(f"example {flag}")
     assert re.search(f"argument {flag.partition(' ')[0]}: .*want .*, got ", capsys.readouterr().err)
+
+
+def daemon_pod(name: str, node: str, owner: str, cpu: str = "1", **meta: Any) -> AnyObject:
+    """An exported pod of the DaemonSet *name*, or a static one if the *owner* is its Node."""
+    pod = manifest_of(a_pod(f"{name}-{node}", cpu=cpu))
+    pinned = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [pinned]}}}
+    reference = {"apiVersion": "v1", "kind": owner, "name": node if owner == "Node" else name, "uid": name}
+    owners = [{**reference, "controller": True}] if owner else []
+    spec = {**pod["spec"], "nodeName": node, "affinity": affinity, "priorityClassName": "absent", "priority": 7}
+    metadata = {**pod["metadata"], "uid": f"{name}-{node}", "ownerReferences": owners, **meta}
+    return {**pod, "metadata": metadata, "spec": spec, "status": {"phase": "Running"}}
+
+
+MIRROR = {"kubernetes.io/config.mirror": "hash"}
+DAEMONS = {
+    "the largest pod of an absent DaemonSet counts": (
+        [daemon_pod("agent", "a", "DaemonSet", "500m"), daemon_pod("agent", "b", "DaemonSet")],
+        1000,
+    ),
+    "a DaemonSet of the sources counts once": (
+        [daemon_pod("agent", "a", "DaemonSet"), a_workload("DaemonSet", "agent")],
+        1000,
+    ),
+    "a static pod counts once": ([daemon_pod("proxy", "a", "Node"), daemon_pod("proxy", "b", "Node")], 1000),
+    "a mirror pod needs no owner and no UID": ([daemon_pod("proxy", "a", "", annotations=MIRROR, uid="")], 1000),
+    "two daemons add up": ([daemon_pod("proxy", "a", "Node"), daemon_pod("agent", "a", "DaemonSet")], 2000),
+    "the control plane is left out": ([daemon_pod("etcd", "a", "Node", labels={"tier": "control-plane"})], 0),
+}
+
+
+@pytest.mark.parametrize("case", DAEMONS)
+def test_daemons_count_also_if_only_their_pods_are_known(case: str) -> None:
+    objects, cpu_milli = DAEMONS[case]
+    found = sized(*objects, a_workload("Deployment", "web", replicas=4), flags="--zones 1")
+    assert found["demands"][0]["daemonSets"] == cpu_milli
+    assert (found["nodes"], found["pods"]) == (2 if cpu_milli else 1, 4)
+
+
+@pytest.mark.parametrize("path", [("spec",), ("metadata", "ownerReferences"), ("spec", "containers")])
+def test_a_malformed_daemon_is_named(path: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
+    printed(NODE, replaced(manifest_of(daemon_pod("agent", "a", "DaemonSet")), path, 5), code=1)
+    assert ".".join(path) in capsys.readouterr().err
+
+
+def test_a_manifest_of_a_pod_does_not_stay_on_a_node_that_is_left_out() -> None:
+    pods = (replaced(manifest_of(a_pod(name, cpu="3")), ("spec", "nodeName"), "old") for name in "ab")
+    assert sized(*(replaced(each, ("metadata", "uid"), "") for each in pods), flags="--zones 1")["nodes"] == 2
+
+
+def test_the_minimum_of_an_autoscaler_counts() -> None:
+    spec = {"scaleTargetRef": {"kind": "Deployment", "name": "web"}, "minReplicas": 5}
+    found = sized(web(), an_object("autoscaling/v2", "HorizontalPodAutoscaler", "web", spec=spec))
+    assert (found["pods"], *numbers(found)) == (5, 2, "cpu", 3, 3)
+
+
+def spread(**more: Any) -> AnyObject:
+    selector = {"matchLabels": {"app": "web"}}
+    rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector, **more}
+    return a_workload("Deployment", "web", cpu="100m", replicas=3, pod={"topologySpreadConstraints": [rule]})
+
+
+def test_a_lost_zone_still_counts_for_a_spread_unless_that_honors_taints() -> None:
+    text = printed(NODE, spread())
+    assert "No number of nodes survives the loss of a zone" in text
+    assert "What helps: nodeTaintsPolicy: Honor" in text
+    assert "nodes survive the loss of a zone" not in text
+    found = sized(spread(nodeTaintsPolicy="Honor"))["zoneLoss"]
+    assert (found["nodes"], found["survives"]) == (2, True)
+
+
+def test_honoring_taints_is_not_advised_where_it_does_not_help() -> None:
+    found = sized(spread(minDomains=3))["zoneLoss"]
+    assert (found["survives"], [each["advice"] for each in found["stranded"]]) == (False, [""])
+
+
+@pytest.mark.parametrize("toleration", [{}, {"effect": "NoExecute"}])
+def test_a_pod_that_tolerates_a_lost_node_does_not_survive(toleration: dict[str, str]) -> None:
+    found = sized(web(tolerations=[{"operator": "Exists", **toleration}]))["nodeLoss"]
+    assert (found["survives"], [each["kind"] for each in found["stranded"]]) == (False, ["taint"])
+
+
+def test_an_ephemeral_volume_is_made_anew_in_another_zone() -> None:
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    found = sized(web(volumes=[{"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": spec}}}]))
+    assert (found["zoneLoss"]["survives"], found["zoneLoss"]["nodes"], found["nodeLoss"]["nodes"]) == (True, 2, 2)
+
+
+def test_a_lost_database_is_no_survival_and_one_zone_needs_fewer_nodes() -> None:
+    text = printed(NODE, database())
+    assert "If all are in one zone, 2 nodes survive the loss of a node" in text
+    assert "No number of nodes survives the loss of a zone" in text
+    assert "only after you delete the pod by force" in text

@@ -1,6 +1,5 @@
 """A `Sizing` as text."""
 
-import math
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -79,10 +78,12 @@ def _demands(sizing: Sizing) -> list[str]:
 
 
 def _failures(sizing: Sizing) -> Iterator[str]:
-    nodes = sizing.nodes or 0
+    nodes = sizing.nodes_in_order or sizing.nodes or 0
     zones = len(sizing.zones)
     if sizing.node_loss:
         yield from _survival(sizing, "a node", sizing.node_loss, nodes + 1)
+    if sizing.node_loss_in_one_zone:
+        yield f"If all are in one zone, {sizing.node_loss_in_one_zone} nodes survive the loss of a node (--zones 1)."
     if sizing.zone_loss:
         yield from _survival(sizing, "a zone", sizing.zone_loss, -(-nodes * zones // (zones - 1)))
     else:
@@ -94,22 +95,26 @@ def _survival(sizing: Sizing, lost: str, survival: Survival, usual: int) -> Iter
     if survival.nodes is None:
         yield f"To survive the loss of {lost}, it takes more than {counted(sizing.max_nodes, 'node')}."
         return
-    text = f"{counted(survival.nodes, 'node')} survive the loss of {lost}"
-    if survival.nodes < (sizing.nodes_in_order or math.inf):
-        text += " if the largest pods come first"
+    nodes = counted(survival.nodes, "node")
+    condition = "" if sizing.nodes_in_order else " if the largest pods come first"
     if survival.stranded:
-        yield f"{text}, except for pods that no number helps:"
-        yield from _causes(survival.stranded)
+        yield f"No number of nodes survives the loss of {lost}, because these pods would not run again:"
+        yield from _causes(survival.stranded, len(survival.stranded))
+        if sum(each.pods for each in survival.stranded) < sizing.pods:
+            yield f"  The other pods need {nodes}{condition}."
     else:
-        yield f"{text}."
+        yield f"{nodes} survive the loss of {lost}{condition}."
     if survival.nodes > usual and survival.one_fewer:
         yield f"  With {survival.nodes - 1}, these would wait{' too' * bool(survival.stranded)}:"
         yield from (f"  {line}" for line in _causes(survival.one_fewer))
 
 
-def _causes(unplaced: Sequence[Unplaced]) -> Iterator[str]:
-    yield from map(_cause, unplaced[:_MOST_CAUSES])
-    if others := unplaced[_MOST_CAUSES:]:
+def _causes(unplaced: Sequence[Unplaced], most: int = _MOST_CAUSES) -> Iterator[str]:
+    for each in unplaced[:most]:
+        yield _cause(each)
+        if each.advice:
+            yield f"    What helps: {each.advice}."
+    if others := unplaced[most:]:
         yield f"  Also {listed(each.workload.removeprefix('default/') for each in others)}."
 
 

@@ -21,6 +21,7 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.tools.explain.words import counted
 from berth.tools.repairs.edits import with_cordon
 from berth.tools.simulate.arrivals import Arrival, split_arrivals
+from berth.tools.simulate.autoscalers import minimums_in, scaled_up
 from berth.tools.simulate.over_time import TimeMeter
 from berth.tools.simulate.rack_use import RackMeter
 from berth.tools.simulate.results import DrainedNode, Moment, PodStep
@@ -59,12 +60,15 @@ class Play:
         self.notes = self._edits.notes
         self._start_s = self.world.now_s
         self._to_evict: dict[str, list[JsonObject]] = {}  # by drained node
+        self._minimums = list(minimums_in(snapshot.objects, snapshot))
+        self._autoscale()
 
     @property
     def elapsed_s(self) -> float:
         return round(self.world.now_s - self._start_s, 3)
 
-    def to_end(self) -> SimulatedCluster:
+    def to_end(self, pod_order: Sequence[str] = ()) -> SimulatedCluster:
+        """Play the scenario. Where its order leaves a choice, pods come as in *pod_order*, or else by age."""
         world = self.world
         world.on_delivery = (
             self.racks.look if any(it.topology_plugin for it in world.scheduler.profiles.values()) else None
@@ -80,7 +84,7 @@ class Play:
         ownerless = [each for each in world.all("Pod") if is_active(each) and controller_of(each) is None]
         if not scenario.nodes_after_s:
             self._add(new_nodes)
-        self._let_pods_arrive(failing)
+        self._let_pods_arrive(failing, pod_order)
         self._begin_drains(drained)
         until_s = math.inf if scenario.until_s is None else scenario.until_s
         changes = [(at_s, partial(self._apply, manifests)) for at_s, manifests in self._arrivals]
@@ -118,6 +122,15 @@ class Play:
             except InputError as error:
                 place = self.world.source.places.get(title_of(manifest))
                 raise InputError(f"{place}: {error}" if place else str(error)) from error
+        self._minimums += minimums_in(manifests, self.world.source)
+        self._autoscale()
+
+    def _autoscale(self) -> None:
+        for workload, note in scaled_up(self.world, self._minimums):
+            if not self._edits.sets_replicas_of(workload):
+                self.world.put(workload)
+                self.world.reconcile()
+                self.notes.append(note)
 
     def _look(self) -> None:
         if self.meter:
@@ -125,7 +138,7 @@ class Play:
         if self._progress:
             self._progress(self.elapsed_s, len(self.world.cluster.unscheduled))
 
-    def _let_pods_arrive(self, failing: Sequence[JsonObject]) -> None:
+    def _let_pods_arrive(self, failing: Sequence[JsonObject], pod_order: Sequence[str]) -> None:
         """Remove the *failing* nodes, and give the pending pods to the scheduler in the scenario's order.
 
         The pods are out of the world meanwhile. No controller may run then, because it would replace them.
@@ -137,6 +150,8 @@ class Play:
             world.remove(node)
         world.reconcile()
         held = self._hold_pods_back() if order or scenario.settings or scenario.new_nodes else []
+        ranks = {name: rank for rank, name in enumerate(pod_order)}
+        held.sort(key=lambda pod: ranks.get(_name(pod), len(ranks)))
         for node in failing if scenario.anew else ():
             world.remove(node)
         self.timeline.append(Moment(0.0, len(held) + len(world.cluster.unscheduled)))

@@ -99,6 +99,9 @@ class ScenarioEdits:
                     self.notes.append(f"A {kind} keeps its pods if its template changes. --set pod/... changes pods.")
                 world.put(new)
 
+    def sets_replicas_of(self, workload: JsonObject) -> bool:
+        return any(":replicas=" in each.text and each.matches(workload) for each in self._scenario.settings)
+
     def new_nodes(self, world: SimulatedCluster) -> dict[str, JsonObject]:
         """Map the name of each node to add to the node that it is copied from."""
         nodes = dict[str, JsonObject]()

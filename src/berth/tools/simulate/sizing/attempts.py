@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from typing import Final, Literal
 
 import msgspec
@@ -17,17 +17,21 @@ from berth.core.config.effective import EffectiveConfig
 from berth.simulated.controllers.pods import belongs_to_node
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import key_in_store
-from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.explanation import explain
 from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.playing import Play
 from berth.tools.simulate.scenario import Scenario
+from berth.tools.simulate.sizing.losses import UNREACHABLE, honoring_taints, lose
 from berth.tools.simulate.sizing.new_cluster import NodeShape
+from berth.tools.simulate.sizing.prepared import Prepared
 from berth.tools.simulate.sizing.results import Demand, Unplaced
 
 Failure = Literal["node", "zone"]
 
 _MADE_UP_NAME: Final = re.compile(r" pvc-[0-9a-f-]{36}")  # of a volume that only this world has
+_STAYS: Final = f"It tolerates the taint {UNREACHABLE}, so it remains on a lost node."
+_LIMIT_TOLERATION: Final = "let it tolerate only the taints that it needs"
+_HONOR: Final = "nodeTaintsPolicy: Honor in its spread constraints, so that they do not count the lost nodes"
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -35,6 +39,10 @@ class Outcome(msgspec.Struct, frozen=True):
 
     is_short: bool
     waiting: list[Unplaced]
+
+    @property
+    def is_whole(self) -> bool:
+        return not (self.is_short or self.waiting)
 
 
 class Attempt:
@@ -44,16 +52,25 @@ class Attempt:
     """
 
     def __init__(
-        self, snapshot: Snapshot, effective: EffectiveConfig, scenario: Scenario, shape: NodeShape, count: int
+        self,
+        prepared: Prepared,
+        effective: EffectiveConfig,
+        scenario: Scenario,
+        shape: NodeShape,
+        count: int,
+        seed: int,
     ) -> None:
         self._shape = shape
+        snapshot = prepared.snapshot
         with_nodes = replace(snapshot, objects=[*shape.nodes(count), *snapshot.objects])
-        play = Play(with_nodes, effective, scenario, snapshot.seed)
+        play = Play(with_nodes, effective, scenario, seed)
         pods = play.world.all("Pod")
         self.ownerless = {"/".join(key_in_store(each)) for each in pods if controller_of(each) is None}
         self._bound_to_nodes = {"/".join(key_in_store(each)) for each in pods if belongs_to_node(each)}
-        self.world = play.to_end()
+        self.world = play.to_end(prepared.pod_order)
+        self.notes = list(dict.fromkeys((*self.world.notes, *play.notes)))
         self.owners = Owners(play.world)
+        self._unharmed: Outcome | None = None
         self.placed, self.waiting = self._placed(), self._waiting()
         self.daemons = [each.info for each in self.world.cluster.placed_pods() if each.info.key in self._bound_to_nodes]
 
@@ -71,24 +88,32 @@ class Attempt:
         return demands
 
     def has_zonal_volumes(self) -> bool:
-        return any("nodeAffinity" in each["spec"] for each in self.world.all("PersistentVolume"))
+        """Return True if a volume that outlives its pod is tied to a zone."""
+        claims = (each for each in self.world.all("PersistentVolumeClaim") if not _ends_with_its_pod(each))
+        volumes = (self.world.get("PersistentVolume", "", each["spec"].get("volumeName", "")) for each in claims)
+        return any("nodeAffinity" in each["spec"] for each in volumes if each)
+
+    def has_stateful_pods(self) -> bool:
+        return any((controller_of(each) or {}).get("kind") == "StatefulSet" for each in self.world.all("Pod"))
 
     def outcome(self) -> Outcome:
-        return self._outcome(self._shape.zones, 0)
+        self._unharmed = self._unharmed or self._outcome(self._shape.zones, 0)
+        return self._unharmed
 
     def after(self, failure: Failure) -> Outcome:
-        """Return the outcome after the worst failure of one node or zone. Pods that waited already are left out."""
+        """Return the outcome after the worst failure of one node or zone. Pods that waited already are left out.
+
+        If more nodes would not help, it has each workload that any of the failures leaves without a pod.
+        """
         before = {each.key for each in self.world.waiting()}
-        worst = Outcome(False, [])
+        stranded = []
         for nodes, zones in self._failures(failure):
             with self.world.trial():
-                events = len(self.world.history)
-                self._fail(nodes)
-                found = self._outcome(zones, events, before)
+                found = self._after_loss(nodes, zones, before)
             if found.is_short:
                 return found
-            worst = max(worst, found, key=lambda it: sum(each.pods for each in it.waiting))
-        return worst
+            stranded += found.waiting
+        return Outcome(False, worst_of_each(stranded))
 
     def by_workload(self, pods: Sequence[Pod]) -> dict[str, list[Pod]]:
         found: dict[str, list[Pod]] = {}
@@ -96,21 +121,29 @@ class Attempt:
             found.setdefault(self.owners.workload(pod), []).append(pod)
         return found
 
-    def _fail(self, nodes: Sequence[JsonObject]) -> None:
-        """Remove the *nodes*, and let their pods be scheduled again.
-
-        Pods without a controller come back too. Otherwise their loss would look like free room.
-        """
+    def _after_loss(self, nodes: Sequence[JsonObject], zones: Sequence[str], left_out: Container[str]) -> Outcome:
         world = self.world
+        events = len(world.history)
         names = {each["metadata"]["name"] for each in nodes}
-        pods = (each.pod for each in self.placed if each.key in self.ownerless and each.pod.spec.node_name in names)
-        manifests = filter(None, (world.get("Pod", each.metadata.namespace, each.metadata.name) for each in pods))
-        returning = list(map(world.take_off, manifests))
-        for node in nodes:
-            world.remove(node)
-        for pod in returning:
-            world.put(pod)
-        world.run()
+        pods = [each for each in self.placed if each.pod.spec.node_name in names]
+        pods.sort(key=self._size)  # they return in any order, and at worst the small ones take the large gaps
+        lose(world, nodes, [each.pod for each in pods])
+        if any(each.key not in left_out for each in world.waiting()):
+            world.run()
+        found = self._outcome(zones, events, left_out)
+        if found.waiting:
+            helped = self._helped_by_honoring_taints(() if found.is_short else zones)
+            waiting = [replace(each, advice=_HONOR) if each.workload in helped else each for each in found.waiting]
+            found = replace(found, waiting=waiting)
+        if found.is_short:
+            return found
+        there = (each.info.pod for each in world.cluster.placed_pods() if each.info.pod.spec.node_name in names)
+        staying = self.by_workload(list(filter(self.owners.can_move, there)))
+        lost = (Unplaced(name, len(pods), "taint", _STAYS, advice=_LIMIT_TOLERATION) for name, pods in staying.items())
+        return Outcome(False, [*found.waiting, *lost])
+
+    def _size(self, pod: PodInfo) -> float:
+        return max(pod.asked.get(name, 0) / whole for name, whole in self._shape.allocatable.items())
 
     def _failures(self, failure: Failure) -> Iterator[tuple[list[JsonObject], Sequence[str]]]:
         """Yield the nodes of each failure to try, and the zones left. Of nodes with equal pods, one is tried."""
@@ -147,6 +180,18 @@ class Attempt:
             world.run()
             return {self.owners.workload(pod) for pod in waiting if world.cluster.placed(pod.uid)}
 
+    def _helped_by_honoring_taints(self, zones: Sequence[str]) -> set[str]:
+        """Return the workloads that get a further pod placed by `honoring_taints`, with empty nodes in the *zones*."""
+        world = self.world
+        pods = [each for each in self._waiting() if each.spec.topology_spread_constraints]
+        if not pods:
+            return set()
+        with world.trial():
+            for pod in filter(None, (world.get("Pod", each.metadata.namespace, each.metadata.name) for each in pods)):
+                world.put(honoring_taints(pod))
+            helped = {self.owners.workload(pod) for pod in pods}
+            return helped & self._helped_by_more_nodes(zones)
+
     def _unplaced(self, pods: Sequence[Pod]) -> list[Unplaced]:
         questions = self.world.scheduler.questions()
         unplaced = []
@@ -161,6 +206,18 @@ class Attempt:
 
     def _waiting(self) -> list[Pod]:
         return list(filter(self.owners.can_move, self.world.waiting()))
+
+
+def worst_of_each(unplaced: Iterable[Unplaced]) -> list[Unplaced]:
+    """Return for each workload the entry with the most pods."""
+    worst: dict[str, Unplaced] = {}
+    for each in unplaced:
+        worst[each.workload] = max(worst.get(each.workload, each), each, key=lambda it: it.pods)
+    return list(worst.values())
+
+
+def _ends_with_its_pod(claim: JsonObject) -> bool:
+    return (controller_of(claim) or {}).get("kind") == "Pod"
 
 
 def _zone(node: JsonObject) -> str:

@@ -1,5 +1,6 @@
 """The objects of a cluster that does not exist yet: equal nodes, classes, and the workloads of the sources."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
@@ -16,8 +17,10 @@ from berth.simulated.controllers.pods import belongs_to_node, is_active
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.simulated_api_server import naming
 from berth.simulated.worlds.snapshot import Snapshot
+from berth.simulated.worlds.workloads import has_template
 from berth.tools.explain.words import HOSTNAME, counted
 from berth.tools.repairs.edits import exact_text
+from berth.tools.simulate.sizing.daemons import daemons_of_pods
 
 USUAL_SIZE: Final = {PODS: 110, EPHEMERAL_STORAGE: 100 << 30}  # the kubelet's default, and a common boot disk
 DEFAULT_CLASS: Final = "standard"
@@ -36,6 +39,7 @@ _ONE_DOMAIN: Final = (
     "All nodes count as one rack. Gangs with a hard limit may need more nodes in real racks: "
     "try these with berth simulate."
 )
+_CLAIMS: Final = re.compile(rb"PersistentVolumeClaim|volumeClaimTemplate")
 _OF_NODES: Final = ("Node", "CSINode", "CSIStorageCapacity", "ResourceSlice", "VolumeAttachment")
 ASSUMABLE: Final[Mapping[str, JsonObject]] = {
     "StorageClass": {
@@ -79,17 +83,20 @@ class NodeShape(msgspec.Struct, frozen=True):
 
 
 def without_nodes(snapshot: Snapshot, assumed: Sequence[Id]) -> Snapshot:
-    """Return the sources without their nodes, and with a default StorageClass and the *assumed* objects."""
-    objects = list(_moved(snapshot.objects))
-    notes = snapshot.notes
+    """Return the sources without their nodes, and with the *assumed* objects and a default class for claims."""
+    daemons, on_daemons = daemons_of_pods(snapshot)
+    objects = [*_moved(snapshot.objects), *daemons]
+    notes = (*snapshot.notes, *on_daemons)
     added = [_assumed(each) for each in assumed]
     classes = [each["metadata"] for each in objects if each["kind"] == "StorageClass"]
-    if not any(section(each, "annotations").get(_IS_DEFAULT) == "true" for each in classes):
+    has_default = any(section(each, "annotations").get(_IS_DEFAULT) == "true" for each in classes)
+    # A needless class would change the names of pods, and so their draws, from those of `berth simulate`.
+    if not has_default and _CLAIMS.search(msgspec.json.encode([*added, *objects])):
         is_taken = any(each.get("name") == DEFAULT_CLASS for each in classes)
         added.append(_assumed(Id("StorageClass", "", "assumed-default" if is_taken else DEFAULT_CLASS)))
         added[-1]["metadata"]["annotations"] = {_IS_DEFAULT: "true"}
     if nodes := sum(each["kind"] == "Node" for each in snapshot.objects):
-        notes += (f"Left out: {counted(nodes, 'node')} of the sources, with their static pods, volumes and devices.",)
+        notes += (f"Left out: {counted(nodes, 'node')} of the sources, with their volumes and devices.",)
     return replace(snapshot, objects=[*added, *objects], notes=notes)
 
 
@@ -129,12 +136,15 @@ def _moved(objects: Sequence[JsonObject]) -> Iterator[JsonObject]:
     for obj in objects:
         kind = obj["kind"]
         meta = obj["metadata"]
-        if kind in _OF_NODES or (meta.get("uid") and kind == "PersistentVolume"):
+        is_of_old_nodes = kind == "PersistentVolume" or (kind == "DaemonSet" and not has_template(obj))
+        if kind in _OF_NODES or (meta.get("uid") and is_of_old_nodes) or (kind == "Pod" and belongs_to_node(obj)):
             continue
-        if not meta.get("uid") or kind not in ("Pod", "DaemonSet", "PersistentVolumeClaim"):
+        if kind == "Pod" and not meta.get("uid") and section(obj, "spec").get("nodeName"):
+            yield {**obj, "spec": without(obj["spec"], "nodeName")}
+        elif not meta.get("uid") or kind not in ("Pod", "DaemonSet", "PersistentVolumeClaim"):
             yield obj
         elif kind != "Pod":
             new_meta = {name: meta[name] for name in ("name", "namespace", "labels") if name in meta}
             yield {**without(obj, "status"), "metadata": new_meta, "spec": without(section(obj, "spec"), "volumeName")}
-        elif is_active(obj) and not belongs_to_node(obj):
+        elif is_active(obj):
             yield {**obj, "spec": without(section(obj, "spec"), "nodeName"), "status": {"phase": "Pending"}}

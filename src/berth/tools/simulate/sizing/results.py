@@ -12,13 +12,17 @@ class _Result(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Unplaced(_Result, frozen=True):
-    """Pods of one workload without a node. *kind* is that of `berth explain`. *flags* would remove the cause."""
+    """Pods of one workload without a node. *kind* is that of `berth explain`. *flags* would remove the cause.
+
+    *advice* is a change of the workload with which a further pod finds a node after a failure.
+    """
 
     workload: str
     pods: int
     kind: str
     sentence: str
     flags: list[str] = []
+    advice: str = ""
 
 
 class Demand(_Result, frozen=True):
@@ -43,11 +47,13 @@ class Survival(_Result, frozen=True):
 
     Attributes:
         nodes: None if the limit of the search is too low.
+        survives: True if every pod runs again. If some are *stranded*, *nodes* is the number for the others.
         one_fewer: the pods that wait if there is one node fewer.
         stranded: the pods that wait however many nodes there are, after the worst failure.
     """
 
     nodes: int | None
+    survives: bool = False
     one_fewer: list[Unplaced] = []
     stranded: list[Unplaced] = []
 
@@ -62,6 +68,7 @@ class Sizing(_Result, frozen=True, kw_only=True):
         pods: the number of placed pods, except those of DaemonSets.
         limited_by: the resource whose sum needs that many nodes, or else the kind of the cause in *one_fewer*.
         one_fewer: the pods that wait if there is one node fewer, unless a sum explains that.
+        node_loss_in_one_zone: the number for *node_loss* if all nodes share a zone, where volumes make that smaller.
         zone_loss: at least the nodes of *node_loss*. None if there is only one zone.
         not_played: the workloads whose pods are missing from all numbers, such as those of an operator.
     """
@@ -80,6 +87,7 @@ class Sizing(_Result, frozen=True, kw_only=True):
     one_fewer: list[Unplaced] = []
     demands: list[Demand]
     node_loss: Survival | None = None
+    node_loss_in_one_zone: int | None = None
     zone_loss: Survival | None = None
     unplaceable: list[Unplaced]
     not_played: list[str]

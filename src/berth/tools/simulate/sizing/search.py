@@ -20,10 +20,13 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.tools.explain.words import counted, listed
 from berth.tools.repairs.edits import pod_spec
 from berth.tools.simulate.missing_pods import suspended_jobs
+from berth.tools.simulate.playing import Play
 from berth.tools.simulate.scenario import Order, Scenario
-from berth.tools.simulate.sizing.attempts import Attempt, Failure, Outcome
+from berth.tools.simulate.sizing.attempts import Attempt, Failure, Outcome, worst_of_each
+from berth.tools.simulate.sizing.guessing import first_guess, least
 from berth.tools.simulate.sizing.lacks import label_flags, unplaceable
 from berth.tools.simulate.sizing.new_cluster import NodeShape
+from berth.tools.simulate.sizing.prepared import Prepared, prepare
 from berth.tools.simulate.sizing.results import Sizing, Survival
 
 _MOST_RUNS: Final = 5  # with few pods, one lucky draw can save a node
@@ -31,29 +34,11 @@ _PODS_IN_ALL_RUNS: Final = 100  # with many pods, luck evens out, and runs are c
 _KEPT_WORLDS: Final = 6  # enough for all runs of one number; each holds all pods
 _ROOMY: Final = 4  # times the nodes: then a pod that must join another one finds room beside it
 _CROWDED: Final = ("full", "pieces", "combination", "pod-limit", "affinity")  # kinds of causes
-_TWO_PER_ZONE: Final = (
-    "A volume stays in its zone, so each zone needs two nodes to survive the loss of one. See --zones."
+_TWO_PER_ZONE: Final = "A volume stays in its zone, so each zone needs two nodes to survive the loss of one."
+_BY_FORCE: Final = (
+    "A StatefulSet replaces a pod of a lost node only after you delete the pod by force, or the node. "
+    "The numbers assume that you do."
 )
-
-
-def least(passes: Callable[[int], bool], low: int, guess: int, high: int) -> int | None:
-    """Return the smallest number from *low* to *high* that passes, or None.
-
-    The search moves away from *guess* in doubling steps, and then bisects.
-    """
-    failing = low - 1
-    passing = high + 1
-    number = min(max(guess, low), high)
-    step = 1
-    while passing - failing > 1:
-        if passes(number):
-            passing = number
-            number = max(number - step, (failing + number) // 2)
-        else:
-            failing = number
-            number = min(number + step, (number + passing) // 2)
-        step *= 2
-    return passing if passing <= high else None
 
 
 class SizeSearch:
@@ -80,15 +65,20 @@ class SizeSearch:
         self._on_try = on_try
         self._attempt = lru_cache(_KEPT_WORLDS)(self._play)
         self._judged = cache(self._judge)
-        self._first = self._attempt("created", 1, 0)
-        if not (self._first.world.all("Pod") or self._first.world.not_created):
-            notes = "".join(f"\nNote: {each}" for each in self._first.world.notes)
+        with_one_node = replace(snapshot, objects=[*shape.nodes(1), *snapshot.objects])
+        unscheduled = Play(with_one_node, effective, scenario, snapshot.seed).world
+        self._prepared = prepare(snapshot, scenario, unscheduled)
+        self._before_failure = lru_cache(_KEPT_WORLDS)(partial(self._new_attempt, self._prepared, shape))
+        self._guess = first_guess(unscheduled, shape, max_nodes)
+        first = self._attempt("created", self._guess, 0)
+        if not (first.world.all("Pod") or first.world.not_created):
+            notes = "".join(f"\nNote: {each}" for each in first.world.notes)
             raise InputError(f"{snapshot.origin}: want pods, or workloads that create some, but there are none{notes}")
-        self._pods = len(self._first.placed) + len(self._first.waiting)
+        self._pods = len(first.placed) + len(first.waiting)
         self._runs = max(1, min(_MOST_RUNS, _PODS_IN_ALL_RUNS // max(self._pods, 1)))
 
     def sizing(self) -> Sizing:
-        in_order = self._fewest("created", None, 1, self._first_guess())
+        in_order = self._fewest("created", None, 1, self._guess)
         nodes = in_order
         order: Order = "created"
         if in_order is None or in_order > self._by_sums(in_order):
@@ -99,42 +89,58 @@ class SizeSearch:
         found = self._described(order, nodes)
         if nodes is None or (found.unplaceable and not found.pods):
             return found
+        found = replace(self._with_limit(found, order, nodes), nodes_in_order=in_order)
+        return self._with_losses(found, "created" if in_order else order, in_order or nodes)
+
+    def _with_losses(self, found: Sizing, order: Order, nodes: int) -> Sizing:
+        """Add the numbers that survive failures. *nodes* hold all pods in this *order*."""
         zones = len(self._shape.zones)
-        notes = found.notes
+        attempt = self._attempt(order, nodes, 0)
+        if attempt.has_stateful_pods():
+            found = replace(found, notes=[*found.notes, _BY_FORCE])
         low = max(nodes, 2)
-        if zones > 1 and low < 2 * zones and self._attempt(order, nodes, 0).has_zonal_volumes():
+        is_raised = zones > 1 and low < 2 * zones and attempt.has_zonal_volumes()
+        if is_raised:
             low = 2 * zones  # with fewer, survival would depend on the zone that a pod draws
-            notes = [_TWO_PER_ZONE, *notes]
-        found = replace(self._with_limit(found, order, nodes), nodes_in_order=in_order, notes=notes)
+            in_one_zone = self._node_loss_in_one_zone(order, nodes, low - 1)
+            found = replace(found, node_loss_in_one_zone=in_one_zone, notes=[_TWO_PER_ZONE, *found.notes])
         node_loss = self._survival(order, "node", low, nodes + 1)
         if zones == 1:
             return replace(found, node_loss=node_loss)
         zone_loss = self._survival(order, "zone", node_loss.nodes or low, math.ceil(nodes * zones / (zones - 1)))
         return replace(found, node_loss=node_loss, zone_loss=zone_loss)
 
+    def _node_loss_in_one_zone(self, order: Order, nodes: int, most: int) -> int | None:
+        """Return the number of nodes in the first zone with which all pods survive the loss of one, up to *most*."""
+        shape = replace(self._shape, zones=self._shape.zones[:1])
+
+        def survives(count: int) -> bool:
+            self._on_try(f"{counted(count, 'node')} in one zone, and the loss of one")
+            attempts = (self._new_attempt(self._prepared, shape, order, count, run) for run in range(self._runs))
+            return all(each.outcome().is_whole and each.after("node").is_whole for each in attempts)
+
+        return least(survives, 2, nodes + 1, min(most, self._max_nodes))
+
     def _play(self, order: Order, count: int, run: int) -> Attempt:
-        snapshot = replace(self._snapshot, seed=self._snapshot.seed + run)
-        return Attempt(snapshot, self._effective, replace(self._scenario, order=order), self._shape, count)
+        """Simulate the sources as they are, so that `berth simulate` makes the same decisions."""
+        return self._new_attempt(Prepared(self._snapshot), self._shape, order, count, run)
+
+    def _new_attempt(self, sources: Prepared, shape: NodeShape, order: Order, count: int, run: int) -> Attempt:
+        scenario = replace(self._scenario, order=order)
+        return Attempt(sources, self._effective, scenario, shape, count, self._snapshot.seed + run)
 
     def _judge(self, order: Order, count: int, failure: Failure | None) -> Outcome:
         """Simulate *count* nodes with each seed, and return the worst outcome."""
         self._on_try(f"{counted(count, 'node')}{f', and the loss of a {failure}' if failure else ''}")
         outcomes = []
         for run in range(self._runs):
-            attempt = self._attempt(order, count, run)
+            attempt = (self._before_failure if failure else self._attempt)(order, count, run)
             outcomes.append(attempt.outcome())
             if failure and not outcomes[-1].is_short:
                 outcomes[-1] = attempt.after(failure)
             if outcomes[-1].is_short:
                 return outcomes[-1]
-        return max(outcomes, key=lambda it: sum(each.pods for each in it.waiting))
-
-    def _first_guess(self) -> int:
-        """Estimate the number of nodes from the sum of all requests, without the pods that are larger than a node."""
-        rooms = {each.resource: each.allocatable - each.daemon_sets for each in self._first.demands()}
-        pods = [*self._first.placed, *map(self._first.world.cluster.info, self._first.waiting)]
-        fitting = [it.asked for it in pods if all(amount <= rooms.get(name, 0) for name, amount in it.asked.items())]
-        return max(math.ceil(sum(it.get(name, 0) for it in fitting) / max(room, 1)) for name, room in rooms.items())
+        return Outcome(False, worst_of_each(each for outcome in outcomes for each in outcome.waiting))
 
     def _by_sums(self, count: int) -> int:
         return max(1, *(each.nodes for each in self._attempt("created", count, 0).demands()))
@@ -143,7 +149,7 @@ class SizeSearch:
         """Return True if more than *count* nodes would not help. Two for each pod in each zone are always enough."""
         if not self._judged(order, count, failure).is_short:
             return True
-        attempt = self._attempt(order, count, 0)
+        attempt = (self._before_failure if failure else self._attempt)(order, count, 0)
         pods = max(self._pods, len(attempt.placed) + len(attempt.waiting))
         return count >= 2 * len(self._shape.zones) * pods
 
@@ -169,7 +175,8 @@ class SizeSearch:
         if count is None:
             return Survival(None)
         one_fewer = self._judged(order, count - 1, failure).waiting if count > low else []
-        return Survival(count, one_fewer, self._judged(order, count, failure).waiting)
+        outcome = self._judged(order, count, failure)
+        return Survival(count, outcome.is_whole, one_fewer, outcome.waiting)
 
     def _described(self, order: Order, nodes: int | None) -> Sizing:
         attempt = self._attempt(order, nodes or self._max_nodes, 0)
@@ -188,7 +195,7 @@ class SizeSearch:
             demands=attempt.demands(),
             unplaceable=lacking,
             not_played=[each.name for each in self._snapshot.skipped if each.hides_pods],
-            notes=[it for it in (*attempt.world.notes, *self._notes(attempt)) if it not in attempt.world.not_created],
+            notes=[it for it in (*attempt.notes, *self._notes(attempt)) if it not in attempt.world.not_created],
         )
 
     def _with_limit(self, found: Sizing, order: Order, nodes: int) -> Sizing:

@@ -1,0 +1,48 @@
+"""The loss of nodes in a world, as it happens: they stay in the cluster, unreachable, and their pods need others."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.node import Taint
+from berth.api.pod import Pod
+from berth.api.tolerations import NO_EXECUTE, tolerates_all
+from berth.simulated.worlds.simulated_api_server import key_in_store
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+
+UNREACHABLE: Final = "node.kubernetes.io/unreachable"
+_TAINTS: Final = [{"key": UNREACHABLE, "effect": effect} for effect in ("NoSchedule", NO_EXECUTE)]
+
+
+def lose(world: SimulatedCluster, nodes: Sequence[JsonObject], pods: Sequence[Pod]) -> None:
+    """Taint the *nodes*, and give those of their *pods* to the scheduler that Kubernetes evicts.
+
+    Each pod stands for its own replacement, which spares the work of the controllers. So pods without a controller
+    come back too. Otherwise their loss would look like free room.
+    """
+    for node in nodes:
+        world.put(replaced(node, ("spec", "taints"), [*items(section(node, "spec"), "taints"), *_TAINTS]))
+    evicted = (world.get("Pod", each.metadata.namespace, each.metadata.name) for each in pods if _is_evicted(each))
+    for pod in [world.take_off(each) for each in evicted if each]:
+        _drop_ephemeral_claims(world, pod)
+        world.put(pod)
+    world.schedule()
+
+
+def honoring_taints(pod: JsonObject) -> JsonObject:
+    """Return the pod with spread constraints that leave out tainted nodes."""
+    constraints = [{**each, "nodeTaintsPolicy": "Honor"} for each in items(pod["spec"], "topologySpreadConstraints")]
+    return replaced(pod, ("spec", "topologySpreadConstraints"), constraints) if constraints else pod
+
+
+def _drop_ephemeral_claims(world: SimulatedCluster, pod: JsonObject) -> None:
+    """Remove the claims that end with the pod, since a replacement gets new ones in any zone."""
+    namespace, name = key_in_store(pod)
+    for volume in (each for each in items(pod["spec"], "volumes") if "ephemeral" in each):
+        if claim := world.get("PersistentVolumeClaim", namespace, f"{name}-{volume['name']}"):
+            world.remove(claim)
+
+
+def _is_evicted(pod: Pod) -> bool:
+    for_ever = [each for each in pod.spec.tolerations if each.toleration_seconds is None]
+    return not tolerates_all(for_ever, [Taint(key=UNREACHABLE, effect=NO_EXECUTE)])
