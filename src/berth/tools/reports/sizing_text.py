@@ -85,7 +85,8 @@ def _failures(sizing: Sizing) -> Iterator[str]:
     if sizing.node_loss_in_one_zone:
         yield f"If all are in one zone, {sizing.node_loss_in_one_zone} nodes survive the loss of a node (--zones 1)."
     if sizing.zone_loss:
-        yield from _survival(sizing, "a zone", sizing.zone_loss, -(-nodes * zones // (zones - 1)))
+        explained = (sizing.node_loss.nodes or 0) if sizing.node_loss else 0
+        yield from _survival(sizing, "a zone", sizing.zone_loss, max(-(-nodes * zones // (zones - 1)), explained))
     else:
         yield "With one zone, no number survives its loss."
 

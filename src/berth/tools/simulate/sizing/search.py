@@ -108,6 +108,8 @@ class SizeSearch:
         if zones == 1:
             return replace(found, node_loss=node_loss)
         zone_loss = self._survival(order, "zone", node_loss.nodes or low, math.ceil(nodes * zones / (zones - 1)))
+        if zone_loss.nodes == node_loss.nodes:  # one fewer fails at the loss of a node already
+            zone_loss = replace(zone_loss, one_fewer=node_loss.one_fewer)
         return replace(found, node_loss=node_loss, zone_loss=zone_loss)
 
     def _node_loss_in_one_zone(self, order: Order, nodes: int, most: int) -> int | None:
