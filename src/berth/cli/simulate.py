@@ -38,7 +38,7 @@ from berth.tools.simulate.playing import Play
 from berth.tools.simulate.results import Simulation
 from berth.tools.simulate.scenario import NewNodes, Order, Scenario
 from berth.tools.simulate.simulation import MAX_COPIES, Measures, run_simulation
-from berth.tools.simulate.table_jobs import with_fitted_jobs
+from berth.tools.simulate.table_jobs import with_fitted_jobs, with_gates_for_gangs
 
 _OUTPUTS: Final = ("text", "wide", "json", "yaml", "html", "svg")
 _QUOTA: Final = Kind[Any]("ResourceQuota", dict, "v1", "resourcequotas")
@@ -174,7 +174,7 @@ def _simulate(options: Namespace) -> int:
     if options.output not in ("", *_OUTPUTS):
         raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
     sources = read_sources(options, options.sources, more_kinds=[_QUOTA])
-    snapshot, scenario = _in_time(options, sources, scenario)
+    snapshot, scenario = _in_time(options, with_gates_for_gangs(sources), scenario)
     template = read_sources(options, [options.until_full]) if options.until_full else None
     if template is not None and snapshot.config is None:
         snapshot = replace(snapshot, gates={**gates_in_use(template), **snapshot.gates})

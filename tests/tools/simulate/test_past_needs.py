@@ -5,7 +5,9 @@ from testkit.simulations import printed, simulated
 from testkit.worlds import a_workload
 
 from berth.api.json_objects import merge_patch
+from berth.simulated.worlds.snapshot import Snapshot
 from berth.testing import a_pod_group, an_object
+from berth.tools.simulate.history import as_history
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 HOUR_S = 3600
@@ -81,6 +83,17 @@ def test_what_the_sources_have_keeps_its_effect():
     starts, notes = starts_and_notes(a_pod_group("ring", min_count=2), past_pod("a", member), past_pod("b", member))
     assert (starts, "Past pods" in notes) == ([], False)
     assert starts_and_notes(past_pod("a", {"spec": {"nodeSelector": {"pool": "spot"}}}))[0] == []
+
+
+def test_an_exported_gang_has_not_started_yet():
+    started = {"conditions": [{"type": "PodGroupScheduled", "status": "True"}]}
+    group = {**a_pod_group("ring", min_count=2, metadata={"uid": "ring"}), "status": started}
+    (played,) = (
+        it
+        for it in as_history(Snapshot([group, past_pod("a", NEEDS["1 pod group"])])).objects
+        if it["kind"] == "PodGroup"
+    )
+    assert "status" not in played
 
 
 def test_a_pod_that_never_found_its_claim_still_waits():

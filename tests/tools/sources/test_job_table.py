@@ -7,6 +7,7 @@ import pytest
 from testkit.simulations import printed, simulated
 
 from berth.api.quantity import parse_quantity
+from berth.cli.dump import dump
 from berth.simulated.worlds.snapshot import InputError
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.testing import an_object
@@ -57,6 +58,8 @@ FORMS = {
     "empty rows and columns": PLAIN.replace("\n", ",,\n,,,,,\n\n"),
     "a title and a repeated header": "Jobs of May\n\n" + PLAIN.replace("\nb", "\nname,arrival,run time,cpu\nb"),
     "start and end": "created,started,finished,cpu\n0s,5m,65m,1500m\n30m,1h,1:01:30,2\n",
+    "full-width characters": "arrival,run time\uff08s\uff09,CPU(s)\n0,3600,\uff11.5\n30m,90,2\n",
+    "no requests": "arrival,duration,cpu,CPU hours,gpu_milli,queue_s\n0,1h,1.5,9,9,9\n30m,90s,2,9,9,9",
     "units in the header": "arrival (min),duration_s,cpu [m]\n0,3600,1500\n30,90,2000\n",
 }
 
@@ -181,6 +184,20 @@ def starts(arguments, *objects):
 def test_members_start_together(table, flags):
     path = table("arrival,run time,gpu,members\n0s,1h,2,\n1m,1h,1,3\n")
     assert starts(f"{path} {flags}") == [0, HOUR_S, HOUR_S, HOUR_S]
+
+
+def test_members_start_together_also_if_the_source_has_a_configuration(table, tmp_path):
+    nodes = table(json.dumps(NODE), "nodes.json")
+    assert dump([str(nodes), "-o", str(tmp_path / "dump.zst")]) == 0
+    path = table("arrival,run time,gpu,members\n0s,1h,2,\n1m,1h,1,3\n")
+    assert [round(each.at_s) for each in simulated(f"{tmp_path}/dump.zst {path}").runs[0].bound] == [0, *[HOUR_S] * 3]
+
+
+@pytest.mark.parametrize("version", ["1.34", "1.35"])
+def test_a_version_without_pod_groups_gets_one_note(table, version):
+    path = table("arrival,run time,gpu,members\n0s,1h,1,2\n1m,1h,1,2\n")
+    (note,) = simulated(f"{path} --emulated-version {version}", NODE).notes
+    assert "members of a table's jobs are placed one by one" in note
 
 
 def test_two_tables_share_one_calendar_and_keep_all_jobs(table):

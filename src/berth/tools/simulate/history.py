@@ -20,7 +20,7 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR
 from berth.tools.explain.words import listed
 from berth.tools.simulate.past_needs import PastNeeds
-from berth.tools.simulate.table_jobs import is_table_job
+from berth.tools.simulate.table_jobs import is_from_table
 
 _KEPT_METADATA: Final = ("name", "namespace", "labels", "annotations")
 _PHASES: Final = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
@@ -30,7 +30,7 @@ _UID_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 def as_history(snapshot: Snapshot) -> Snapshot:
     """Return the snapshot with its past pods and Jobs as annotated manifests. Raises `InputError`."""
     created_s, runs_s, owners, unknown = _past_times(snapshot)
-    if any(map(is_table_job, snapshot.objects)):
+    if any(map(is_from_table, snapshot.objects)):
         if runs_s:
             raise InputError("--history: want exported pods or a table of jobs, got both; a table needs no --history")
         return snapshot
@@ -53,6 +53,7 @@ def as_history(snapshot: Snapshot) -> Snapshot:
     notes = [f"The history begins at {rfc3339(datetime.fromtimestamp(start_s, UTC))}."]
     notes += [f"--history left out what has no start or no end: {listed(unknown)}."] if unknown else []
     notes += needs.notes()
+    objects = list(map(needs.before_its_start, objects))
     return replace(snapshot, objects=[*needs.added(), *objects], notes=(*snapshot.notes, *notes), begins_s=start_s)
 
 

@@ -48,6 +48,10 @@ class PastNeeds:
         self._kinds = {kind for kind, _, _ in self._objects}
         self._nodes = [each for each in objects if each["kind"] == "Node"]
         self._pods = [each for each in objects if each["kind"] == "Pod"]
+        classes = (section(it["metadata"], "annotations") for it in objects if it["kind"] == "StorageClass")
+        self._has_default_class = any(it.get(_DEFAULT_CLASS) == "true" for it in classes)
+        self._specs: dict[tuple[str, str], JsonObject] = {}  # by the field and the name of a class
+        self._groups = set[tuple[str, str, str]]()  # those whose members arrive again
         self._missing: dict[str, dict[str, None]] = {noun: {} for noun in _ASSUMED}
         self._added: dict[tuple[str, str], JsonObject] = {}
         self._answers: dict[tuple[str, bytes], bool] = {}  # the pods of a workload ask the same
@@ -61,6 +65,10 @@ class PastNeeds:
             if names:
                 lack = f"{counted(len(names), noun)} that the sources lack or do not fully describe ({listed(names)})"
                 yield f"Past pods have used {lack}. {_ASSUMED[noun]}"
+
+    def before_its_start(self, obj: JsonObject) -> JsonObject:
+        """Return the object, but a PodGroup whose members arrive again without the status that says it has started."""
+        return without(obj, "status") if obj["kind"] == "PodGroup" and _key(obj) in self._groups else obj
 
     def met(self, manifest: JsonObject, exported: JsonObject) -> JsonObject:
         """Return the *manifest* of an *exported* pod or Job, without the needs that the sources cannot meet."""
@@ -110,8 +118,10 @@ class PastNeeds:
 
     def _spec_with(self, field: str, name: str) -> JsonObject:
         """Return the spec of an exported pod of this class, into which admission has written the class's values."""
-        specs = (section(each, "spec") for each in self._pods if each["metadata"].get("uid"))
-        return next((each for each in specs if each.get(field) == name), {})
+        if (field, name) not in self._specs:
+            specs = (section(each, "spec") for each in self._pods if each["metadata"].get("uid"))
+            self._specs[field, name] = next((each for each in specs if each.get(field) == name), {})
+        return self._specs[field, name]
 
     def _add(self, api_version: str, kind: str, name: str, fields: JsonObject) -> None:
         self._added[kind, name] = {"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, **fields}
@@ -135,9 +145,7 @@ class PastNeeds:
             return bool(self._get("PersistentVolume", "", volume))
         if name := class_name_of(claim):
             return bool(self._get("StorageClass", "", name))
-        classes = (each["metadata"] for key, each in self._objects.items() if key[0] == "StorageClass")
-        may_have_default = bool(claim) and "StorageClass" in self._kinds
-        return may_have_default and any(section(it, "annotations").get(_DEFAULT_CLASS) == "true" for it in classes)
+        return bool(claim) and self._has_default_class
 
     def _with_devices(self, spec: JsonObject, namespace: str) -> JsonObject:
         lost = set()
@@ -199,12 +207,14 @@ class PastNeeds:
 
     def _in_groups(self, pod: JsonObject, namespace: str) -> JsonObject:
         name = section(pod["spec"], "schedulingGroup").get("podGroupName")
+        self._groups.add((_BUILT_IN_GROUP, namespace, name or ""))
         if name and not self._get(_BUILT_IN_GROUP, namespace, name):
             self._missing["pod group"][f"{namespace}/{name}"] = None
             pod = {**pod, "spec": without(pod["spec"], "schedulingGroup")}
         for form in CUSTOM_FORMS.values():
             values = section(section(pod, "metadata"), form.section)
             name = next(filter(None, map(values.get, form.keys)), "")
+            self._groups.add((form.kind.name, namespace, name))
             if name and not self._get(form.kind.name, namespace, name):
                 if form.asks_for_gang:
                     self._missing["pod group"][f"{namespace}/{name}"] = None

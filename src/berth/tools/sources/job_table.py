@@ -14,7 +14,7 @@ from berth.api.volcano import QUEUE_ANNOTATION
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.tools.explain.words import counted, listed
-from berth.tools.simulate.table_jobs import FROM_TABLE
+from berth.tools.simulate.table_jobs import FROM_TABLE, is_from_table
 from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table, read_table
 from berth.tools.sources.table_values import TableValues
 
@@ -70,7 +70,9 @@ def in_step(sources: Sequence[Snapshot]) -> Iterator[Snapshot]:
     begins_s = min((each.begins_s for each in sources if each.begins_s is not None), default=None)
     taken = set[str]()
     for number, source in enumerate(sources, 1):
-        if not (source.objects and all(map(_is_row, source.objects))):
+        if not (
+            source.objects and len(source.places) == len(source.objects) and all(map(is_from_table, source.objects))
+        ):
             yield replace(source, begins_s=begins_s)
             continue
         delay_s = 0 if source.begins_s is None or begins_s is None else source.begins_s - begins_s
@@ -79,10 +81,6 @@ def in_step(sources: Sequence[Snapshot]) -> Iterator[Snapshot]:
         places = dict(zip(map(title_of, objects), source.places.values(), strict=True))
         taken.update(places)
         yield replace(source, objects=objects, places=places, begins_s=begins_s)
-
-
-def _is_row(obj: JsonObject) -> bool:
-    return bool(obj["metadata"].get("labels") == {FROM_TABLE: ""})
 
 
 def _moved(obj: JsonObject, delay_s: float, suffix: str) -> JsonObject:

@@ -3,6 +3,7 @@
 import csv
 import io
 import re
+import unicodedata
 from collections.abc import Iterator
 from difflib import get_close_matches
 from typing import Final, NamedTuple
@@ -35,6 +36,8 @@ _UNIT_AS_WORD: Final = re.compile(
     r"(.*?)[ _-](?:in[ _])?(m?s|secs?|seconds|m|mins?|minutes|h|hours|d|days|[kmgt]i?b?|bytes|milli|millicores|utc)",
     re.IGNORECASE,
 )
+_NO_UNITS: Final = ("count", "number", "#", "each", "request", "requests", "requested")
+_OF_USE: Final = re.compile(r"^[shd]$|sec|min|hour|day|%", re.IGNORECASE)  # a column such as "CPU hours" is no request
 _SEPARATORS: Final = ",;\t|"
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*(?=[\r\n])', re.IGNORECASE)
 _INVISIBLE: Final = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\x1a"))
@@ -125,6 +128,11 @@ def _decoded(data: bytes) -> str:
     return text.translate(_INVISIBLE)
 
 
+def _tidy(cell: str) -> str:
+    """Return a cell with single spaces between its words, and with plain characters for full-width ones."""
+    return " ".join(unicodedata.normalize("NFKC", cell).split())
+
+
 def _records(text: str, separator: str, name: str) -> Iterator[tuple[int, list[str]]]:
     """Yield each row that is not empty, with its first line."""
     reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
@@ -133,7 +141,7 @@ def _records(text: str, separator: str, name: str) -> Iterator[tuple[int, list[s
         for cells in reader:
             if any("\n" in each and each.count(separator) >= len(cells) - 1 > 0 for each in cells):
                 raise InputError(f"{name}:{line}: want a closing quote, got a cell that swallows the next row")
-            if any(tidy := [" ".join(each.split()) for each in cells]):
+            if any(tidy := list(map(_tidy, cells))):
                 yield line, tidy
             line = reader.line_num + 1
     except csv.Error as error:
@@ -147,7 +155,7 @@ def _header(head: str) -> tuple[str, int, list[str]] | None:
         reader = csv.reader(io.StringIO(head.replace("\0", ""), newline=""), delimiter=separator, skipinitialspace=True)
         line = 1
         for _, cells in zip(range(_MOST_TITLE_ROWS), reader, strict=False):
-            titles = [" ".join(each.split()) for each in cells]
+            titles = list(map(_tidy, cells))
             found.append((sum(bool(_column(0, each).meaning) for each in titles), (separator, line, titles)))
             line = reader.line_num + 1
     count, best = max(found, key=lambda each: each[0], default=(0, None))
@@ -157,10 +165,16 @@ def _header(head: str) -> tuple[str, int, list[str]] | None:
 def _column(number: int, title: str) -> Column:
     with_unit = (form.fullmatch(title) for form in (_UNIT_IN_BRACKETS, _UNIT_AS_WORD))
     for name, unit in ((title, ""), *(each.groups() for each in with_unit if each)):
+        meaning = _MEANINGS.get(_letters(name), "")
         if _RESOURCE.fullmatch(name):
-            return Column(number, title, name.lower() if "/" in name else f"hugepages{name[9:]}", unit.strip())
-        if meaning := _MEANINGS.get(_letters(name)):
-            return Column(number, title, meaning, unit.strip())
+            meaning = name.lower() if "/" in name else f"hugepages{name[9:]}"
+        if meaning in TIMES:
+            return Column(number, title, meaning, unit.replace(" ", ""))
+        if meaning and (not unit or unit.lower() in _NO_UNITS or title.endswith("(s)")):
+            return Column(number, title, meaning, "")
+        has_unit = meaning not in ("", *OTHERS) and "/" not in meaning
+        if has_unit and not _OF_USE.search(unit):
+            return Column(number, title, meaning, unit.replace(" ", ""))
     return Column(number, title, "", "")
 
 
