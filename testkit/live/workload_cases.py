@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from testkit.live.manifests import a_node, a_pod, a_taint, affinity_term, keep_apart_from, required_node_affinity
 from testkit.live.repair_cases import HOST, a_workload, cordoned
 
-from berth.api.json_objects import JsonObject, replaced
+from berth.api.json_objects import JsonObject, merge_patch, replaced
 from berth.testing import an_object
 
 _ZONE = "topology.kubernetes.io/zone"
@@ -140,6 +140,23 @@ WORKLOAD_CASES = {
     ),
     "no room for the surge": _rollout(_p(cpu="3"), f"{_TAKE_DOWN} (maxUnavailable: 1)"),
     "a unit in a rollout": _rollout(_p(), "correct the unit: 200m CPU instead of 200", _p(cpu="200")),
+    "a pod is older than its template": WorkloadCase(
+        [*_nodes("ab"), _p(2, "StatefulSet", memory="9Gi")],
+        "delete the pod, so that it is made from the present template",
+        _p(2, "StatefulSet", memory="1Gi"),
+    ),
+    "a device plugin is down": WorkloadCase(
+        [replaced(_gpu_node(), ("status", "allocatable", _GPU), "0"), _with_gpus(_p(2), _GPU)],
+        f"mend the device plugin for {_GPU} on gpu",
+    ),
+    "GPUs are shared": WorkloadCase(
+        [merge_patch(a_node("a"), {"status": {"allocatable": {f"{_GPU}.shared": "8"}}}), _with_gpus(_p(2), _GPU)],
+        f"ask for {_GPU}.shared instead of {_GPU}, if a part of a device is enough",
+    ),
+    "a limit without a request": WorkloadCase(
+        [a_node("a"), _p(1, containers=[{"name": "main", "image": "main:1", "resources": {"limits": {"cpu": "9"}}}])],
+        "set a request of at most 4 CPU (the limit stays); with 4001m it fits nowhere",
+    ),
     "more replicas than nodes": WorkloadCase(
         [*_nodes("ab"), _p(affinity=keep_apart_from("p", HOST))], "one more node like a"
     ),
