@@ -127,6 +127,8 @@ def test_a_queue_that_is_gone_has_no_limit():
     ("change", "rule"),
     [
         ({"kind": "POD"}, "has no kind POD: want Pod"),
+        ({"kind": " Pod "}, "Pod of v1"),
+        ({"kind": "Task"}, "want the kind Pod of v1 for containers, got 'Task'"),
         ({"kind": "Pods"}, "has no kind Pods: want Pod"),
         ({"status": {"phase": "SUCCEEDED"}}, "status.phase: want one of"),
     ],

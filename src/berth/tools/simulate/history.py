@@ -76,6 +76,7 @@ def _past_times(snapshot: Snapshot) -> tuple[dict[str, float], dict[str, float],
     for obj in sorted(exported, key=lambda each: each["kind"] != "Pod"):
         uid = obj["metadata"]["uid"]
         with _reading(obj, snapshot):
+            _check_kind(obj)
             if obj["kind"] == "Pod" and not belongs_to_node(obj):
                 owners.add((controller_of(obj) or {}).get("uid"))
                 times = _pod_times(obj)
@@ -99,6 +100,14 @@ def _reading(obj: JsonObject, snapshot: Snapshot) -> Iterator[None]:
         rule = str(error) if isinstance(error, ValueError) else f"want it as kubectl exports it, got {error!r}"
         parts = snapshot.places.get(title_of(obj)), title_of(obj), rule
         raise InputError(": ".join(filter(None, parts))) from error
+
+
+def _check_kind(obj: JsonObject) -> None:
+    """Refuse a pod under another kind, which would be missing from the history without a word."""
+    spec = obj.get("spec")
+    has_containers = isinstance(spec, dict) and "containers" in spec
+    if has_containers and "." not in obj["apiVersion"] and (obj["apiVersion"], obj["kind"]) != ("v1", "Pod"):
+        raise ValueError(f"want the kind Pod of v1 for containers, got {obj['kind']!r} of {obj['apiVersion']!r}")
 
 
 def _is_job(obj: JsonObject) -> bool:
