@@ -1,6 +1,7 @@
 """A `Sizing` as text."""
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Final
 
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, quantity_text
@@ -111,10 +112,10 @@ def _survival(sizing: Sizing, lost: str, survival: Survival, usual: int) -> Iter
 
 
 def _causes(unplaced: Sequence[Unplaced], most: int = _MOST_CAUSES) -> Iterator[str]:
-    for each in unplaced[:most]:
-        yield _cause(each)
-        if each.advice:
-            yield f"    What helps: {each.advice}."
+    for advice, alike in groupby(unplaced[:most], key=lambda each: each.advice):
+        yield from map(_cause, alike)
+        if advice:
+            yield f"    What helps: {advice}."
     if others := unplaced[most:]:
         yield f"  Also {listed(each.workload.removeprefix('default/') for each in others)}."
 

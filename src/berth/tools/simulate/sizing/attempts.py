@@ -31,7 +31,7 @@ Failure = Literal["node", "zone"]
 _MADE_UP_NAME: Final = re.compile(r" pvc-[0-9a-f-]{36}")  # of a volume that only this world has
 _STAYS: Final = f"It tolerates the taint {UNREACHABLE}, so it remains on a lost node."
 _LIMIT_TOLERATION: Final = "let it tolerate only the taints that it needs"
-_HONOR: Final = "nodeTaintsPolicy: Honor in its spread constraints, so that they do not count the lost nodes"
+_HONOR: Final = "nodeTaintsPolicy: Honor in each spread constraint, so that it does not count the lost nodes"
 
 
 class Outcome(msgspec.Struct, frozen=True):
