@@ -75,6 +75,14 @@ CASES = {
         "Port 80 is taken on its node, by pods of old.",
         ["take the DaemonSet old, which holds port 80, off a and b, if this one replaces it there"],
     ),
+    "a critical rival holds it everywhere": (
+        lambda: [
+            *existing(node("a"), node("b"), daemon_set("old", port=80, priorityClassName="system-cluster-critical")),
+            daemon_set(port=80),
+        ],
+        "Port 80 is taken on its node, by pods of old.",
+        ["use the host port 81 instead of 80"],
+    ),
     "nodes of two sizes are too small": (
         lambda: [node("a", "200m"), node("b", "300m"), node("c"), daemon_set()],
         "It asks for 1 CPU, and its node is too small for that.",

@@ -185,6 +185,7 @@ def _rivals(world: SimulatedCluster, waiting: dict[str, PodInfo]) -> Iterator[_S
             commands,
             [_kept_off(world, rival, list(by_node))] if rival else [],
             [world.get("Pod", namespace, each.metadata.name) or {} for each in pods],
+            is_drastic=is_all and pods[0].spec.priority_class_name.startswith("system-"),  # the cluster needs it
         )
 
 

@@ -7,8 +7,8 @@ from typing import Final
 import msgspec
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section, without
-from berth.api.pod import Pod
-from berth.api.requests import is_extended, quantity_text
+from berth.api.pod import Container, Pod
+from berth.api.requests import MEMORY, is_extended, quantity_text
 from berth.api.selectors import IN
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
@@ -81,17 +81,26 @@ def request_offer(pod: Pod, resource: str, largest: int, is_group: bool, result:
     """
     asked = largest - amount_in(pod.spec.overhead, resource)
     if (most := units_in(resource, asked) - 1) > 0:
-        yield Offer("request", resource, partial(_less, resource, asked, is_group, result), most)
+        cuts_limit = resource == MEMORY and any(map(_has_memory_limit_as_request, pod.spec.containers))
+        yield Offer("request", resource, partial(_less, resource, asked, is_group, result, cuts_limit), most)
 
 
-def _less(resource: str, asked: int, is_group: bool, result: str, size: int) -> Change:
+def _has_memory_limit_as_request(container: Container) -> bool:
+    """Say whether a smaller request would lower the limit too. The program may be set up for that much memory."""
+    resources = container.resources
+    return 0 < amount_in(resources.limits, MEMORY) <= amount_in(resources.requests, MEMORY)
+
+
+def _less(resource: str, asked: int, is_group: bool, result: str, cuts_limit: bool, size: int) -> Change:
     wanted = lowered(resource, asked, size)
     fails = lowered(resource, asked, size - 1)
     each = " in each member" * is_group
+    costs = costs_of_cut(asked, wanted, of_devices=is_extended(resource))
+    warning = ", if the program can live with a lower limit too" * cuts_limit
     return Change(
-        f"ask for {amount_text(resource, wanted)}{each}, {quantity_text(resource, asked - wanted)} less",
+        f"ask for {amount_text(resource, wanted)}{each}, {quantity_text(resource, asked - wanted)} less{warning}",
         YOU,
-        costs_of_cut(asked, wanted, of_devices=is_extended(resource)),
+        {**costs, "drastic": costs["drastic"] or cuts_limit},
         {"resource": resource, "from": asked, "to": wanted},
         partial(with_request_at_most, resource=resource, most=wanted),
         fails=fails,

@@ -54,7 +54,7 @@ DEFAULT_PRICES: Final[Prices] = {
     # Surcharges. Each outweighs all that is usual above it.
     "foreign": 100,  # the pod goes to nodes that are meant for others: control plane, GPUs, another pool or platform
     "partial": 1000,  # pods of the workload still wait; up to twice as much, by their share
-    "drastic": 10_000,  # devices or most of a request are cut, or a host port or the data of a volume is given up
+    "drastic": 10_000,  # devices, a memory limit or most of a request are cut; or a port, data or an agent is lost
 }
 SURCHARGES: Final = ("foreign", "partial", "drastic")
 _NUMBER: Final = re.compile(r"[0-9]{1,9}(\.[0-9]+)?")

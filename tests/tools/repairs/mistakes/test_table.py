@@ -114,6 +114,13 @@ def test_a_plugin_is_mended_even_if_that_is_not_enough_for_all_pods(depth, remed
     assert remedy in found.remedy
 
 
+def test_a_cut_that_lowers_a_memory_limit_says_so_and_is_not_advised():
+    memory = {"memory": "9Gi"}
+    found = why(a_node("n", memory="8Gi"), a_pod("p", containers=containers(requests=memory, limits=memory)))
+    assert [each.kind for each in found.repairs] == ["node", "request"]
+    assert "if the program can live with a lower limit too" in found.repairs[1].text
+
+
 def test_a_deep_cut_is_listed_but_not_advised():
     found = why(node_with({GPU: "1"}), a_pod("p", nodeSelector={HOST: "g"}, containers=containers(limits={GPU: "2"})))
     assert [(each.kind, each.cuts_deeply) for each in found.repairs] == [("request", True)]
