@@ -7,7 +7,9 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from testkit.builders.config import decoded, with_profile
 from testkit.builders.objects import a_cluster, a_handle
+from testkit.drivers.core_driver import parts_of
 from testkit.fakes.plugins import (
     Binder,
     Builder,
@@ -30,6 +32,7 @@ from testkit.fakes.plugins import (
 from berth.core.config.types import MULTI_POINT, KubeSchedulerProfile, PluginConfig, PluginEntry, PluginSet
 from berth.core.framework.interface import Plugin
 from berth.core.framework.profile import MAX_TOTAL_SCORE, POINTS, Profile, ProfileError, build_profile
+from berth.core.plugins.registry import IN_TREE
 
 CLUSTER = a_cluster()
 ATTRIBUTES = {
@@ -361,3 +364,10 @@ def test_all_filter_and_score_plugins_sign_pods() -> None:
 
 def test_there_is_no_signature_if_one_plugin_cannot_sign() -> None:
     assert profile_of(Filter("F", CLUSTER), PreFilter("cannot sign")).signers() is None
+
+
+@pytest.mark.parametrize("name", IN_TREE)
+def test_no_built_in_plugin_turns_the_caches_off(name: str) -> None:
+    others = [{"name": "PrioritySort"}] if name == "Coscheduling" else []  # a profile has only one order
+    config = decoded(with_profile(plugins={"multiPoint": {"enabled": [{"name": name}], "disabled": others}}))
+    assert parts_of(config).profiles.by_name["default-scheduler"].signers()

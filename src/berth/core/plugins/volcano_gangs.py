@@ -54,6 +54,11 @@ class VolcanoGangs(CustomGangs):
     def events_to_register(self) -> Sequence[Registration]:
         return (*super().events_to_register(), Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True))
 
+    def sign(self, pod: PodInfo) -> tuple[()]:
+        """Return a constant, because no result of PreFilter is cached."""
+        del pod
+        return ()
+
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         """Refuse a pod whose group is yet to come. Unlike a gate, a refusal shows in the pod's status and events."""
         del state
