@@ -125,6 +125,7 @@ class ModuleProgram:
     module: str
     program: str
     version_variable: str  # the linker sets it to the module's version
+    family: str = ""  # its folder in the cache, if not named as ``home``; two programs cannot share one
 
     @property
     def pins(self) -> Path:
@@ -145,7 +146,7 @@ class ModuleProgram:
 
     @property
     def folder(self) -> Path:
-        return cache_folder(self.home.name) / f"{self.version}-{self.platform}"
+        return cache_folder(self.family or self.home.name) / f"{self.version}-{self.platform}"
 
     @property
     def binaries(self) -> tuple[str, ...]:

@@ -1,7 +1,11 @@
-"""The build of Volcano's controller manager, for ``suites.volcano``. CI does not build it."""
+"""The builds of Volcano's controller manager and scheduler, for ``suites.volcano`` and ``bench.batch``.
+
+CI builds neither.
+"""
 
 from __future__ import annotations
 
+import dataclasses
 from pathlib import Path
 
 from e2e.gobuild import ModuleProgram
@@ -14,3 +18,4 @@ MANAGER = ModuleProgram(
     program="controller-manager",
     version_variable=f"{MODULE}/pkg/version.Version",
 )
+SCHEDULER = dataclasses.replace(MANAGER, name="Volcano's scheduler", program="scheduler", family="volcano-scheduler")

@@ -5,9 +5,24 @@ Volcano's scheduler and webhooks do not run. The manager listens on no port.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from pathlib import Path
+
 import yaml
 from e2e.volcano.build import MANAGER
+from testkit.servers.client import ApiClient
 from testkit.servers.controlplane import ControlPlane, ServerProcess
+
+
+def install_definitions(api: ApiClient, files: Iterable[Path]) -> None:
+    """Returns when all custom resources of the *files* are served."""
+    paths = []
+    for file in files:
+        for definition in yaml.load_all(file.read_text(encoding="utf-8"), yaml.CSafeLoader):
+            spec = api.create(definition)["spec"]
+            paths.append(f"/apis/{spec['group']}/{spec['versions'][0]['name']}/{spec['names']['plural']}")
+    for path in paths:
+        api.wait_for(path, bool, deadline_s=60)
 
 
 class VolcanoManager:
@@ -24,13 +39,7 @@ class VolcanoManager:
 
     def install_definitions(self) -> None:
         """Returns when all are served."""
-        api = self._plane.client()
-        paths = []
-        for file in sorted(MANAGER.sources().glob("config/crd/*/bases/*.yaml")):
-            spec = api.create(yaml.load(file.read_text(encoding="utf-8"), yaml.CSafeLoader))["spec"]
-            paths.append(f"/apis/{spec['group']}/{spec['versions'][0]['name']}/{spec['names']['plural']}")
-        for path in paths:
-            api.wait_for(path, bool, deadline_s=60)
+        install_definitions(self._plane.client(), sorted(MANAGER.sources().glob("config/crd/*/bases/*.yaml")))
 
     def start(self) -> None:
         """Start the manager, unless it runs."""
