@@ -78,6 +78,12 @@ def _why_unbound(
     unsuitable = unsuitable_volume(cluster, claim, viewer)
     if storage_class and _provisions(storage_class) and not volume:
         return f"is not bound: {_no_volume_from(storage_class)}", "check that this provisioner runs, and read its log"
+    named = cluster.objects.get(PERSISTENT_VOLUME, volume) if volume and unsuitable else None
+    if named and named.status.phase == "Released":  # no other volume can bind to this claim
+        advice = f"if the data on {volume} is meant for this claim, have its spec.claimRef.uid removed"
+        earlier = named.spec.claim_ref
+        if earlier and f"{earlier.namespace}/{earlier.name}" == claim.key:
+            return f"is not bound to a volume: {unsuitable}", advice
     volumes = islice(cluster.objects.list(PERSISTENT_VOLUME), _MOST_READ if claim.class_name else 0)
     if storage_class or volume or any(each.class_name == claim.class_name for each in volumes):  # static ones need none
         return f"is not bound to a volume{unsuitable and f': {unsuitable}'}", "provide a volume that suits the claim"

@@ -49,6 +49,22 @@ FIRST_LINES = {
         [node_with({GPU: "0"}, {GPU: "4"}), asking({GPU: "2"}, replicas=2)],
         f"g has 4 {GPU}, but offers none, because its device plugin is down or reports faults; what helps: mend the",
     ),
+    "a plugin crashes before it has offered anything": (
+        [
+            PLAIN,
+            existing(
+                a_pod("nvidia-device-plugin-x", nodeName="plain"),
+                phase="Running",
+                conditions=[{"type": "Ready", "status": "False"}],
+            ),
+            asking({GPU: "1"}),
+        ],
+        "the device plugin default/nvidia-device-plugin-x is not ready; next step: read the log of",
+    ),
+    "two containers ask for one GPU each": (
+        [node_with({GPU: "1"}), a_pod("p", containers=[*ONE_GPU, {**ONE_GPU[0], "name": "other"}])],
+        f"its containers main and other do not share devices, so they need 2 {GPU}, more than any node has; next step",
+    ),
     "one device is unhealthy": (
         [node_with({"a.b/fpga": "7"}, {"a.b/fpga": "8"}), asking({"a.b/fpga": "8"})],
         "g has 8 a.b/fpga, but offers only 7, because",
@@ -112,6 +128,27 @@ def test_a_plugin_is_mended_on_a_node_that_the_pod_must_also_tolerate():
 def test_a_plugin_is_mended_even_if_that_is_not_enough_for_all_pods(depth, remedy):
     found = why(PLAIN, node_with({GPU: "0"}, {GPU: "1"}), asking({GPU: "1"}, replicas=2), depth=depth)
     assert remedy in found.remedy
+
+
+def test_a_stateful_pod_whose_image_was_corrected_in_the_template_is_to_be_deleted():
+    workload = existing(a_workload("StatefulSet", "web", pod={"containers": containers()}), updateRevision="new")
+    owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web", "uid": "uid-web", "controller": True}
+    pod = a_pod("web-0", nodeName="plain", containers=[{"name": "main", "image": "mian:1"}])
+    pod["metadata"] |= {"ownerReferences": [owner], "labels": {"controller-revision-hash": "old"}}
+    status = {"name": "main", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
+    found = why(PLAIN, workload, existing(pod, phase="Pending", containerStatuses=[status]))
+    assert "StatefulSet web, which has main:1; next step: delete the pod" in found.summary
+
+
+def test_a_claim_that_names_its_released_volume_is_led_back_to_it():
+    earlier = {"namespace": "default", "name": "data", "uid": "earlier"}
+    spec = {"capacity": {"storage": "9Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"}}
+    volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "old"}}
+    volume["spec"] = {**spec, "claimRef": earlier}
+    claim = merge_patch(a_claim("data", ""), {"spec": {"volumeName": "old"}})
+    pod = a_pod("p", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+    found = why(PLAIN, existing(volume, phase="Released"), existing(claim, phase="Pending"), pod)
+    assert "have its spec.claimRef.uid removed" in found.summary
 
 
 def test_a_cut_that_lowers_a_memory_limit_says_so_and_is_not_advised():

@@ -56,6 +56,40 @@ def devices_not_offered(case: Case) -> Iterator[Mistake]:
             yield Mistake(f"{name} {sign}, but offers no {resource}", advice, resource=resource)
 
 
+def failing_plugin(case: Case) -> Iterator[Mistake]:
+    """Find a device plugin of the right vendor that is not ready, if no node offers the resource."""
+    table = case.world.cluster.table
+    for resource in filter(is_extended, case.asked):
+        vendor = resource.partition(".")[0]
+        rows = () if _most_on_a_node(case, resource) else case.short_rows.get(resource, ())
+        pods = (each.pod for row in rows for each in table.pods(row).values())
+        plugins = (it for it in pods if "device-plugin" in it.metadata.name and vendor in it.metadata.name)
+        failing = (it for it in plugins if ("Ready", "False") in {(c.type, c.status) for c in it.status.conditions})
+        if pod := min(failing, key=lambda each: each.key, default=None):
+            clause = f"no node offers {resource}, and the device plugin {pod.key} is not ready"
+            yield Mistake(clause, f"read the log of {pod.key}", resource=resource)
+
+
+def devices_added_up(case: Case) -> Iterator[Mistake]:
+    """Find containers that ask for devices of their own, if a node would hold those of each but not their sum."""
+    for resource in filter(is_extended, case.asked):
+        amounts = {it.name: amount_in(it.resources.requests, resource) for it in case.pod.spec.containers}
+        names = [name for name, amount in amounts.items() if amount]
+        if len(names) > 1 and max(amounts.values()) <= _most_on_a_node(case, resource) < sum(amounts.values()):
+            total = amount_text(resource, sum(amounts.values()))
+            clause = (
+                f"its containers {listed(names)} do not share devices, so they need {total}, more than any node has"
+            )
+            advice = "put these containers into separate pods, or ask for the device in only one"
+            yield Mistake(clause, advice, resource=resource)
+
+
+def _most_on_a_node(case: Case, resource: str) -> int:
+    table = case.world.cluster.table
+    index = table.resource_index(resource)
+    return 0 if index is None else int(table.allocatable[index].max())
+
+
 def _amount(node: JsonObject, field: str, resource: str) -> int:
     return amount_in(section(section(node, "status"), field), resource)
 

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from berth.api.json_objects import JsonObject, items, section, without
 from berth.simulated.controllers.revisions import REVISION_HASH
 from berth.simulated.controllers.state import controller_of
+from berth.tools.explain.quotes import NOT_STARTED
 from berth.tools.explain.room import LIMIT_RANGER
 from berth.tools.explain.words import listed, resource_text
 from berth.tools.repairs.changes import YOU, Change, Offer
@@ -16,6 +17,8 @@ from berth.tools.repairs.templates import workload_with_template
 
 _RULES: Final = ("nodeSelector", "affinity", "topologySpreadConstraints")
 _KUEUE: Final = "kueue.x-k8s.io/queue-name"
+_STATUS_LISTS: Final = ("initContainerStatuses", "containerStatuses")
+_DELETE: Final = "delete the pod, so that it is made from the present template"
 _GENERATION: Final = "deprecated.daemonset.template.generation"
 
 
@@ -99,10 +102,28 @@ def older_than_template(case: Case) -> Iterator[Mistake]:
     if newer.advice:
         yield Mistake(clause, newer.advice, keeps_cause=True, is_prior=True)
         return
-    text = "delete the pod, so that it is made from the present template"
     edit = partial(_renewed_if_owned, newer.owner)
-    change = Change(text, YOU, {"renew": 1}, {"template": title}, edit, renews=True)
-    yield Mistake(clause, text, (Offer("renew", "renew", lambda _: change),), keeps_cause=True, is_prior=True)
+    change = Change(_DELETE, YOU, {"renew": 1}, {"template": title}, edit, renews=True)
+    yield Mistake(clause, _DELETE, (Offer("renew", "renew", lambda _: change),), keeps_cause=True, is_prior=True)
+
+
+def older_image(case: Case) -> Iterator[Mistake]:
+    """Find out if a StatefulSet has another image than its pod that cannot pull one. Its rollout waits for that pod."""
+    workload = workload_with_template(case.obj, case.world.get)
+    newer = _of_stateful_set(case, workload) if workload and workload["kind"] == "StatefulSet" else None
+    if newer is None:
+        return
+    images = {it["name"]: it.get("image") for field in CONTAINER_LISTS for it in items(pod_spec(newer.owner), field)}
+    own = {it["name"]: it.get("image") for field in CONTAINER_LISTS for it in items(pod_spec(case.obj), field)}
+    for status in (it for field in _STATUS_LISTS for it in items(section(case.obj, "status"), field)):
+        name = status.get("name")
+        reason = section(section(status, "state"), "waiting").get("reason", "")
+        if "Image" in reason and images.get(name) not in (None, own.get(name)):
+            title = f"StatefulSet {newer.owner['metadata']['name']}"
+            clause = (
+                f"it cannot pull its image, and is older than the template of its {title}, which has {images[name]}"
+            )
+            yield Mistake(clause, newer.advice or _DELETE, is_prior=True, because=NOT_STARTED)
 
 
 def _renewed_if_owned(workload: JsonObject, obj: JsonObject) -> JsonObject:

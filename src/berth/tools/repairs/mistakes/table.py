@@ -17,9 +17,9 @@ from berth.tools.explain.quotes import as_not_started
 from berth.tools.explain.repair import Repair
 from berth.tools.explain.words import sentence
 from berth.tools.repairs.mistakes.case import Case, Mistake
-from berth.tools.repairs.mistakes.devices import devices_not_offered, related_resource
+from berth.tools.repairs.mistakes.devices import devices_added_up, devices_not_offered, failing_plugin, related_resource
 from berth.tools.repairs.mistakes.limits import request_from_limit
-from berth.tools.repairs.mistakes.old_pods import older_than_template
+from berth.tools.repairs.mistakes.old_pods import older_image, older_than_template
 from berth.tools.repairs.mistakes.unseen import claim_without_scheduler, held_for_another
 
 
@@ -33,10 +33,13 @@ class _Row(NamedTuple):
 _QUOTED: Final = "last-attempt"  # the kind of cause of a waiting pod about which only its scheduler's message is known
 _ROWS: Final = (
     _Row(("bound",), claim_without_scheduler),
+    _Row(("bound",), older_image),
     _Row(("fits", _QUOTED), held_for_another),
     _Row(("waiting",), older_than_template),
     _Row(("waiting",), devices_not_offered),
     _Row(("waiting",), related_resource),
+    _Row(("waiting",), failing_plugin),
+    _Row(("waiting",), devices_added_up),
     _Row(("waiting",), request_from_limit),
 )
 # A pod with such a cause is under way, is held back on purpose, or was not judged by the filters.
