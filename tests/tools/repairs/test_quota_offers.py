@@ -49,7 +49,7 @@ CASES = {
     ),
     "memory, to the byte": (
         [a_quota("a", None, {"memory": "1G"}), a_team_pod("a", "p", {"memory": "2G"})],
-        {"limit": f"{MAX}1000000000 to 2000000000 memory"},
+        {"limit": f"{MAX}1G to 2G memory"},
     ),
 }
 
