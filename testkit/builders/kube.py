@@ -58,7 +58,7 @@ def a_bookmark(version: int) -> bytes:
 
 async def until(condition: Callable[[], bool]) -> None:
     """Wait for something that happens on another task, across a socket."""
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(30):  # a scheduler's start collects garbage, which takes seconds in a busy test process
         while not condition():  # noqa: ASYNC110 - what is waited for is a list that grows, in the code under test
             await asyncio.sleep(0.001)
 
