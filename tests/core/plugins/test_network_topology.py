@@ -97,8 +97,10 @@ def test_a_hard_limit_holds_although_the_names_of_racks_repeat(objects):
     assert sorted(simulation.bound().values()) == ["a-r0-0", "a-r0-1", "a-r0-2", "outside"]
 
 
-@pytest.mark.parametrize("objects", FOUR_IN_ONE_RACK.values(), ids=FOUR_IN_ONE_RACK)
-def test_without_the_plugin_a_gang_with_a_hard_limit_waits_and_says_why(objects):
+@pytest.mark.parametrize("name", [each for each in FOUR_IN_ONE_RACK if each != "a built-in key"])
+def test_without_the_plugin_a_gang_with_a_hard_limit_waits_and_says_why(name):
+    """A built-in key without its gate is ignored, as in kube-scheduler."""
+    objects = FOUR_IN_ONE_RACK[name]
     profile = network_profile()
     profile["plugins"]["multiPoint"]["enabled"].pop()
     simulation = settled(*racked(a=[8]), *objects, profile={"plugins": profile["plugins"]})

@@ -9,7 +9,6 @@ import numpy as np
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.topology.limits import TopologyError
 from berth.core.cluster.topology.ranks import has_devices
 from berth.core.cluster.topology.segments import Segment, limits_of, segments_of
 from berth.core.cluster.topology.tree import NetworkTree
@@ -30,9 +29,6 @@ def tree_of(profile: Profile) -> NetworkTree:
 def checked_segments(profile: Profile, leaf: Leaf) -> list[Segment]:
     """Return the segments of a group. Raises `TopologyError` unless all its hard limits can be honoured."""
     group = leaf.group
-    if (key := group.spec.topology_key) and not profile.placement_generate:
-        remedy = "the plugin NetworkTopology or the feature gate TopologyAwareWorkloadScheduling"
-        raise TopologyError(f"the topology key {key} cannot be honoured without {remedy}")
     segments = [] if group.form is Form.COMPOSITE else segments_of(group, leaf.members)
     of_segments = {each.rule.limit: None for each in segments if each.rule and each.rule.limit}
     if limits := [*limits_of(group, chain(leaf.members, group.scheduled_members())), *of_segments]:
