@@ -32,7 +32,7 @@ class RackManifests:
 
     @property
     def gates(self) -> tuple[str, ...]:
-        """Those without which the API server would drop a field of the story."""
+        """The feature gates without which the API server would drop a field of the story."""
         return ("TopologyAwareWorkloadScheduling",) if self._places and self._features.gangs == "built-in" else ()
 
     def hyper_nodes(self) -> Iterator[JsonObject]:

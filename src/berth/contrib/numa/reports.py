@@ -50,7 +50,7 @@ class _Fields(msgspec.Struct, rename="camel"):
 
 
 class Machine(NamedTuple):
-    """What the kubelet aligns, and how. *sizes* has the amounts by which it decides how many zones a request needs."""
+    """The resources that a kubelet aligns, and its policy. *sizes* decide how many zones a request needs."""
 
     policy: str
     is_by_pod: bool

@@ -1,4 +1,4 @@
-"""What is broken or mistaken comes first, and no first advice destroys what the user meant."""
+"""Faults and mistakes come first, and no first advice destroys what the user meant."""
 
 import json
 

@@ -1,1 +1,1 @@
-"""What is broken or mistaken about a pod or its cluster, and so comes before a new node or a smaller request."""
+"""Faults and mistakes of a pod or its cluster. Their remedies come before a new node or a smaller request."""
