@@ -82,7 +82,7 @@ def test_the_entry_point_lists_benchmarks_and_no_helpers(capsys):
     assert {"figures", "hostile", "start"} <= listed.keys()
     assert not {"drain", "plot", "results"} & listed.keys()
     assert entry.main(["drain"]) == 2
-    assert "no benchmark 'drain': want one of bundled_plugins, " in capsys.readouterr().err
+    assert "no benchmark 'drain': want one of " + ", ".join(listed) in capsys.readouterr().err
 
 
 def test_the_entry_point_hands_the_flags_to_the_benchmark(capsys, monkeypatch):
