@@ -13,6 +13,7 @@ from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.faults import ConfigError
+from berth.core.scheduling.groups import greedy
 
 VOLCANO = VolcanoGroups()
 CUSTOM = CustomGroups()
@@ -199,6 +200,14 @@ def test_a_faulty_tree_keeps_only_hard_limits_waiting(faulty, text):
     assert len(along_ranks(simulation)) == 1
 
 
+@pytest.mark.parametrize("annotations", [{}, IN_RACKS_OF_4], ids=["whole", "in segments"])
+def test_a_gang_in_parts_keeps_its_limits_and_the_order_of_its_ranks(monkeypatch, annotations):
+    monkeypatch.setattr(greedy, "PART_STEPS", 3)
+    simulation = settled(*racked(a=[8, 3], b=[8, 4, 1]), *gang(12, "g", annotations, networkTopology=ONE_BLOCK))
+    assert along_ranks(simulation) == [("b-r0", 8), ("b-r1", 4)]
+    assert not [each for each in simulation.recorded if each.reason == "FailedScheduling"]
+
+
 def test_a_late_member_waits_for_the_domain_of_the_others():
     group, first, *others = gang(3, minimum=2, networkTopology=ONE_RACK)
     simulation = settled(*racked(a=[2, 8]), group, *others)
@@ -344,7 +353,9 @@ def test_the_bounds_refuse_many_segments_until_a_pod_ends():
     assert [size for _, size in along_ranks(simulation)] == [4] * 7
 
 
-def test_the_children_of_a_composite_group_stay_close_to_each_other():
+@pytest.mark.parametrize("part_steps", [1, 4000], ids=["in parts", "at once"])
+def test_the_children_of_a_composite_group_stay_close_to_each_other(monkeypatch, part_steps):
+    monkeypatch.setattr(greedy, "PART_STEPS", part_steps)
     form = BuiltInGroups("1.37")
     shared = {"workloadRef": {"workloadName": "w", "templateName": "t"}}
     top = form.group("top", None, topology_key="block", **shared)

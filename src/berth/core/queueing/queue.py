@@ -393,6 +393,13 @@ class SchedulingQueue:
     def standing(self, entry: QueueEntry) -> Standing:
         return self._places.order.standing(entry)
 
+    def next_pods(self) -> Sequence[PodInfo]:
+        """Return the pods that the next attempt would try."""
+        entry = self._places.order.peek()
+        if isinstance(entry, GroupEntry):
+            return [each.info for each in self.groups.members_of(entry)]
+        return entry.members if entry else ()
+
     def _pods_to_place(self, entry: QueueEntry) -> Sequence[PodInfo]:
         """Return a pod, or the members that a group needs for its minimum. A tree of groups counts with all."""
         if not isinstance(entry, GroupEntry):

@@ -8,6 +8,7 @@ from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.extenders.consultation import Consultation
+from berth.core.scheduling.groups.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
 
@@ -18,6 +19,7 @@ class Attempt(msgspec.Struct, eq=False):
         start_s: the stopwatch when the entry left the queue.
         run_start_s: the stopwatch at the start of the present run.
         has_slice: True if the present run uses a slice of its namespace; see `WaitingAttempts`.
+        rest: if some members of its group have their nodes, the others for which they wait.
         line: the key of the line in which it has waited last.
         consultation: the questions to extenders so far, and their answers.
         consulted_with: the profile and the extenders for which these answers hold.
@@ -29,9 +31,14 @@ class Attempt(msgspec.Struct, eq=False):
     progress: Progress
     has_waited: bool = False
     has_slice: bool = False
+    rest: Rest | None = None
     line: Hashable = None
     consultation: Consultation | None = None
     consulted_with: tuple[NodeFinder, tuple[Extender, ...]] | None = None
+
+    @property
+    def has_parts(self) -> bool:
+        return self.rest is not None
 
     @property
     def namespace(self) -> str:

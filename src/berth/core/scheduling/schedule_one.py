@@ -75,6 +75,7 @@ class Attempts:
         try:
             self._listener.begins(attempt)
             if not self._is_wanted(attempt):
+                self.group_commits.end_parts(attempt.entry, "too few members are left")
                 return
             if self._needs_slices(attempt):
                 self._waiting.add(attempt, NeedsSlice())
@@ -108,7 +109,8 @@ class Attempts:
         """Return True if the pod or group still needs a cycle. Otherwise, end the attempt."""
         entry = attempt.entry
         if entry.is_group:
-            return not attempt.has_waited or self._queue.group_attempts.refresh(cast("GroupEntry", entry))
+            group = cast("GroupEntry", entry)
+            return not attempt.has_waited or self._queue.group_attempts.refresh(group, has_parts=attempt.has_parts)
         if (attempt.has_waited and not self._refresh(entry)) or self._must_skip(entry):
             self._queue.done(entry.uid)
             return False
@@ -208,6 +210,13 @@ class Attempts:
     def _schedule_group(self, attempt: Attempt) -> None:
         entry = cast("GroupEntry", attempt.entry)
         decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
+        if decision.rest is not None:
+            self.group_commits.add_part(entry, decision, attempt.start_s)
+            attempt.rest = decision.rest
+            attempt.has_slice = True  # so the queue goes next
+            attempt.consultation = None  # the extenders' answers were for the cluster without this part
+            raise NeedsSlice
+        entry.has_failed_in_parts = attempt.has_parts and not decision.status.ok
         if preemption is not None:
             self._group_evictions.start(entry, preemption)
         if decision.status.ok:
@@ -215,7 +224,7 @@ class Attempts:
         else:
             self._waiting.note_rejection(attempt)
             decision = self._listener.group_failed(entry, decision)
-        search_s = self._observer.stopwatch() - attempt.run_start_s
+        search_s = self._observer.stopwatch() - (attempt.start_s if attempt.has_parts else attempt.run_start_s)
         if preemption is not None and preemption.is_ongoing:
             self._queue.delay(entry, self._budgets.after_wait_for_victims(search_s))
         elif not (decision.status.ok or (preemption and preemption.victims)):
@@ -229,6 +238,7 @@ class Attempts:
         """Return the entry to the queue. Drop the cached results, because they may be wrong."""
         entry = attempt.entry
         if entry.is_group:
+            self.group_commits.end_parts(entry, f"{type(fault).__name__}: {fault}")
             self._queue.done(entry.uid)
             return
         self._cluster.nominations.delete(entry.uid)

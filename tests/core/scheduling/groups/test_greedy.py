@@ -61,4 +61,4 @@ def test_an_attempt_ends_at_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(greedy, "MAX_STEPS", 5)
     cause = GangSearch(nodes_with(64)).decide(members_of("g", 4, labels={f"l{i}": "" for i in range(200)})).cause
     assert cause is not None
-    assert cause.sentence == "placing 4 members exceeds the limit of 5 steps and 1 s per attempt"
+    assert cause.sentence == "placing 4 members exceeds the limit of 9 steps and 1 s per attempt"

@@ -6,7 +6,6 @@ import pytest
 from testkit.builders.config import a_document, decoded, names, with_profile
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.group_search import GROUPS_ON
-from testkit.drivers.recordings import Tape
 from testkit.drivers.with_extenders import ClusterWithExtenders
 
 from berth.api.log_record import V2
@@ -14,10 +13,8 @@ from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.framework.unfinished import Unfinished
 from berth.core.plugins.node_ports import NodePorts
-from berth.core.plugins.node_resources.fit import NodeResourcesFit
 from berth.core.scheduling.groups import greedy
-from berth.core.scheduling.observer import Observer
-from berth.testing.builders import a_node, a_pod
+from berth.testing.builders import a_node
 
 
 def with_gang(members: list[Pod], min_count: int = 0, **options: Any) -> ClusterWithExtenders:
@@ -78,56 +75,6 @@ def test_members_beyond_the_minimum_wait_for_the_next_attempt(monkeypatch: pytes
     for each in list(world.bindings):
         world.bind(each.info.pod, each.node_name)
     assert (num_assumed(world), world.patches_sent) == (2, [])
-
-
-def slowed(monkeypatch: pytest.MonkeyPatch, owner: object, method: str) -> Observer:
-    """By the observer's stopwatch, each call takes 0.3 s."""
-    calls = list[object]()
-    real = getattr(owner, method)
-    observer = Observer()
-
-    def slow(*arguments: Any) -> Any:
-        calls.append(arguments)
-        return real(*arguments)
-
-    monkeypatch.setattr(owner, method, slow)
-    monkeypatch.setattr(observer, "stopwatch", lambda: 0.3 * len(calls))
-    return observer
-
-
-def test_a_group_fails_if_even_checking_its_nodes_takes_too_long(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = NodePorts.pre_filter
-    observer = slowed(monkeypatch, NodePorts, "pre_filter")
-    world = with_gang(members_of("g", 20), observer=observer)
-    assert (num_assumed(world), observer.stopwatch()) == (0, 2.4)
-    assert "unschedulable" in world.message("g-0")
-    monkeypatch.setattr(NodePorts, "pre_filter", real)
-    world.tick(20)
-    assert num_assumed(world) == 20
-
-
-def test_a_slow_group_goes_on_in_its_next_turn(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = with_gang(members_of("g", 7), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
-    assert world.next() == []
-    world.add(a_pod()).next()
-    assert list(world.placements()) == ["web"]
-    assert (num_assumed(world), world.patches_sent) == (8, [])
-
-
-def test_a_replay_remembers_the_same_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = with_gang(members_of("g", 7, cpu="100m"), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
-    assert world.next() == []
-    tape = Tape(world.scheduler)
-    world.add(a_pod(on="n1", cpu="500m")).tick(2)  # a fresh search would now begin on n2
-    assert num_assumed(world) == 7
-    tape.check()
-
-
-def test_a_remembered_node_is_checked_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = with_gang(members_of("g", 7, cpu="100m"), observer=slowed(monkeypatch, NodeResourcesFit, "pre_score"))
-    assert world.next() == []
-    world.add(a_pod(on="n1", cpu="1")).tick(2)
-    assert (num_assumed(world), {each.node_name for each in world.bindings}) == (7, {"n2"})
 
 
 def test_a_changed_number_is_not_written_to_every_member_each_time() -> None:

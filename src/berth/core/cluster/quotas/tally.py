@@ -2,6 +2,8 @@
 
 import enum
 from collections.abc import Iterable, Mapping
+from itertools import groupby
+from operator import attrgetter
 from typing import NamedTuple
 
 Demand = Mapping[str, int]
@@ -25,10 +27,10 @@ class Load(NamedTuple):
     claims: dict[ClaimKey, Demand]
 
 
-def add(total: dict[str, int], amounts: Demand, sign: int = 1) -> None:
-    """Add *amounts* to *total*, or subtract them. Zeros are dropped, because users can invent any number of names."""
+def add(total: dict[str, int], amounts: Demand, times: int = 1) -> None:
+    """Add *amounts* to *total*, so many *times*. Zeros are dropped, because users can invent any number of names."""
     for name, each in amounts.items():
-        if now := total.get(name, 0) + sign * each:
+        if now := total.get(name, 0) + times * each:
             total[name] = now
         else:
             total.pop(name, None)
@@ -46,12 +48,21 @@ class Tally:
     def __init__(self, loads: Iterable[Load] = ()) -> None:
         self.amounts: dict[str, int] = {}
         self._users: dict[ClaimKey, tuple[int, Demand]] = {}
-        for load in loads:
-            self.count(load, 1)
+        for own, equals in groupby(loads, key=attrgetter("own")):  # the members of a gang mostly ask for the same
+            times = 0
+            for load in equals:
+                times += 1
+                if load.claims:
+                    self._count_claims(load, 1)
+            add(self.amounts, own, times)
 
     def count(self, load: Load, sign: int) -> None:
         """Add a load if *sign* is 1, or take it out if it is -1."""
         add(self.amounts, load.own, sign)
+        if load.claims:
+            self._count_claims(load, sign)
+
+    def _count_claims(self, load: Load, sign: int) -> None:
         for key, asked in load.claims.items():
             before, devices = self._users.pop(key, (0, asked))
             if before + sign:
@@ -63,10 +74,10 @@ class Tally:
         """Return the amounts by which the sum would grow with further *loads*."""
         if len(loads) == 1 and not loads[0].claims:
             return loads[0].own
-        return Tally(
-            Load(own, {key: devices for key, devices in claims.items() if key not in self._users})
-            for own, claims in loads
-        ).amounts
+        return Tally(self._without_counted_claims(each) if each.claims else each for each in loads).amounts
+
+    def _without_counted_claims(self, load: Load) -> Load:
+        return Load(load.own, {key: devices for key, devices in load.claims.items() if key not in self._users})
 
     def copy(self) -> "Tally":
         other = Tally()

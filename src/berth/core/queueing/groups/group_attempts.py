@@ -54,9 +54,12 @@ class GroupAttempts:
             member.attempts += 1
         return True
 
-    def refresh(self, entry: GroupEntry) -> bool:
-        """Give a group in flight its present members. If they are too few, end the attempt and return False."""
-        for member in self._admission.members_of(entry):
+    def refresh(self, entry: GroupEntry, *, has_parts: bool = False) -> bool:
+        """Give a group in flight its present members. If they are too few, end the attempt and return False.
+
+        Between the parts of a large gang, PreEnqueue does not run again. It would take as long as a part.
+        """
+        for member in () if has_parts else self._admission.members_of(entry):
             if self._admission.group_for(member) is None or not self._moves.passes_pre_enqueue(member):
                 self._moves.admit_again(member, GROUP_CHANGED)
         if self._admission.fill(entry):

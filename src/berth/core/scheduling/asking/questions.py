@@ -250,10 +250,13 @@ class Questions:
             return refusal, None
         finder = self.finder(entry.pod)
         attempt = entry.consecutive_errors_count
-        if self.progress is not None:  # other pods wait, so the time limit of a real attempt holds
+        since_s = None
+        if self.progress is not None:  # other pods wait, so the time limits of a real attempt hold
             finder.steps.now = self._parts.observer.stopwatch
+            since_s = finder.steps.now()
         with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
-            return GroupCycle(search, entry.root, leaves, last_round, self.progress).decide(preempt=preempt)
+            cycle = GroupCycle(search, entry.root, leaves, last_round, self.progress, parts_since_s=since_s)
+            return cycle.decide(preempt=preempt)
 
     @contextmanager
     def _with_own_room(self, pod: Pod) -> Iterator[None]:
@@ -303,4 +306,7 @@ def _attempt_of_member(pod: PodInfo, decision: RootDecision, result: GroupPostFi
                     post_filter=result.status.message,
                     cause=leaf.cause or decision.cause,
                 )
+    if decision.rest is not None:
+        sentence = f"the first {len(assignments)} members fit, and the gang is so large that the others were not tried"
+        return Attempt(unschedulable(), cause=Cause("later", sentence))
     return _LATER

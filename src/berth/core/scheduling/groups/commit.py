@@ -8,12 +8,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.api.meta import PodKey
 from berth.core.cluster.groups import Form, Group, GroupKey
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import as_one_reason, scheduled_in, without_counts
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.status import Code, Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
+from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
@@ -41,6 +43,23 @@ class GroupCommits:
         self._groups = parts.cluster.groups
         self.reports = GroupReports(parts, parts.queue.groups, self._groups)
         self._running: dict[GroupBinding, None] = {}
+        self._awaiting: dict[PodKey, GroupBinding] = {}  # the bindings of the attempts that go on, by entry
+
+    def add_part(self, entry: GroupEntry, decision: RootDecision, start_s: float) -> None:
+        """Hand assumed members to the binding of their attempt. They wait there until `end_parts`."""
+        if entry.key not in self._awaiting:
+            binding = GroupBinding(self._parts, self._bindings, self.reports, self._groups, entry)
+            self._awaiting[entry.key] = binding
+            self._running[binding] = None
+            binding.add(decision, start_s)
+            self._parts.tasks.start(self._bind(binding))
+        else:
+            self._awaiting[entry.key].add(decision, start_s)
+
+    def end_parts(self, entry: QueueEntry, lack: str) -> None:
+        """Let the members of an attempt be bound. If they are too few, they are released, with *lack* as the reason."""
+        if binding := self._awaiting.pop(entry.key, None):
+            binding.close(lack)
 
     def submit(self, entry: GroupEntry, decision: RootDecision, start_s: float) -> None:
         """Carry out a decision whose assignments are already assumed and reserved.
@@ -51,10 +70,8 @@ class GroupCommits:
         observer = self._parts.observer
         algorithm_s = observer.stopwatch() - start_s
         if decision.assignments:
-            binding = GroupBinding(parts, self._bindings, self.reports, self._groups, entry)
-            binding.start(decision, start_s)
-            self._running[binding] = None
-            parts.tasks.start(self._bind(binding))
+            self.add_part(entry, decision, start_s)
+        self.end_parts(entry, decision.cause.sentence if decision.cause else decision.status.message)
         for key, status in decision.composites.items():
             if group := self._groups.get(GroupKey(key)):
                 self._report(group, entry.profile, status, None if status.ok else decision.cause)
@@ -72,6 +89,7 @@ class GroupCommits:
         return any(binding.is_sending for binding in self._running)
 
     def stop(self) -> None:
+        self._awaiting.clear()
         for binding in self._running:
             binding.stop()
 
@@ -182,7 +200,8 @@ def _better_cause(decision: Decision) -> Cause | None:
 def _hard_limit(decision: Decision) -> Cause | None:
     """Return the cause if it is a limit that upstream does not know. A member's own message would not show it."""
     cause = decision.cause
-    return cause if cause and cause.kind == "topology" and decision.leaf.group.form.is_custom else None
+    kinds = ("size", "topology") if decision.leaf.group.form.is_custom else ("size",)
+    return cause if cause and cause.kind in kinds else None
 
 
 def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:

@@ -12,6 +12,7 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Status
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import Found
 
 GREEDY: Final = "greedy"
@@ -37,6 +38,7 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
         members: the queued members, in the order in which they are tried.
         scheduled: the number of members that are assumed or bound already.
         min_count: the number of members that must have a node, the scheduled ones included.
+        is_segment: the leaf stands for only one segment of its PodGroup.
     """
 
     group: Group
@@ -44,6 +46,7 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     scheduled: int
     min_count: int
     proposals: Proposals | None = None
+    is_segment: bool = False
 
 
 class Assignment(msgspec.Struct, frozen=True, eq=False):
@@ -126,6 +129,8 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
         nominations: the nodes of the members after a preemption. None if there is no preemption.
         obstacles: the plugins that have kept a preemption from helping.
         preface: the reasons that a member which fits gets before those of its group.
+        rest: if it is set, the assignments are only a part of the minimum. They keep their nodes, and the attempt goes
+            on; see `large_groups`.
     """
 
     status: Status
@@ -134,6 +139,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
     nominations: Mapping[PodUid, str] | None = None
     obstacles: frozenset[str] = frozenset()
     preface: tuple[str, ...] = (GROUP_UNSCHEDULABLE,)
+    rest: Rest | None = None
 
     @property
     def assignments(self) -> list[Assignment]:

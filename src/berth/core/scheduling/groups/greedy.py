@@ -6,8 +6,10 @@ finds none. With a minimum of 2 the run succeeds. With a minimum of 3 it is undo
 Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingDefaultAlgorithm``.
 """
 
-from collections.abc import Sequence
-from typing import Final
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
@@ -41,30 +43,43 @@ from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.trial import Trial
 
 # A step is the cycle of an ordinary pod. Budgets count steps, not time, so that the same cluster gives the same
-# decision. This many serve a gang of ten thousand. Beyond them, the attempt ends with the cause `size`.
+# decision. Beyond these and one for each member, a search that cannot go on in parts ends with the cause `size`.
 MAX_STEPS: Final = 12_000
 _MAX_S: Final = 1.0  # steps do not count the work inside plugins, and all other pods wait
+MAX_MEMBERS: Final = 25_000  # each part of an attempt reads all members once, and other pods wait for that too
+_READING_S: Final = 0.0005  # for each member, before the first is placed; enough for a machine that is ten times slower
+PART_STEPS: Final = 4000  # a run pauses after these; see `large_groups`
+_PART_S: Final = 0.6  # or this long after its cycle began; the rest of a second is for the start of the binding cycles
+_LEAST_PART_S: Final = 0.2  # of placing, or a slow machine would spend nearly all its time on reading the members
 _ENOUGH_STEPS: Final = 2000  # members beyond the minimum then wait for the next attempt, so that other pods get a turn
 _THINGS_PER_STEP: Final = 50  # this many containers, labels or volumes cost about as much as an ordinary pod
 _AFFINITY_BYTES_PER_STEP: Final = 2000  # so does this much affinity
 _UNCACHED_ROWS_PER_STEP: Final = 2000  # so does filtering this many nodes without cached results
 
 
+class Position(NamedTuple):
+    """The steps and the stopwatch of a search at some moment."""
+
+    steps: int
+    time_s: float
+
+
 class Greedy:
-    """Places members on one `Trial`, where each placement can be undone.
+    """Places up to *size* members on one `Trial`, where each placement can be undone.
 
     Attributes:
         steps: the work so far. The cycle of an ordinary pod is one step.
         nominated: the nodes that members try first.
-        planned: the same for members without a nomination, from an attempt that was postponed.
+        planned: the same for members without a nomination, from held room or from an attempt that had to wait.
         chosen: the last node of each member that has had one.
-        is_postponed: other pods must have a turn first. The next attempt is faster, because it tries the same nodes.
+        paused_on: the rows of a run that has ended before the minimum was placed. Its success is only a part, which
+            the search must return at once.
         extenders: the answers of the extenders; None if none is interested.
         num_alternatives: the most alternatives that a plugin has offered for a member.
     """
 
     def __init__(
-        self, finder: NodeFinder, cluster: Cluster, trial: Trial, attempt: int, progress: Progress | None
+        self, finder: NodeFinder, cluster: Cluster, trial: Trial, size: int, attempt: int, progress: Progress | None
     ) -> None:
         self.profile = finder.profile
         self.cluster = cluster
@@ -75,19 +90,21 @@ class Greedy:
         self._progress = progress
         self._group_state = CycleState()
         self._specs = set[bytes]()
+        self._size = size
         self._end_s = finder.steps.now() + _MAX_S
+        self._pause_at_s = math.inf
         self.steps = 0
         self.num_alternatives = 1
         self.nominated: dict[PodUid, str] = {}
         self.planned: dict[PodUid, str] = {}
         self.chosen: dict[PodUid, str] = {}
-        self.is_postponed = False
+        self.paused_on: Rows | None = None
         self._ran_out_before = False
         self.extenders: GroupConsultation | None = None
 
     @property
     def must_end(self) -> bool:
-        return self.steps > MAX_STEPS or self.overtime_s > 0
+        return self.steps > MAX_STEPS + self._size or self.overtime_s > 0
 
     @property
     def overtime_s(self) -> float:
@@ -101,6 +118,34 @@ class Greedy:
         self._ran_out_before = self.ran_out_of_time
         self._end_s = self._finder.steps.now() + limit_s
 
+    @contextmanager
+    def in_parts(self, start_s: float) -> Iterator[None]:
+        """Let long runs pause within a block. *start_s* is the stopwatch when other pods began to wait."""
+        self._pause_at_s = start_s + _PART_S
+        self._end_s += self._size * _READING_S
+        try:
+            yield
+        finally:
+            self._end_s = min(self._end_s, self._finder.steps.now() + _MAX_S)
+            self._pause_at_s = math.inf
+
+    def begin_run(self) -> Position:
+        """Return the present position. With the first run, the time for reading the members is over."""
+        now_s = self._finder.steps.now()
+        if self._pause_at_s < math.inf:
+            self._end_s = min(self._end_s, now_s + _MAX_S)
+        return Position(self.steps, now_s)
+
+    def pauses(self, start: Position, rows: Rows) -> bool:
+        """Pause if the work on *rows* since *start* makes a part, and say so. The caller must have placed a member."""
+        if self._pause_at_s == math.inf:
+            return False
+        is_late = self._finder.steps.now() > max(self._pause_at_s, start.time_s + _LEAST_PART_S)
+        self._ran_out_before |= is_late
+        if is_late or self.steps - start.steps >= PART_STEPS or self.must_end:
+            self.paused_on = rows
+        return self.paused_on is not None
+
     def run(
         self,
         leaf: Leaf,
@@ -112,7 +157,7 @@ class Greedy:
     ) -> Decision:
         """Try the members in *order*, after the assignments *before*. If too few fit, this run is undone."""
         mark = self.trial.mark()
-        first_step = self.steps
+        start = self.begin_run()
         assigned = list(before)
         failures = dict[PodUid, Failure]()
         states = {each.member.uid: each.state for each in before}
@@ -122,12 +167,14 @@ class Greedy:
         is_scored = not (pick or leaf.proposals)
         shortlist = Shortlist(self._finder) if is_scored and needs_shortlist(len(order), len(rows)) else None
         for tried, member in enumerate(order, 1):
-            has_enough = status.ok and assigned and (self.steps - first_step > _ENOUGH_STEPS or self.must_end)
+            has_enough = status.ok and assigned and (self.steps - start.steps > _ENOUGH_STEPS or self.must_end)
             if has_enough or not (status.ok or status.code is Code.WAIT):
                 break
-            if self.must_end or leaf.min_count - leaf.scheduled > MAX_STEPS:
+            if assigned and not leaf.is_segment and not status.ok and self.pauses(start, rows):
+                return Decision(leaf, SUCCESS, tuple(assigned))
+            if self.must_end or leaf.min_count - leaf.scheduled > MAX_MEMBERS:
                 self.trial.undo_to(mark)
-                return _too_large(leaf)
+                return _too_large(leaf, MAX_STEPS + self._size)
             if member.spec_template in full:
                 failures[member.uid] = full[member.spec_template]
             else:
@@ -191,7 +238,7 @@ class Greedy:
         early = None if pick else self._find_nominated(member, rows, proposals)
         if proposals and not early:
             pick = pick or proposals.pick
-        if not early and shortlist and shortlist.serves(member):
+        if not early and shortlist:
             state, found = self._find_by(shortlist, member, rows)
         else:
             state, found = early or self.find(member, rows, alternative)
@@ -272,7 +319,9 @@ def _without_nodes(failure: Failure) -> Failure:
     return replace(failure, fit_error=failure.fit_error and replace(failure.fit_error, nodes=None))
 
 
-def _too_large(leaf: Leaf) -> Decision:
-    sentence = f"placing {leaf.min_count} members exceeds the limit of {MAX_STEPS} steps and {_MAX_S:g} s per attempt"
+def _too_large(leaf: Leaf, most_steps: int) -> Decision:
+    is_final = leaf.min_count - leaf.scheduled > MAX_MEMBERS
+    limit = f"{MAX_MEMBERS} members" if is_final else f"{most_steps} steps and {_MAX_S:g} s per attempt"
+    sentence = f"placing {leaf.min_count} members exceeds the limit of {limit}"
     cause = Cause("size", sentence, leaf.scheduled, leaf.min_count, is_proven=False)
     return Decision(leaf, unresolvable(GROUP_UNSCHEDULABLE), cause=cause)

@@ -7,6 +7,7 @@ keep their nodes for a while, and are bound again.
 
 import enum
 import math
+from collections import OrderedDict
 from typing import Final
 
 import msgspec
@@ -93,6 +94,8 @@ class GroupBinding:
         self._unreported: dict[Group, bool] = {}  # True if the group lacked its minimum before
         self._changed: Future[None] = Future()
         self._faults: dict[str, Status] = {}  # by name; without the members that were only released with others
+        self._num_members = 0
+        self._awaits_members = True
         self._is_stopping = False
         self._has_waited = False
         self._backoff_s = _FIRST_BACKOFF_S
@@ -100,15 +103,24 @@ class GroupBinding:
         self._give_up_at_s = math.inf
         self._report_at_s = math.inf
 
-    def start(self, decision: RootDecision, start_s: float) -> None:
-        """Take over the assumed members. `run` must follow."""
-        placed = [(it.leaf, each) for it in decision.leaves if it.status.ok for each in it.assignments]
-        for index, (leaf, each) in enumerate(placed):
+    def add(self, decision: RootDecision, start_s: float) -> None:
+        """Take over assumed members. `run` must follow the first call, and `close` the last."""
+        for leaf, each in [(it.leaf, each) for it in decision.leaves if it.status.ok for each in it.assignments]:
             entry = self._parts.queue.group_attempts.take_member(each.member)
-            member = _Member(entry, each, leaf.group, index < BINDINGS_AT_ONCE)
-            self._at[member.stage].setdefault(leaf.group.key, {})[each.pod.uid] = member
-            self._unreported[leaf.group] = leaf.scheduled < leaf.group.spec.min_count
+            member = _Member(entry, each, leaf.group, self._num_members < BINDINGS_AT_ONCE)
+            self._num_members += 1
+            self._enter(member, member.stage)
+            self._unreported.setdefault(leaf.group, leaf.scheduled < leaf.group.spec.min_count)
             self._tasks.start(self._binding_cycle(member, start_s), is_binding=member.is_counted)
+
+    def close(self, lack: str) -> None:
+        """Note that no further members come. Those of a group without its minimum are released because of *lack*."""
+        self._awaits_members = False
+        hopeful = self._complete(_Stage.PREPARING, *_PREPARED)
+        for stage in (_Stage.PREPARING, _Stage.READY):
+            for member in [it for key, at in self._at[stage].items() if key not in hopeful for it in at.values()]:
+                self._fail(member, Failure(error(f"released with its pod group, because {lack}")))
+        self._wake()
 
     @property
     def is_sending(self) -> bool:
@@ -117,6 +129,7 @@ class GroupBinding:
     def stop(self) -> None:
         """Prepare for the end of the process: finish the bindings that have begun, and release the other members."""
         self._is_stopping = True
+        self._awaits_members = False
         for member in self._members(_Stage.PREPARING, _Stage.READY):
             self._fail(member, Failure(error("the scheduler is stopping")))
         self._wake()
@@ -124,6 +137,8 @@ class GroupBinding:
     # -- the group ------------------------------------------------------------------------------------------------
 
     async def run(self) -> None:
+        while self._awaits_members:
+            await self._next_change()
         while True:
             self._check_room()
             self._release_hopeless()
@@ -134,13 +149,16 @@ class GroupBinding:
                 self._send()
             if not any(self._at[stage] for stage in _Stage if stage < _Stage.BOUND):
                 break
-            self._changed = Future()
-            await self._changed
-            self._has_waited = True
+            await self._next_change()
         if not (self._had_bound_members or self._is_stopping):
             for group in (each for each in self._unreported if each.key in self._at[_Stage.BOUND]):
                 at_s = min(self._give_up_at_s, self._tasks.now_s + patience_s(self._parts, group, self._profile))
                 self._tasks.start(evict_if_asked(self._parts, group, self._profile, at_s))
+
+    async def _next_change(self) -> None:
+        self._changed = Future()
+        await self._changed
+        self._has_waited = True
 
     def _complete(self, *stages: _Stage) -> set[GroupKey]:
         """The groups that have their minimum with the members at *stages*, and whose ancestors have theirs."""
@@ -366,14 +384,19 @@ class GroupBinding:
         del old[key][uid]
         if not old[key]:
             del old[key]
-        member.stage = stage
-        self._at[stage].setdefault(key, {})[uid] = member
+        self._enter(member, stage)
         if stage is _Stage.REFUSED:
             self._let_take_out(member)
         elif stage in (_Stage.BINDING, _Stage.RELEASED):
             self._bindings.before_bind.pop(uid, None)
             self._tasks.resolve(member.goes_on, None)
         self._wake()
+
+    def _enter(self, member: _Member, stage: _Stage) -> None:
+        member.stage = stage
+        if member.group.key not in self._at[stage]:  # a plain dict would be slow to find its head after many removals
+            self._at[stage][member.group.key] = OrderedDict()
+        self._at[stage][member.group.key][member.entry.uid] = member
 
     def _members(self, *stages: _Stage) -> list[_Member]:
         return [member for stage in stages for at in self._at[stage].values() for member in at.values()]

@@ -1,8 +1,6 @@
 """The scheduling cycle of a group: it checks the group, searches nodes for the members, and may look for victims.
 
-A trial does not pause between members: it would take room, or need a copy of the cluster and of each plugin's
-reservations. Shorter slices would not end the wait of other pods, because the last slice must check and reserve all
-members.
+A cycle is never interrupted. A large gang gets several cycles in one attempt; see `large_groups`.
 
 Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and ``podGroupCycle``.
 """
@@ -22,13 +20,14 @@ from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.attempt import Attempt, NeedsSlice
+from berth.core.scheduling.attempt import Attempt
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import failed_tree, invalid_tree
+from berth.core.scheduling.groups.large_groups import ready_for_parts, rest_of
 from berth.core.scheduling.groups.member_checks import disagreement
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
@@ -38,9 +37,7 @@ from berth.core.scheduling.nodes.filters import CycleError
 
 _LOG = logging.getLogger(__name__)
 
-# A search that runs out of time takes no room, and waits for its next slice. It then checks each member on the node
-# that it had found, which is faster than searching. If it gets less than a tenth further, it fails with cause `size`.
-_GROWTH: Final = 1.1
+_MOST_IN_ONE_CYCLE: Final = 4000  # members; a search for more would run out of time, and could then say nothing
 
 GroupOutcome = tuple[RootDecision, GroupPostFilterResult | None]
 
@@ -52,6 +49,7 @@ class GroupCycle(NamedTuple):
         last_round: the group's preemption that is under way, if any.
         review: raises `Unanswered` until the extenders have accepted the victims.
         reconsider: raises `Unanswered` if another question to the extenders may help a failed search.
+        parts_since_s: the stopwatch when other pods began to wait. None if the cycle must place the whole minimum.
     """
 
     search: GroupSearch
@@ -61,23 +59,23 @@ class GroupCycle(NamedTuple):
     progress: Progress | None
     review: Callable[[GroupPostFilterResult], None] | None = None
     reconsider: Callable[[], None] | None = None
+    parts_since_s: float | None = None
 
     def decide(self, *, preempt: bool = True) -> GroupOutcome:
         """Return the decision, and the result of PodGroupPostFilter if that ran. Placed members stay on the trial."""
         search = self.search
         greedy = search.greedy
         groups = search.cluster.groups
-        decision = place_root(search, self.root, self.leaves)
-        is_cut_off = decision.status.rejected and greedy.overtime_s > 0 and not search.looked_ahead_steps
-        if is_cut_off and len(greedy.chosen) > _GROWTH * len(greedy.planned):
-            greedy.is_postponed = True
-            return decision, None
+        decision = self._place()
         if self.reconsider and decision.status.rejected:
             self.reconsider()
         greedy.planned = {}
         if decision.status.ok and self._spoils_plan(decision):
             search.trial.undo_to(0)
             decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
+        if decision.status.ok and greedy.paused_on is not None:
+            return replace(decision, rest=rest_of(search, decision, greedy.paused_on)), None
+        greedy.paused_on = None
         if decision.status.ok and self.last_round is not None:
             return replace(decision, nominations=search.greedy.nominated), None
         if not preempt or decision.status.code is not Code.UNSCHEDULABLE:
@@ -96,6 +94,13 @@ class GroupCycle(NamedTuple):
             leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
             decision = replace(decision, leaves=tuple(leaves))
         return after_post_filter(decision, result), result
+
+    def _place(self) -> RootDecision:
+        if self.parts_since_s is not None:
+            with self.search.greedy.in_parts(self.parts_since_s):
+                if leaves := ready_for_parts(self.search, self.leaves):
+                    return place_root(self.search, self.root, leaves)
+        return place_root(self.search, self.root, self.leaves)
 
     def _spoils_plan(self, decision: RootDecision) -> bool:
         """Return True if a part of the group would start off its nominated nodes, so the rest may need new victims."""
@@ -147,6 +152,8 @@ class GroupCycles:
         tie_breaker = entry.consecutive_errors_count  # so the same cluster gives the same message in each attempt
         with GroupSearch(finder, self._parts.cluster, entry.members, tie_breaker, attempt.progress) as search:
             cycle = GroupCycle(search, entry.root, leaves, self._rounds.get(entry.root.key), attempt.progress)
+            if not entry.has_failed_in_parts or len(entry.members) > _MOST_IN_ONE_CYCLE:
+                cycle = cycle._replace(parts_since_s=attempt.run_start_s)
             if isinstance(extenders, GroupConsultation):
                 configured = self._parts.profiles.config.extenders
                 search.consult(extenders, configured, leaves)
@@ -176,9 +183,10 @@ def _decide(attempt: Attempt, entry: GroupEntry, cycle: GroupCycle, recorder: Re
     greedy = search.greedy
     greedy.planned = entry.planned
     if recorder is not None:
-        recorder.group_search_begins(search, cycle.root, cycle.leaves, cycle.last_round)
+        may_pause = cycle.parts_since_s is not None
+        recorder.group_search_begins(search, cycle.root, cycle.leaves, cycle.last_round, may_pause=may_pause)
     try:
-        decision, result = cycle.decide()
+        decision, result = cycle.decide(preempt=not attempt.has_parts)
     except Unfinished:
         is_before_post_filter = greedy.planned is entry.planned
         if is_before_post_filter and len(greedy.chosen) > len(entry.planned):
@@ -186,10 +194,6 @@ def _decide(attempt: Attempt, entry: GroupEntry, cycle: GroupCycle, recorder: Re
         raise
     if recorder is not None:
         recorder.group_decided(search, cycle.progress, decision, result)
-    if greedy.is_postponed:
-        entry.planned = greedy.chosen
-        attempt.has_slice = True  # so the queue goes next
-        raise NeedsSlice
     return decision, result
 
 

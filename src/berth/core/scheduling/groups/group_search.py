@@ -64,7 +64,7 @@ class GroupSearch:
         self.members = members
         self._progress = progress
         self.trial = Trial(cluster, finder.profile, finder.steps)
-        self.greedy = Greedy(finder, cluster, self.trial, attempt, progress)
+        self.greedy = Greedy(finder, cluster, self.trial, len(members), attempt, progress)
         self.look_ahead_steps = _LOOK_AHEAD_STEPS + len(members)
         self.looked_ahead_steps = 0
         self.renew_budget()

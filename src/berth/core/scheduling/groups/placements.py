@@ -192,6 +192,8 @@ class PlacementSearch:
             # The order ends with the emptiest placements. If steps run short, any fit is better than none.
             placement = left.pop() if search.is_spent and self._failed else left.popleft()
             decision = self._try(placement)
+            if search.greedy.paused_on is not None:
+                return decision
             if decision.status.ok:
                 fitting.append(_Tried(placement, decision))
             elif not _is_unfit(decision):

@@ -157,12 +157,18 @@ class _Run:
         complete = len(tree.children) - remaining
         failed = 0
         status = feasible(complete, remaining, failed)
+        start = greedy.begin_run()
+        mark = self._search.trial.mark()
         for child in sorted(tree.children, key=lambda each: -self.first[each.group.key]):
+            if status.code is Code.WAIT and self._search.trial.mark() > mark and greedy.pauses(start, rows):
+                return SUCCESS, tried
             has_enough = status.ok and self.first and tree.missing
             if has_enough or greedy.must_end or not (status.ok or status.code is Code.WAIT):
                 break
             tried[child] = self.place(child, rows, around)
             self._search.spend(1)
+            if greedy.paused_on is not None:
+                return SUCCESS, tried
             if (own := tried[child].status).code is Code.ERROR:
                 is_named = greedy.profile.behaviours.group_messages_name_objects
                 parent_name, child_name = (f' "{each.group.name}"' if is_named else "" for each in (tree, child))

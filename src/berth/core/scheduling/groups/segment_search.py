@@ -17,7 +17,7 @@ from berth.core.cluster.topology.limits import Limit
 from berth.core.cluster.topology.segments import Segment
 from berth.core.cluster.topology.tree import Level, NetworkTree, by_domain, in_domains_of, rows_of
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.status import Code, Status, unresolvable
+from berth.core.framework.status import SUCCESS, Code, Status, unresolvable
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.closeness import Closeness
@@ -65,7 +65,13 @@ class SegmentSearch:
         states = dict[PodUid, CycleState]()
         failed = dict[Hashable, Decision]()  # a later segment with the same key would fail too
         lacking = Counter(each.rule for each in complete if each.is_required)
+        start = search.greedy.begin_run()
         for segment in complete:
+            is_short = len(assigned) < search.needed(leaf) or +lacking
+            if assigned and is_short and search.greedy.pauses(start, rows):
+                return Decision(leaf, SUCCESS, tuple(assigned))
+            if search.greedy.must_end and not is_short:
+                break
             if (key := _key_of(segment)) in failed:
                 continue
             decision = self._place(segment, rows)
@@ -198,7 +204,7 @@ class SegmentSearch:
         return decision
 
     def _leaf_of(self, segment: Segment) -> Leaf:
-        return Leaf(self._leaf.group, tuple(segment.pending), 0, segment.needed)
+        return Leaf(self._leaf.group, tuple(segment.pending), 0, segment.needed, is_segment=True)
 
     @staticmethod
     def _titled(decision: Decision, segment: Segment, place: str = ":") -> Decision:

@@ -6,7 +6,8 @@ best nodes and a sample of 64 others. Then the list is renewed.
 A list holds the best nodes of one member, and serves as many later members. So if members are equal, and each changes
 only the score of its own node, they lose nothing. A sample of the other nodes serves the remaining cases.
 
-If equal members move on from node to node, the nodes that tie for the best score get one each, without new scores.
+If equal members move on from node to node, the nodes that tie for the best score get one each, without new scores. That
+also holds for members with cached results.
 """
 
 from collections.abc import Hashable
@@ -42,38 +43,45 @@ class Shortlist:
         self._wishes: object = None
         self._uses_left = 0
         self._cluster_scorers = {each.name for each in finder.profile.score if each.scope is Scope.CLUSTER}
-        self._spec = b""
+        self._likeness: Hashable = None  # of the member that is being placed
+        self._last_likeness: Hashable = None
+        self._is_cached = False
         self._ties = list[int]()
         self._last_row = -1
         self._has_moved = False
 
-    def serves(self, member: PodInfo) -> bool:
-        """Return whether the member should use the list. It should not if its results on all nodes are cached."""
+    def take(self, member: PodInfo) -> Rows | None:
+        """Return the rows to evaluate for the member, or None for all. Then `renew` must follow."""
         signature = self._finder.signature(member)
         if signature is not None and len(self._signatures) < CACHED_SIGNATURES:
             self._signatures.add(signature)
-        return signature not in self._signatures
-
-    def take(self, member: PodInfo) -> Rows | None:
-        """Return the rows to evaluate for the member, or None if the list must be renewed."""
-        self._uses_left -= 1
-        if self._uses_left <= 0 or _wishes(member) != self._wishes:
-            return None
-        if self._ties and member.spec_template == self._spec:
+        self._is_cached = signature in self._signatures
+        self._likeness = member.spec_template, self._is_cached and signature
+        if not self._is_cached:
+            self._uses_left -= 1
+            if self._uses_left <= 0 or _wishes(member) != self._wishes:
+                return None
+        if self._ties and self._likeness == self._last_likeness:
             return np.array([self._ties.pop()], dtype=np.intp)
-        return self._rows
+        return None if self._is_cached else self._rows
 
     def note_choice(self, member: PodInfo, state: CycleState, found: Found, row: int) -> None:
-        if found.scored is not None:
-            best = found.rows[found.scored.totals == found.scored.totals.max()]
-            moves_on = self._has_moved and member.spec_template == self._spec and self._last_row not in best
+        """Follow the search for the member of the last `take`."""
+        is_like_last = self._likeness == self._last_likeness
+        if not is_like_last:
+            self._ties = []
+        elif found.best is not None:
             is_local = not member.volumes and self._cluster_scorers <= state.skip_score
-            self._ties = best[best != row][:_BEST].tolist() if moves_on and is_local else []
-        self._ties = self._ties if member.spec_template == self._spec else []
-        self._spec, self._last_row, self._has_moved = member.spec_template, row, row != self._last_row
+            best = found.rows[found.best] if self._has_moved and is_local else found.rows[:0]
+            self._ties = [] if self._last_row in best else best[best != row].tolist()
+        self._last_likeness = self._likeness
+        self._has_moved = row != self._last_row
+        self._last_row = row
 
     def renew(self, member: PodInfo, found: Found, chosen_row: int) -> None:
-        """Make a new list from *found*, the member's result on all nodes."""
+        """Make a new list from *found*, the member's result on all nodes. A member with cached results needs none."""
+        if self._is_cached:
+            return
         self._rows = None
         self._wishes = _wishes(member)
         self._uses_left = _BEST

@@ -165,7 +165,8 @@ class GroupInputs(LineFields, frozen=True, kw_only=True):
         look_ahead: the limit of steps.
         awaited: the victims of the last round that are left. None if there is no round.
         planned: the node of each member in that round; empty if the node has changed.
-        remembered: the node of each member in an attempt that was postponed.
+        remembered: the node of each member in held room, or in an attempt that had to wait.
+        may_pause: the cycle could end with a part of the minimum.
     """
 
     root: GroupKey
@@ -175,6 +176,7 @@ class GroupInputs(LineFields, frozen=True, kw_only=True):
     awaited: tuple[PodUid, ...] | None = None
     planned: dict[PodUid, str] = {}
     remembered: dict[PodUid, str] = {}
+    may_pause: bool = False
 
 
 class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False, kw_only=True):

@@ -119,11 +119,17 @@ class Recorder:
             self._journal.nodes_scored(pod.key, found.node_name, found.scored.rows, found.scored.totals)
 
     def group_search_begins(
-        self, search: GroupSearch, root: Group, leaves: Sequence[Leaf], last_round: PreemptionRound | None
+        self,
+        search: GroupSearch,
+        root: Group,
+        leaves: Sequence[Leaf],
+        last_round: PreemptionRound | None,
+        *,
+        may_pause: bool,
     ) -> None:
         """Note the inputs of a group's search, before the search changes them."""
         self._group_name = name_of(root)
-        self._group_inputs = _group_inputs(search, root, leaves, last_round)
+        self._group_inputs = replace(_group_inputs(search, root, leaves, last_round), may_pause=may_pause)
 
     def group_decided(
         self,

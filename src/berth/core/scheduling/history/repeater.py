@@ -148,8 +148,9 @@ class Repeater:
             search.greedy.planned = inputs.remembered
             if extenders := self._answers(GroupConsultation, line, members):
                 search.consult(extenders, self._parts.profiles.config.extenders, leaves)
-            self._recorder.group_search_begins(search, root, leaves, last_round)
-            decision, result = GroupCycle(search, root, leaves, last_round, None).decide()
+            self._recorder.group_search_begins(search, root, leaves, last_round, may_pause=inputs.may_pause)
+            since_s = search.finder.steps.now() if inputs.may_pause else None
+            decision, result = GroupCycle(search, root, leaves, last_round, None, parts_since_s=since_s).decide()
             self._recorder.group_decided(search, None, decision, result)
 
     def _pod(self, line: DecisionLine, key: PodKey) -> PodInfo:

@@ -36,9 +36,12 @@ class TimeBudgets:
         """Return the time from which a namespace may do long work again. It may be in the past."""
         return self._paid_at_s.get(namespace, 0.0) - _CREDIT_S
 
-    def charge(self, namespace: str, spent_s: float) -> float:
-        """Add the debt for long work that took *spent_s*. Returns the time for other pods before the next slice."""
-        self._add(namespace, spent_s / _WORK_SHARE, _MOST_DEBT_FOR_WORK_S)
+    def charge(self, namespace: str, spent_s: float, *, is_part: bool = False) -> float:
+        """Add the debt for long work that took *spent_s*. Returns the time for other pods before the next slice.
+
+        The part of a large gang does not use up the credit. Its members would take as long if they were plain pods.
+        """
+        self._add(namespace, spent_s / _WORK_SHARE, _CREDIT_S / 2 if is_part else _MOST_DEBT_FOR_WORK_S)
         return max(spent_s / _WORK_SHARE - spent_s, SLICE_S)
 
     def charge_failure(self, namespace: str, spent_s: float) -> float:

@@ -1,4 +1,4 @@
-"""`WaitingAttempts`: the attempts whose cycles have raised `MustWait`. Their pods stay in flight, and take no room.
+"""`WaitingAttempts`: the attempts whose cycles have raised `MustWait`. Their pods stay in flight, without a node.
 
 An attempt waits for a call, or in a line that has the `Order` of the scheduling queue:
 
@@ -9,6 +9,10 @@ An attempt waits for a call, or in a line that has the `Order` of the scheduling
 After each slice, the queue gets as much time as the slice took. So slices take at most half of the time while other
 pods wait, and all of it otherwise. Of the namespaces that have time left in the `TimeBudgets`, that of the team with
 the best standing goes next, and then the one with the least debt.
+
+A large gang also waits for slices between its parts; see `large_groups`. Its placed members keep their room. The queue
+gets no time while its first entry could take room that the other members need. After each part, slices pause briefly
+even if the queue is empty, so that the process can read its watches and send its requests.
 """
 
 import logging
@@ -25,12 +29,14 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.extenders.consultation import Unanswered
 from berth.core.scheduling.extenders.extenders import Extenders
+from berth.core.scheduling.groups.rest import Rest, endangers
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.waiting.time_budgets import QUICK_S, SLICE_S, TimeBudgets
 
 _LOG = logging.getLogger(__name__)
 
 _WORKING_LINES: Final = 4  # per namespace; work takes memory once it has begun
+_PAUSE_SHARE: Final = 1 / 6  # of the time of a part; that makes about 0.1 s, in which a new pod can arrive and be bound
 _MIN_SWEEP: Final = 16  # fewer deleted pods are not worth a look at all lines
 
 
@@ -49,6 +55,8 @@ class _Line:
         self.waiters: dict[PodKey, _Waiter] = {}
 
     def first(self) -> _Waiter:
+        if len(self.waiters) == 1:  # to rank a gang, the order would read all its members
+            return next(iter(self.waiters.values()))
         return self.waiters[cast("QueueEntry", self.order.peek()).key]
 
 
@@ -70,13 +78,17 @@ class WaitingAttempts:
         self.answered = deque[Attempt]()
         self._busy_extenders: dict[Extender, None] = {}  # the keys of the lines that wait for an extender
         self._by_namespace: dict[str, deque[Hashable]] = {}  # the keys of the other lines, by namespace
+        self._rests: dict[PodKey, Rest] = {}  # of the gangs that wait between their parts, by entry
         self._next_slice_s = 0.0
+        self._is_pausing = False
         self._order_key = parts.queue.order_key
         self._adds_until_sweep = _MIN_SWEEP
 
     def add(self, attempt: Attempt, wait: MustWait) -> None:
         """Keep an attempt until the thing that it waits for has happened."""
         attempt.has_waited = True
+        if attempt.rest is not None:
+            self._rests[attempt.entry.key] = attempt.rest
         match wait:
             case Unanswered():
                 attempt.progress = Progress((), {})
@@ -93,6 +105,8 @@ class WaitingAttempts:
             return True
         if self._extenders.calls_under_way and not self.lines.keys() >= self._extenders.answering_soon():
             return False  # no pod overtakes one that is about to get its answer, unless others wait for it already
+        if self._is_pausing:
+            return self._queue.has_work() and not self._queue_must_wait()
         return bool(self._by_namespace) or self._queue.has_work()
 
     def _has_answer(self) -> bool:
@@ -103,9 +117,14 @@ class WaitingAttempts:
         """Return True if a waiting attempt goes before the next entry of the queue."""
         if self._has_answer():
             return True
-        return bool(self._by_namespace) and (
-            self._observer.stopwatch() >= self._next_slice_s or not self._queue.has_work()
-        )
+        if self._is_pausing or not self._by_namespace:
+            return False
+        return self._observer.stopwatch() >= self._next_slice_s or not self._queue.has_work() or self._queue_must_wait()
+
+    def _queue_must_wait(self) -> bool:
+        """Return True if the first entry of the queue could take room that a gang needs for its further parts."""
+        rests = list(self._rests.values())
+        return bool(rests) and endangers(self._parts.cluster.table, self._queue.next_pods(), rests)
 
     def resume(self) -> Attempt | None:
         """Take out the next attempt whose wait is over. Returns None after a slice that has not finished its work."""
@@ -122,6 +141,7 @@ class WaitingAttempts:
             attempt = self._take_slice()
         if attempt is not None:
             attempt.run_start_s = self._observer.stopwatch()
+            self._rests.pop(attempt.entry.key, None)
         return attempt
 
     def note_rejection(self, attempt: Attempt) -> None:
@@ -134,7 +154,10 @@ class WaitingAttempts:
         spent_s = self._observer.stopwatch() - attempt.run_start_s
         if attempt.has_slice:
             attempt.has_slice = False
-            self._end_slice(attempt.namespace, spent_s)
+            self._end_slice(attempt.namespace, spent_s, is_part=attempt.has_parts)
+            if attempt.entry.key in self._rests and spent_s > QUICK_S:
+                self._is_pausing = True
+                self._parts.tasks.start(self._end_pause(attempt.run_start_s))
         elif spent_s > QUICK_S:
             self._budgets.charge(attempt.namespace, spent_s)
 
@@ -167,7 +190,9 @@ class WaitingAttempts:
     def _take_slice(self) -> Attempt | None:
         """Work for the first attempt of one line, and return that attempt if its work is done."""
         start_s = self._observer.stopwatch()
-        namespace = min(self._by_namespace, key=self._claim_to_time)
+        namespace, *others = self._by_namespace
+        if others:
+            namespace = min(self._by_namespace, key=self._claim_to_time)
         keys = self._by_namespace.pop(namespace)
         key = keys.popleft()
         first = self.lines[key].first()
@@ -197,8 +222,14 @@ class WaitingAttempts:
             _LOG.exception("pod %s: the work of a plugin raised an unexpected exception", waiter.attempt.entry.key)
             return True
 
-    def _end_slice(self, namespace: str, spent_s: float) -> None:
-        self._next_slice_s = self._observer.stopwatch() + self._budgets.charge(namespace, spent_s)
+    def _end_slice(self, namespace: str, spent_s: float, *, is_part: bool = False) -> None:
+        self._next_slice_s = self._observer.stopwatch() + self._budgets.charge(namespace, spent_s, is_part=is_part)
+
+    async def _end_pause(self, start_s: float) -> None:
+        """As the last task of a part, this also counts the start of its binding cycles."""
+        tasks = self._parts.tasks
+        await tasks.sleep_until(tasks.now_s + (self._observer.stopwatch() - start_s) * (1 + _PAUSE_SHARE))
+        self._is_pausing = False
 
     # -- lines ----------------------------------------------------------------------------------------------------
 
@@ -219,7 +250,7 @@ class WaitingAttempts:
 
     def _pop(self, key: Hashable) -> Attempt:
         line = self.lines[key]
-        entry = cast("QueueEntry", line.order.pop())
+        entry = line.first().attempt.entry if len(line.waiters) == 1 else cast("QueueEntry", line.order.pop())
         attempt = line.waiters.pop(entry.key).attempt
         if not line.waiters:
             del self.lines[key]

@@ -1,0 +1,57 @@
+"""Places a large gang in parts, so that other pods need not wait for all its members.
+
+For example, a gang has 10,000 members. The first cycle of its attempt places 4000, and then pauses. These keep their
+nodes and pass Permit, but are not bound. Other pods get a turn. The second cycle places 4000 more, and the third the
+rest. Only then are all bound. If a later cycle finds too few nodes, all members are released.
+
+A cycle cannot take back the parts before it. So it pauses only if all members seem to fit, and the hardest go first.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.core.cluster.columns import Rows
+from berth.core.scheduling.groups.bounds import by_spec, shape_of
+from berth.core.scheduling.groups.decision import Leaf, RootDecision
+from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.rest import Rest
+from berth.core.scheduling.nodes.find_nodes import Found
+
+_LARGE: Final = 1000  # members; a smaller gang pauses only if its plugins are slow, and is cheap to release
+
+
+def ready_for_parts(search: GroupSearch, leaves: Sequence[Leaf]) -> Sequence[Leaf] | None:
+    """Return the leaves with their members in a good order, or None if the search should not pause."""
+    if len(leaves) > 1 or search.needed(leaves[0]) < _LARGE:
+        return leaves
+    (leaf,) = leaves
+    rows = search.cluster.table.live_rows()
+    bounds = search.bounds(leaf, rows)
+    spare = len(leaf.members) - search.needed(leaf)
+    slots = {}
+    for shape in bounds.shapes:  # unlike the bounds, the filters know nominations and users' plugins
+        sample = shape.members[0]
+        found = search.greedy.find(sample, rows)[1]
+        slots[sample.spec_template] = shape.slots[rows].sum().item()
+        has_pod_rules = sample.affinity_terms.required or sample.pod.spec.topology_spread_constraints or sample.volumes
+        if isinstance(found, Found) and not has_pod_rules:
+            spare -= max(0, len(shape.members) - shape.slots[found.rows].sum().item())
+    if spare < 0:
+        return None
+    if len(bounds.specs) == 1:
+        return leaves
+    members = sorted(leaf.members, key=lambda each: (-each.priority, slots.get(each.spec_template, 0)))
+    return [replace(leaf, members=tuple(members))]
+
+
+def rest_of(search: GroupSearch, part: RootDecision, rows: Rows) -> Rest:
+    """Describe the members that a gang must still place on *rows*. The most frequent spec stands for all of them."""
+    placed = {each.member.uid for each in part.assignments}
+    left = [each for each in search.members if each.uid not in placed]
+    needed = sum(max(0, each.leaf.min_count - each.leaf.scheduled) for each in part.leaves) - len(placed)
+    sample = by_spec(left or search.members)[0][0]
+    shape = shape_of(search.finder.profile, search.cluster.table, [sample], rows)
+    return Rest(sample, max(1, needed), shape.requests, np.flatnonzero(shape.slots))
