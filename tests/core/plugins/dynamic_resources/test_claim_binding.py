@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 import pytest
 from msgspec.structs import replace
-from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with, a_result, a_slice, an_allocation
+from testkit.builders.devices import (
+    a_device_claim,
+    a_device_class,
+    a_pod_with,
+    a_result,
+    a_slice,
+    an_allocation,
+    an_exact,
+)
 from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.device_plugin import NOW, Scene, a_scene, goes, shows
 from testkit.drivers.group_bindings import HeldGroupBindings
@@ -19,6 +29,7 @@ from berth.api.meta import OwnerReference
 from berth.api.pod import PodResourceClaim, PodResourceClaimStatus
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.core.framework.handle import WriteError
 from berth.core.framework.status import SKIP, SUCCESS, error
 from berth.core.plugins.dynamic_resources.claims import find_claims
 from berth.core.scheduling.core_events import WriteResult
@@ -227,6 +238,29 @@ async def test_of_two_claims_only_the_one_that_was_written_is_removed() -> None:
     [(doing, claim)] = await scene.catch_up()
     assert (doing, claim.key) == ("release", "default/one")
     assert scene.cluster.device_claims.pending_allocation(scene.claim("two").metadata.uid) is None
+
+
+@pytest.mark.parametrize("fault", [WriteError("timed out"), asyncio.CancelledError()], ids=["failed", "cancelled"])
+@pytest.mark.parametrize("is_stored", [True, False])
+async def test_the_devices_of_an_unanswered_write_stay_taken_until_the_watch_shows_it(fault, is_stored) -> None:
+    scene = a_scene(a_device_claim(), a_device_claim("next", an_exact(count=2)))
+    written = []
+
+    async def update_status(_before, after):
+        written.append(replace(after, metadata=replace(after.metadata, resource_version="99")))
+        raise fault
+
+    scene.update_status = update_status
+    scene.reserve()
+    with suppress(asyncio.CancelledError):
+        await scene.pre_bind()
+    scene.unreserve()
+    scene.pod = a_pod_with("next")
+    assert scene.judge()["n1"] == "cannot allocate all claims"
+    scene.story = [shows(written[0])] * is_stored
+    await scene.catch_up()
+    assert scene.judge()["n1"] == "cannot allocate all claims" * is_stored
+    assert scene.cluster.device_claims.pending_allocations() == []
 
 
 async def test_unreserve_without_reserve_does_nothing() -> None:

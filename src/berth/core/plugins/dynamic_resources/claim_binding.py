@@ -7,7 +7,7 @@ import datetime as dt
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
 
@@ -154,7 +154,30 @@ class ClaimBinder:
             consumers += (consumer,)
         status = replace(claim.status, allocation=assumed or claim.status.allocation, reserved_for=consumers)
         with _prefixed(f"add {'allocation and ' if assumed else ''}reservation to claim {claim.key}"):
-            return await self._writer.update_status(claim, replace(claim, status=status))
+            try:
+                return await self._writer.update_status(claim, replace(claim, status=status))
+            except BaseException as fault:  # also if the binding is cancelled
+                if not isinstance(fault, WriteConflictError | GeneratorExit):
+                    self._keep_devices(claim, each.assumed_uid)
+                raise
+
+    def _keep_devices(self, claim: ResourceClaim, uid: str) -> None:
+        """Keep the allocation *uid* pending until the watch has had time to show whether its write took effect.
+
+        A write that failed or was cancelled may have been stored. The next pod would then get the same devices.
+        """
+        pending = self._claims.pending_allocation(uid)
+        if pending is None:
+            return
+
+        async def release() -> None:
+            with suppress(WriteError):  # the claim is deleted
+                await self._newer_version(claim)
+            if self._claims.pending_allocation(uid) is pending:
+                self._claims.forget_allocation(uid)
+
+        self._claims.assume_allocation(pending)
+        self._writer.later(release)
 
     async def _newer_version(self, claim: ResourceClaim) -> ResourceClaim:
         """Wait for the claim's next version from the watch. Return *claim* itself if none comes soon."""
