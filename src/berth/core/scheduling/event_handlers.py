@@ -58,6 +58,7 @@ class EventHandlers:
         )
 
     def updated(self, kind: Kind[Any], new: Any) -> None:
+        self._cluster.objects_seen += 1
         if kind is POD:
             self._pod_updated(new)
         elif kind is NODE:
@@ -66,6 +67,7 @@ class EventHandlers:
             self._object_changed(kind, self._cluster.objects.get(kind, new.metadata.name, new.metadata.namespace), new)
 
     def deleted(self, kind: Kind[Any], old: Any) -> None:
+        self._cluster.objects_seen += 1
         if kind is POD:
             self._pod_deleted(old)
         elif kind is NODE:
@@ -98,6 +100,7 @@ class EventHandlers:
             self.pending_pod_updated(None, new)
 
     def pending_pod_updated(self, old: Pod | None, new: Pod) -> None:
+        self._cluster.objects_seen += 1  # the self-audit calls this directly
         start_s = self._now()
         self._cluster.show_pending(new)
         if new.spec.scheduler_name not in self._profiles.by_name:

@@ -15,6 +15,7 @@ from testkit.live.quotas import a_quota, in_namespace, quota_profile
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.faults import ConfigError
+from berth.core.framework.preemption.group_victims import VictimSearch
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.scheduling.observer import Observer
 
@@ -77,6 +78,19 @@ def half_empty(**held_room):
     cluster.run(6)
     assert held(cluster) == {"large": ["n0", "n1"]}
     return cluster
+
+
+def test_a_hold_searches_again_only_after_a_change(monkeypatch):
+    cluster = half_empty()
+    cluster.run(70)
+    searches = []
+    search = VictimSearch.search
+    monkeypatch.setattr(VictimSearch, "search", lambda self: searches.append(self) or search(self))
+    cluster.run(120)
+    assert (searches, held(cluster)) == ([], {"large": ["n0", "n1"]})
+    cluster.put(a_node("n2", cpu="2"), running("other", "n2"), running("more", "n0", cpu="500m"))
+    cluster.run(31)
+    assert held(cluster) == {"large": ["n1", "n2"]}
 
 
 # -- the start of large gangs and pods --------------------------------------------------------------------------------

@@ -5,6 +5,7 @@ That one never ends, so the gang gets n2 and n3, and awaits three pods.
 
 This is the search of preemption, with the pods that may end as its victims. So it follows all filters and topology
 domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
+A hold repeats its search at intervals. While nothing changes, the earlier plan is the answer.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -65,6 +66,8 @@ class RoomSearch:
         self._cluster = parts.cluster
         self._finders = QuestionFinders(parts)
         self._ranking = ranking
+        self._objects_seen = 0
+        self._plans: dict[str, tuple[object, Plan]] = {}  # by entry, with their inputs
 
     def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
         """Return a plan for an entry that has just failed, or None if the end of pods cannot help.
@@ -74,6 +77,41 @@ class RoomSearch:
         Raises:
             CycleError, PluginError: a plugin failed.
         """
+        if self._objects_seen != self._cluster.objects_seen:
+            self._objects_seen = self._cluster.objects_seen
+            self._plans.clear()
+        inputs = self._inputs(entry, stuck, preferred)
+        if (known := self._plans.pop(entry.key, None)) and known[0] == inputs:
+            plan: Plan | None = known[1]
+        else:
+            plan = self._search(entry, stuck, preferred)
+        if inputs is not None and plan is not None:
+            self._plans[entry.key] = inputs, plan
+        return plan
+
+    def _inputs(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> object:
+        """Return all that a search reads besides the objects, or None if time alone may change its result.
+
+        A binding may time out, and so may a claim's devices. Held quota goes by past use, `minResources` by minimum run
+        times, and a user's plugin by anything.
+        """
+        cluster = self._cluster
+        profile = self._parts.profiles.by_name[entry.profile]
+        groups = cluster.groups.leaves(entry.root) if isinstance(entry, GroupEntry) else ()
+        if (
+            cluster.has_assumed_pods
+            or cluster.held_quota.by_queue
+            or any(traits.is_users for traits in profile.traits.values())
+            or any(group.spec.min_resources for group in groups)
+            or any(member.pod.spec.resource_claims for member in entry.members)
+        ):
+            return None
+        nominations = cluster.nominations
+        nominated = {each.uid: (each.pod, nominations.node_of(each.uid)) for each in nominations.pods()}
+        pods = [each.uid for each in needed_pods(self._parts, entry)]
+        return self._finders.of(entry.profile), pods, nominated, set(stuck), set(preferred)
+
+    def _search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
         finder = self._finders.of(entry.profile)
         finder.steps.now = self._parts.observer.stopwatch
         with self._cluster.question(), self._cluster.device_claims.freeing(), muted():
