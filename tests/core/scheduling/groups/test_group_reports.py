@@ -93,3 +93,18 @@ def test_a_group_is_told_that_a_member_was_preempted(form):
     cluster.put(manifests.a_pod("high", cpu="1", priority=9))
     cluster.run(2)
     assert cluster.notes["g"].startswith("Member g-0: Preempted by pod ")
+
+
+@pytest.mark.parametrize(
+    ("size", "waits", "events"),
+    [(1, False, 1), (1, True, 2), (2, False, 3)],
+    ids=["one pod that starts at once", "one pod that has waited", "two pods"],
+)
+def test_a_custom_group_gets_the_event_scheduled_unless_that_of_its_pod_says_all(size, waits, events):
+    cluster = GroupSimulation()
+    cluster.put(CustomGroups().group("g", size), *members(CustomGroups(), "g", size, cpu="1"))
+    if waits:
+        cluster.run(2)
+    cluster.put(manifests.a_node("n"))
+    cluster.run(2)
+    assert [each.reason for each in cluster.recorded].count("Scheduled") == events

@@ -128,7 +128,13 @@ class GroupReports:
             self._set_cause(report, None)
 
     def scheduled(self, group: Group, profile: str, num_bound: int, *, is_new: bool = False) -> None:
-        """Report that a group has its minimum. An event is recorded if *is_new*, or if the last event was a warning."""
+        """Report that a group has its minimum. An event is recorded if *is_new*, or if the last event was a warning.
+
+        A custom group that starts at once with one pod gets none: that pod's event says the same, and each write costs
+        as much as a cycle.
+        """
+        if num_bound == 1 and group.form.is_custom and group.key not in self._reports:
+            return
         report = self._report(group, profile)
         if is_new or report.said:
             parts = "groups" if group.form is Form.COMPOSITE else "members"
