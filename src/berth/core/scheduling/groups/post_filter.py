@@ -157,10 +157,13 @@ class GroupWhatIf:
         if not slots.any():
             return slots
         requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
+        promised = self.search.finder.nominated.amounts_against(members[0], rows, requests)
         for resource, amount in requests.items():
             free = free_amounts(self._table, resource, rows)
             shares = what_if.pods.weights(partial(_negated_share, resource), by_family=True)
-            slots = np.minimum(slots, what_if.track_total(free, shares) // amount)
+            slots = np.minimum(
+                slots, np.maximum(what_if.track_total(free, shares) - promised.get(resource, 0), 0) // amount
+            )
         return slots
 
     def may_repel(self, pod: PodInfo) -> bool:
@@ -175,6 +178,11 @@ class GroupWhatIf:
     def most(self, rows: Rows) -> int:
         bounds = Bounds(self._profile, self._table, self._specs, rows)
         self.spend(len(bounds.shapes))
+        for shape in bounds.shapes:
+            promised = self.search.finder.nominated.amounts_against(shape.members[0], rows, shape.requests)
+            for resource, amounts in promised.items():
+                left = np.maximum(free_amounts(self._table, resource, rows) - amounts, 0)
+                shape.slots[rows] = np.minimum(shape.slots[rows], left // shape.requests[resource])
         return int(bounds.most([rows]).item())
 
     def place(self, rows: Rows) -> GroupFit:

@@ -108,6 +108,7 @@ class NodeFinder:
         is_for_resizes: the finder judges deferred resizes, so PostFilter counts only the pod's own node.
 
     Attributes:
+        nominated: finds the nominations that count against a pod.
         for_resizes: the finder with the profile's plugins for deferred resizes. None if the profile takes no resizes.
     """
 
@@ -134,7 +135,7 @@ class NodeFinder:
         own = profile.percentage_of_nodes_to_score
         self._percentage = percentage_of_nodes_to_score if own is None else own
         self.sampler = Sampler()
-        self._nominated = NominatedPodsCache(cluster)
+        self.nominated = NominatedPodsCache(cluster)
         self._filters = numbered_filters(profile)
         self._cluster_filters = [each for each in self._filters if each[1].scope is Scope.CLUSTER]
         self._scorers = [
@@ -243,10 +244,10 @@ class NodeFinder:
         if nodes is None:
             nothing = np.zeros(0, dtype=np.int32)
             nodes = RejectedNodes(self.profile, self._table, nothing.astype(np.intp), nothing, fit_error.absent)
-        version = self._nominated.version(pod) if self._is_cacheable(state) else None
+        version = self.nominated.version(pod) if self._is_cacheable(state) else None
         cache = None if version is None else nodes.cache
         num_all = 1 if self.is_for_resizes else fit_error.num_all_nodes
-        return _Statuses(self.profile, state, pod, nodes, num_all, self._nominated, cache, version)
+        return _Statuses(self.profile, state, pod, nodes, num_all, self.nominated, cache, version)
 
     def signature(self, pod: PodInfo) -> Hashable:
         """Return a key that is equal for pods that share cached results, or None if the pod has no cache."""
@@ -276,7 +277,7 @@ class NodeFinder:
 
     def _filter_rows(self, state: CycleState, pod: PodInfo, rows: Rows) -> _Filtered:
         results = run_filters(self._filters, state, pod, NodeView(rows))
-        if self._nominated and (nominated := self._nominated.against(pod, rows)).by_row:
+        if self.nominated and (nominated := self.nominated.against(pod, rows)).by_row:
             with_nominated = run_filters(self._filters, state, pod, nominated.view())
             overrule(results, np.searchsorted(rows, nominated.rows()), with_nominated)
         return _Filtered(rows, lambda: results, rows[results == FEASIBLE], len(rows))
@@ -314,10 +315,10 @@ class NodeFinder:
                 merged.run(position, plugin, state, pod)
         evaluated = len(rows)
         wanted = num_feasible_nodes_to_find(len(rows), percentage)
-        if wanted == len(rows) and not self._nominated:
+        if wanted == len(rows) and not self.nominated:
             return _Filtered(rows, lambda: merged.results()[rows], merged.feasible, evaluated, cache)
         results = merged.results().copy()
-        if self._nominated and (nominated := self._nominated.against(pod, rows)).by_row:
+        if self.nominated and (nominated := self.nominated.against(pod, rows)).by_row:
             if self._is_cacheable(state):
                 overrule(results, nominated.rows(), cache.with_nominated(state, pod, nominated))
             else:

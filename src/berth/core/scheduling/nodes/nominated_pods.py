@@ -15,7 +15,7 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.columns import Indices, Rows
+from berth.core.cluster.columns import Amounts, Indices, Rows
 from berth.core.cluster.node_view import MovablePods, NodeView, WhatIf
 from berth.core.cluster.pod_classes import PodClasses
 from berth.core.cluster.pod_ends import longest_run_s
@@ -24,6 +24,7 @@ from berth.core.cluster.stand_ins import lends_to
 
 _CACHED_LISTS: Final = 16  # by default one per priority, and few clusters have more PriorityClasses
 _NO_NOMINATIONS: Final = -1
+_MAX_AMOUNT: Final = 2**63 - 1
 
 
 class _OnNode(NamedTuple):
@@ -140,6 +141,18 @@ class NominatedPodsCache:
             if others := [pair for pair in zip(*by_row.pop(own_row), strict=True) if pair[0].uid != pod.uid]:
                 by_row[own_row] = _OnNode(*zip(*others, strict=True))
         return NominatedPods(by_row, found.classes)
+
+    def amounts_against(self, pod: PodInfo, rows: Rows, resources: Iterable[str]) -> dict[str, Amounts]:
+        """Return the requests of the pods in `against`, for each of the ascending *rows*. Empty if there are none."""
+        nominated = self.against(pod, rows) if self and len(rows) else None
+        if nominated is None or not nominated.by_row:
+            return {}
+        indices = np.searchsorted(rows, nominated.rows())
+        found = {name: np.zeros(len(rows), dtype=np.int64) for name in resources}
+        for name, amounts in found.items():
+            sums = (sum([it.taken.get(name, 0) for it in each.pods]) for each in nominated.by_row.values())
+            amounts[indices] = [min(each, _MAX_AMOUNT) for each in sums]
+        return found
 
     def _counted(self, against: Pod) -> _Counted:
         key = self._cluster.preemptions.policy.cache_key(against)
