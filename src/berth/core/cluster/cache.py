@@ -58,7 +58,7 @@ class Cluster:
         quotas: the queues in which teams share the cluster.
         held_quota: the parts of their limits that are held for waiting pods.
         rules: how the requests of placed pods are added up.
-        objects_seen: the number of updates and deletions from the API server. Trials leave it alone.
+        objects_seen: counts the API server's changes, except the updates of pending pods. Trials leave it alone.
         in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
         unrecorded: during a recording, the pods that were just assumed or forgotten, each as it was before.
     """

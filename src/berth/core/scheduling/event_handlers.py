@@ -58,7 +58,8 @@ class EventHandlers:
         )
 
     def updated(self, kind: Kind[Any], new: Any) -> None:
-        self._cluster.objects_seen += 1
+        if kind is not POD or new.spec.node_name:
+            self._cluster.objects_seen += 1
         if kind is POD:
             self._pod_updated(new)
         elif kind is NODE:
@@ -67,10 +68,11 @@ class EventHandlers:
             self._object_changed(kind, self._cluster.objects.get(kind, new.metadata.name, new.metadata.namespace), new)
 
     def deleted(self, kind: Kind[Any], old: Any) -> None:
-        self._cluster.objects_seen += 1
         if kind is POD:
             self._pod_deleted(old)
-        elif kind is NODE:
+            return
+        self._cluster.objects_seen += 1
+        if kind is NODE:
             self._node_deleted(old)
         else:
             self._object_changed(kind, old, None)
@@ -100,7 +102,6 @@ class EventHandlers:
             self.pending_pod_updated(None, new)
 
     def pending_pod_updated(self, old: Pod | None, new: Pod) -> None:
-        self._cluster.objects_seen += 1  # the self-audit calls this directly
         start_s = self._now()
         self._cluster.show_pending(new)
         if new.spec.scheduler_name not in self._profiles.by_name:
@@ -169,6 +170,7 @@ class EventHandlers:
             wake_pods(self._parts, event, old, new, spent_s=spent_s)
 
     def _pod_deleted(self, pod: Pod) -> None:
+        self._cluster.objects_seen += 1
         if self._cluster.placeholders and pod.key in self._cluster.placeholders:
             del self._cluster.placeholders[pod.key]
             self._others.pod_deleted(pod)

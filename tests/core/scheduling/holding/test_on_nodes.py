@@ -85,12 +85,63 @@ def test_a_hold_searches_again_only_after_a_change(monkeypatch):
     cluster.run(70)
     searches = []
     search = VictimSearch.search
-    monkeypatch.setattr(VictimSearch, "search", lambda self: searches.append(self) or search(self))
+    monkeypatch.setattr(VictimSearch, "search", lambda self, **how: searches.append(self) or search(self, **how))
     cluster.run(120)
     assert (searches, held(cluster)) == ([], {"large": ["n0", "n1"]})
     cluster.put(a_node("n2", cpu="2"), running("other", "n2"), running("more", "n0", cpu="500m"))
     cluster.run(31)
     assert held(cluster) == {"large": ["n1", "n2"]}
+
+
+@pytest.fixture
+def costly_hold(monkeypatch):
+    """A gang that awaits a pod on each of two nodes after a costly search, and a list of the further searches."""
+    monkeypatch.setattr("berth.core.scheduling.holding.room_search._CHEAP_STEPS", -60)
+    cluster = simulation()
+    cluster.put(running("a", "n0"), running("b", "n1"), *gang("large", 2, cpu="2"))
+    cluster.run(6)
+    searches = []
+    search = VictimSearch.search
+    monkeypatch.setattr(VictimSearch, "search", lambda self, **how: searches.append(self) or search(self, **how))
+    return cluster, searches
+
+
+def test_a_costly_search_is_followed_by_a_pause(costly_hold):
+    cluster, searches = costly_hold
+    cluster.put(a_node("n2", cpu="2"), running("other", "n2", cpu="2"))
+    cluster.run(560)
+    assert (searches, held(cluster)) == ([], {"large": ["n0", "n1"]})
+    cluster.run(120)
+    assert len(searches) == 1
+
+
+@pytest.mark.parametrize(
+    ("change", "nodes"),
+    [
+        pytest.param([a_node("n2", cpu="2")], {"n2"}, id="a member could start elsewhere"),
+        pytest.param([running("for-good", "n0", owner="ReplicaSet")], set(), id="the plan fails"),
+    ],
+)
+def test_the_pause_ends_early(costly_hold, change, nodes):
+    cluster, searches = costly_hold
+    cluster.put(*change)
+    cluster.run(31)
+    assert len(searches) == 1
+    assert set(held(cluster).get("large", ())) - {"n0", "n1"} == nodes
+    assert bool(held(cluster)) == bool(nodes)
+
+
+def test_a_checked_plan_awaits_only_the_pods_that_are_still_in_the_way(monkeypatch):
+    monkeypatch.setattr("berth.core.scheduling.holding.room_search._CHEAP_STEPS", -60)
+    cluster = simulation(cpu="3")
+    cluster.put(*(running(f"{name}{node}", f"n{node}") for name in "ab" for node in (0, 1)), *gang("large", 2, cpu="2"))
+    cluster.run(6)
+    (hold,) = cluster.queue.held_room
+    spared = {"a0", "b0"} - {each.pod.metadata.name for each in hold.awaited}
+    assert len(hold.awaited) == 2
+    cluster.delete(cluster.listed("pods")[spared.pop()])
+    cluster.run(31)
+    assert [each.pod.spec.node_name for each in hold.awaited] == ["n1"]
 
 
 # -- the start of large gangs and pods --------------------------------------------------------------------------------

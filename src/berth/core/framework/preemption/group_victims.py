@@ -101,7 +101,8 @@ class VictimSearch:
         self._best: VictimPlan | None = None
         self._failure = unschedulable("no set of victims was found within the limits of the search")
 
-    def search(self) -> VictimPlan | Status:
+    def search(self, *, like_upstream: bool = True) -> VictimPlan | Status:
+        """Return the best plan. Without *like_upstream*, upstream's plan is tried only if there is no other."""
         everywhere = np.arange(len(self._rows))
         needed = self._group.needed
         most = self._most(self._slots, everywhere)
@@ -116,7 +117,7 @@ class VictimSearch:
                 if plan := self._plan_of_dry_run():
                     return plan
                 self._try_areas(everywhere, most)
-            if is_small and not (self._best and self._must_stop()):
+            if is_small and not (self._best and (self._must_stop() or not like_upstream)):
                 self._try_like_upstream(everywhere)
         return self._best or self._failure
 

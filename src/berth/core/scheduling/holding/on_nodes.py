@@ -125,7 +125,8 @@ class RoomHolding:
         if (rival := self.hold_at(place)) is not None:
             rooms.open(rival)
         try:
-            return self._search.search(entry, stuck, own.node_names if own else ())
+            may_keep = own is not None and self._parts.tasks.now_s < own.until_s  # a whole search precedes giving up
+            return self._search.search(entry, stuck, own.node_names if own else (), may_keep=may_keep)
         finally:
             rooms.close()
 
