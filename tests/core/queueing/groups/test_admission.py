@@ -29,6 +29,11 @@ def free_nothing(world: DrivenCluster) -> None:
     world.add(pod).delete(pod)
 
 
+def wake_in_vain(world: DrivenCluster) -> None:
+    world.set_node(a_node("passing", cpu="1"))
+    world.remove_node("passing")
+
+
 def test_a_gang_is_tried_once_when_its_last_member_comes() -> None:
     world = QueuedGroups(3)
     world.put(POD_GROUP, a_group("g", 3))
@@ -100,7 +105,7 @@ def test_a_stream_of_events_causes_at_most_five_attempts_a_second() -> None:
     world.gang("g", 2, 2)
     for _ in range(3):
         for _ in range(50):
-            free_nothing(world)
+            wake_in_vain(world)
             world.run(0.02)
         counts.append(world.attempts["g"])
     assert [after - before for before, after in pairwise(counts)] == [5, 4, 4]
@@ -112,7 +117,7 @@ def test_many_woken_groups_take_turns_with_new_pods() -> None:
         world.gang(f"g{number}", 2, 2)
     world.run(0.5)
     world.attempts.clear()
-    free_nothing(world)
+    wake_in_vain(world)
     world.add(a_pod("a"), a_pod("b")).run()
     assert list(world.attempts)[7:] == ["g7", "a", "g8", "b", "g9", "g10"]
 
@@ -121,7 +126,7 @@ def test_a_lower_group_lets_a_paced_one_go_first() -> None:
     world = QueuedGroups(1)
     world.gang("high", 2, 2, priority=5)
     for _ in range(2):
-        free_nothing(world)
+        wake_in_vain(world)
         world.run()
     world.gang("low", 2, 2)
     world.set_node(a_node("n2", cpu="1"))

@@ -217,7 +217,8 @@ class GroupAdmission:
     def wakeable(self, entries: list[QueueEntry], old: Any) -> list[QueueEntry]:
         """Return *entries* without the groups that an event about the object *old* cannot help.
 
-        These are invalid groups, and groups that may not use the room that is now kept for a lost member.
+        These are invalid groups, groups that may not use the room that is now kept for a lost member, and groups
+        for which the change of a pod leaves too little room.
         """
         groups = [each for each in entries if isinstance(each, GroupEntry)] if self._entries else []
         if not groups:
@@ -227,6 +228,8 @@ class GroupAdmission:
             for entry in groups:
                 self.kept_out.note(entry)
             asleep.update(it for it in groups if not it.incumbent_age and self._rooms.counts(old, against=it.pod))
+        if isinstance(old, Pod):
+            asleep.update([it for it in groups if it not in asleep and it.shortage and it.shortage.lasts()])
         return [each for each in entries if each not in asleep]
 
     def follow_changes(self) -> None:

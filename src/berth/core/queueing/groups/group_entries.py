@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodGroupInfo``.
 import enum
 import math
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import ClassVar, Protocol
 
 import msgspec
 from msgspec.structs import replace
@@ -31,6 +31,13 @@ class Retry(enum.Enum):
     AFTER_ERROR = enum.auto()  # the end of a backoff
 
 
+class Shortage(Protocol):
+    """The lack of room that has made a group fail."""
+
+    def lasts(self) -> bool:
+        """Return True if another attempt is sure to achieve nothing."""
+
+
 class GroupEntry(QueueEntry, eq=False, kw_only=True):
     """The queue's entry for a tree of groups.
 
@@ -53,6 +60,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         has_failed_in_parts: its last attempt gave up members that had their nodes. If it is small enough, the
             next one is a single cycle, which may try other orders and preempt.
         retry: what its last attempt has left it waiting for.
+        shortage: while it lasts, the change of a pod does not wake the group.
         paced_until_s: each attempt that places no new member moves this time on; see `Pace`.
         patient_until_s: until then, a group that has run waits for further members.
         report_at_s: when it is reported if it is still not admitted.
@@ -77,6 +85,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     has_yielded: bool = False
     has_failed_in_parts: bool = False
     retry: Retry = Retry.AT_ONCE
+    shortage: Shortage | None = None
     paced_until_s: float = -math.inf
     patient_until_s: float = math.inf
     report_at_s: float = math.inf

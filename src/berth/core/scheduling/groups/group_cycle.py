@@ -32,6 +32,7 @@ from berth.core.scheduling.groups.member_checks import disagreement
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
 from berth.core.scheduling.groups.root_search import place_root
+from berth.core.scheduling.groups.shortages import Shortages
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.nodes.filters import CycleError
 
@@ -118,6 +119,7 @@ class GroupCycles:
         self._parts = parts
         self._extenders = extenders
         self._rounds = rounds
+        self._shortages = Shortages(parts)
         self._warned_profiles = set[str]()
 
     def run(self, attempt: Attempt, entry: GroupEntry, recorder: Recorder | None) -> GroupOutcome:
@@ -130,8 +132,12 @@ class GroupCycles:
         leaves = leaves_of(self._parts, entry)
         try:
             if refusal := refusal_of(self._parts, entry, leaves):
+                entry.shortage = None
                 return refusal, None
-            return self._search(attempt, entry, leaves, recorder)
+            if repeated := self._shortages.repeated(entry, leaves):
+                return repeated, None
+            decision, preemption = self._search(attempt, entry, leaves, recorder)
+            return decision if attempt.has_parts else self._shortages.note(entry, decision), preemption
         except SuspendedError as fault:
             message = str(fault)
         except (CycleError, QuantityError) as fault:

@@ -1,0 +1,164 @@
+"""`SlotCounts`: the most members that could fit, even if all less important pods were evicted.
+
+For example, a member requests 4 CPUs. A node has 3 free, and a less important pod takes 6 there. That node has 2 slots.
+
+Unlike `Bounds`, these counts are kept. Equal members of all gangs share one, and it is counted again only after a
+change on a node that suits them.
+"""
+
+from collections.abc import Hashable
+from functools import lru_cache, partial
+from typing import Final
+from weakref import WeakValueDictionary
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.columns import Amounts, Mask, Rows, grown
+from berth.core.cluster.node_view import NodeView
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.cycle_state import CycleState
+from berth.core.framework.preemption.victim_units import group_priorities
+from berth.core.framework.run import run_pre_filter
+from berth.core.framework.traits import Checks
+from berth.core.scheduling.groups.bounds import counted_requests, names_of_rejecting
+from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, run_filters
+from berth.core.scheduling.nodes.find_nodes import NodeFinder
+
+_UNLIMITED: Final = 2**31  # slots; more than any group has members, yet a sum over all nodes fits in 64 bits
+_CACHED_PRIORITIES: Final = 64  # few clusters have more PriorityClasses
+
+
+class _LessImportant:
+    """The requests of the pods below one priority, by resource and row."""
+
+    def __init__(self, cluster: Cluster, priority: int) -> None:
+        self._cluster = cluster
+        self._priority = priority
+        self._mark: Mark | None = None
+        self._amounts: dict[str, Amounts] = {}
+
+    def amounts(self) -> dict[str, Amounts]:
+        table = self._cluster.table
+        if self._mark != table.mark():
+            changed = table.changes.since(self._mark)
+            self._mark = table.mark()
+            if changed is None:
+                self._amounts = {}
+            self._read(table.live_rows().tolist() if changed is None else changed)
+        return self._amounts
+
+    def _read(self, rows: list[int]) -> None:
+        table = self._cluster.table
+        capacity = len(table.live)
+        for name, amounts in self._amounts.items():
+            self._amounts[name] = grown(amounts, capacity) if len(amounts) < capacity else amounts
+            self._amounts[name][rows] = 0
+        as_member = group_priorities(self._cluster)
+        for row in rows:
+            sums: dict[str, int] = {}
+            for pod in table.pods(row).values():
+                if pod.priority < self._priority or (as_member and as_member(pod) < self._priority):
+                    for name, amount in pod.taken.items():
+                        sums[name] = sums.get(name, 0) + amount
+            for name, amount in sums.items():
+                if (index := table.resource_index(name)) is not None:
+                    if name not in self._amounts:
+                        self._amounts[name] = np.zeros(capacity, dtype=np.int64)
+                    self._amounts[name][row] = min(amount, max(table.requested.item(index, row), 0))
+
+
+class SlotCount:
+    """The slots for members like *sample*. If a plugin fails for it, they are unlimited.
+
+    Attributes:
+        plugins: those that have limited the last count.
+    """
+
+    def __init__(self, cluster: Cluster, finder: NodeFinder, sample: PodInfo, victims: _LessImportant) -> None:
+        self._table = cluster.table
+        self._finder = finder
+        self._sample = sample
+        self._victims = victims
+        self._nodes_key: object = None
+        self._suits: Mask = np.zeros(0, dtype=np.bool_)
+        self._requests: dict[str, int] = {}
+        self._mark: Mark | None = None
+        self._most = 0
+        self.plugins: set[str] = set()
+
+    def most(self) -> int:
+        """Return the slots if no room were promised to other pods."""
+        table = self._table
+        if self._nodes_key != (table.layout, table.unschedulable.tobytes()):
+            self._filter()
+        changed = table.changes.since(self._mark)
+        self._mark = table.mark()
+        if changed is None or any(map(self._suits.item, changed)):
+            self._most = self._count(np.flatnonzero(self._suits), self._victims.amounts(), {})
+        return self._most
+
+    def beside_nominations(self, member: PodInfo) -> tuple[int, int]:
+        """Return the slots that nominations leave to *member* now: without evictions, and with them."""
+        self._filter()  # a DeviceClass may have changed the requests that count
+        rows = np.flatnonzero(self._suits)
+        promised = self._finder.nominated.amounts_against(member, rows, self._requests)
+        free = self._count(rows, {}, promised)
+        victims = self._victims.amounts()
+        return free, self._count(rows, victims, promised) if victims else free
+
+    def _filter(self) -> None:
+        table = self._table
+        profile = self._finder.profile
+        self._nodes_key = table.layout, table.unschedulable.tobytes()
+        self._suits = table.live.copy()
+        self._requests = {}
+        self._mark = None
+        self.plugins = set()
+        state = CycleState()
+        of_nodes = profile.checking(Checks.NODE, Checks.TAINTS)
+        resources = profile.filter_for.get(Checks.RESOURCES)
+        pre_filters = tuple(each for each in profile.pre_filter if each.name in of_nodes or each.name == resources)
+        if not run_pre_filter(replace(profile, pre_filter=pre_filters), state, self._sample).status.ok:
+            return
+        rows = table.live_rows()
+        filters = [each for each in numbered_filters(profile) if each[1].name in of_nodes]
+        try:
+            results = run_filters(filters, state, self._sample, NodeView(rows))
+        except CycleError:  # the group's cycle meets the same error, and reports it
+            return
+        self._suits[rows] = results == FEASIBLE
+        self.plugins = names_of_rejecting(profile, results)
+        if resources:
+            self._requests = counted_requests(profile, state)
+            self.plugins.add(resources)
+
+    def _count(self, rows: Rows, freed: dict[str, Amounts], promised: dict[str, Amounts]) -> int:
+        table = self._table
+        slots = np.full(len(rows), _UNLIMITED)
+        for name, amount in self._requests.items():
+            if (index := table.resource_index(name)) is not None:
+                taken = (
+                    table.requested[index][rows] - freed[name][rows] if name in freed else table.requested[index][rows]
+                )
+                free = np.maximum(table.allocatable[index][rows] - taken, 0)
+                slots = np.minimum(slots, (np.maximum(free - promised[name], 0) if promised else free) // amount)
+        return int(slots.sum())
+
+
+class SlotCounts:
+    """The counts that waiting groups use."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._below = lru_cache(_CACHED_PRIORITIES)(partial(_LessImportant, cluster))
+        self._counts = WeakValueDictionary[Hashable, SlotCount]()
+
+    def of(self, finder: NodeFinder, sample: PodInfo, priority: int) -> SlotCount:
+        """Return the count for members with the spec of *sample*, whose group may evict pods below *priority*."""
+        key = finder, sample.spec_template, priority
+        if (count := self._counts.get(key)) is None:
+            count = self._counts[key] = SlotCount(self._cluster, finder, sample, self._below(priority))
+        return count
