@@ -92,3 +92,26 @@ def test_a_change_in_each_attempt_wakes_once_a_second() -> None:
     assert not woken(world)
     world.tick(1)
     assert woken(world)
+
+
+def test_changes_of_pods_are_gathered_for_a_plugin_that_tells_many_pods_apart(monkeypatch) -> None:
+    monkeypatch.setattr("berth.core.extending.waking._ASKS_PER_PERIOD", 3)
+    asked = []
+
+    class Beside(Plugin):
+        looks_at = "pods"
+
+        def filter(self, pod: Pod, node: Node) -> Answer:
+            asked.append(pod.metadata.name)
+            return None if any(pod.metadata.name in other.metadata.labels for other in node.pods) else "no"
+
+    world = with_rejected_pods(Beside)
+    asked.clear()
+    for number in range(10):
+        world.add(a_pod(f"stranger-{number}", on="slow"))
+    world.add(a_pod("friend", on="slow", labels={"b1": ""}))
+    assert (len(asked), woken(world)) == (3, set())
+    world.tick(1)
+    assert (len(asked), woken(world)) == (6, {"b1"})
+    world.tick(1)
+    assert "a1" in woken(world.add(a_pod("other-friend", on="slow", labels={"a1": ""})))

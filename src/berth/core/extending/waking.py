@@ -2,9 +2,11 @@
 
 A plugin may name them in `events_to_register`. Otherwise, if it declares `looks_at`, it is its own hint: after a
 change, it is asked again. All other plugins get upstream's default events.
+
+Pods come and go often. If a plugin tells many waiting pods apart, it is asked about these changes once a second.
 """
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Collection, Hashable
 from functools import partial
 from typing import Any, Final
 
@@ -29,17 +31,21 @@ from berth.core.framework.events import (
     Action,
     ClusterEvent,
     Hint,
+    Keys,
     Registration,
     Resource,
+    Topic,
 )
 from berth.core.framework.status import Code
-from berth.core.framework.user_calls import PluginChanged
+from berth.core.framework.user_calls import PluginChanged, PodsChanged
 from berth.core.plugins.helpers.hints import own_pod
 
 _ACTIONS: Final = {label: action for action, label in ACTION_LABELS.items()}
 _KINDS: Final = {each.event_resource: each for each in vars(kinds).values() if isinstance(each, Kind)}
 _TEMPLATE_METADATA: Final = frozenset({"namespace", "labels", "owner_references", "controller_uid"})
 _ANSWERS_PER_EVENT: Final = 256  # bounds the memory if a hint reads a field that differs in every pod
+_ASKS_PER_PERIOD: Final = 250  # about 10 ms; further changes of pods are gathered until the period ends
+_PERIOD_S: Final = 1.0  # as the shortest backoff
 
 _Helps = Callable[[Pod, Any, Any], object]
 
@@ -50,12 +56,17 @@ class _Answer:
 
 
 class _SharedHint:
-    """A hint that is asked once per event for pods that it cannot tell apart."""
+    """A hint that is asked once per event for pods that it cannot tell apart.
+
+    Attributes:
+        calls: the number of pods that it has answered for.
+    """
 
     def __init__(self, helps: _Helps, link: PluginLink, guard: Guard) -> None:
         self._helps = helps
         self._link = link
         self._guard = guard
+        self.calls = 0
         self._reads_template = True
         self._old = None
         self._new = None
@@ -63,6 +74,7 @@ class _SharedHint:
         self._answers = ByReads[_Answer](_ANSWERS_PER_EVENT)
 
     def __call__(self, info: PodInfo, old: Any, new: Any) -> Hint:
+        self.calls += 1
         link = self._link
         moment = link.clock(), link.changes, link.views.table.mark()
         if old is not self._old or new is not self._new or moment != self._moment:
@@ -79,8 +91,44 @@ class _SharedHint:
             self._reads_template &= all(map(_is_in_template, reads_of(pod)))
         return answer.hint
 
-    def registration(self, resource: str, action: Action) -> Registration:
-        return Registration(ClusterEvent(resource, action), self, has_read_template=lambda: self._reads_template)
+    def registration(self, resource: str, action: Action, topic: Topic | None = None) -> Registration:
+        return self.for_event(ClusterEvent(resource, action), topic)
+
+    def for_event(self, event: ClusterEvent, topic: Topic | None = None) -> Registration:
+        return Registration(event, self, topic, has_read_template=lambda: self._reads_template)
+
+
+class _Gathering:
+    """Keeps the changes of placed pods from a *hint* that has had its share of the period, and notifies them later."""
+
+    def __init__(self, hint: _SharedHint, link: PluginLink) -> None:
+        self._hint = hint
+        self._link = link
+        self._node_names: set[str] = set()
+        self._end_s = 0.0
+        self._calls_before = 0
+
+    def concerned_now(self, old: pod_api.Pod | None, new: pod_api.Pod | None) -> Keys:
+        """Return the keys of an event for a `Topic`: all of them, or none if the event has been gathered."""
+        if not self._node_names and self._link.clock() >= self._end_s:
+            self._begin_period()
+        changed = new or old
+        if not (changed and changed.spec.node_name) or self._hint.calls - self._calls_before < _ASKS_PER_PERIOD:
+            return None
+        if not self._node_names:
+            self._link.calls.start(self._notify_later())
+        self._node_names.add(changed.spec.node_name)
+        return ()
+
+    def _begin_period(self) -> None:
+        self._end_s = self._link.clock() + _PERIOD_S
+        self._calls_before = self._hint.calls
+
+    async def _notify_later(self) -> None:
+        await self._link.calls.sleep(self._end_s - self._link.clock())
+        self._link.calls.notify(PodsChanged(self._link.name, frozenset(self._node_names)))
+        self._node_names.clear()
+        self._begin_period()
 
 
 def _is_in_template(path: FieldPath) -> bool:
@@ -119,7 +167,13 @@ class Waking:
         if plugin.looks_at == "anything" or rejects_elsewhere:
             return [changed, *map(_any_change, (*DEFAULT_RESOURCES, *watched))]
         hint = _SharedHint(self._may_accept_now, link, self._guard)
-        resources = [*watched, Resource.ASSIGNED_POD] if link.views.with_pods else watched
+        resources = watched
+        of_pods = []
+        if link.views.with_pods:
+            changed = hint.for_event(changed.event)
+            of_pods = [
+                hint.registration(Resource.ASSIGNED_POD, Action.ALL, Topic(_Gathering(hint, link).concerned_now))
+            ]
         by_node = _SharedHint(partial(self._may_accept_now, by_node=True), link, self._guard)
         hints = {kind.event_resource: by_node for kind in link.by_node if link.watched.count(kind) == 1}
         if link.views.inventory:
@@ -129,6 +183,7 @@ class Waking:
             Registration(ClusterEvent(own_pod(link.handle.behaviours), Action.UPDATE), _was_edited, by_spec=True),
             hint.registration(Resource.NODE, Action.ADD | Action.UPDATE),
             *(hints.get(resource, hint).registration(resource, Action.ALL) for resource in resources),
+            *of_pods,
         ]
 
     def _declared(self, event: object) -> Registration:
@@ -171,21 +226,29 @@ class Waking:
     def _may_accept_now(self, pod: Pod, old: Any, new: Any, *, by_node: bool = False) -> bool:
         plugin = self._plugin
         changed = new or old
+        if changed is None:  # the plugin has called `changed`
+            return True
         answer = plugin.pre_filter(pod) if self._link.methods.pre_filter else None
         if answer is not None and not isinstance(answer, Only):
             return answer is SKIP
         is_node = isinstance(changed, node_api.Node)
-        name = changed.spec.node_name if isinstance(changed, pod_api.Pod) else ""
-        name = changed.metadata.name if is_node or by_node else name
-        row = self._link.views.table.row_of(name)
-        if row is None:  # another watched object or a nomination may concern any node
+        names = [changed.metadata.name] if is_node or by_node else _nodes_of_pods(changed)
+        rows = {name: row for name in names if (row := self._link.views.table.row_of(name)) is not None}
+        if len(rows) < len(names):  # another watched object or a nomination may concern any node
             return not by_node
-        if answer is not None and name not in answer.node_names:
-            return False
-        if not (self._link.methods.filter or self._link.methods.filter_nodes):
-            return True
-        status = self._filter.statuses[self._filter.ask(pod, NodeView(np.array([row], dtype=np.intp))).item()]
-        return status.ok or (is_node and status.code is Code.UNSCHEDULABLE)  # preemption may work there now
+        allowed = sorted(row for name, row in rows.items() if answer is None or name in answer.node_names)
+        if not (allowed and (self._link.methods.filter or self._link.methods.filter_nodes)):
+            return bool(allowed)
+        codes = self._filter.ask(pod, NodeView(np.array(allowed, dtype=np.intp))).tolist()
+        statuses = (self._filter.statuses[code] for code in codes)
+        # Preemption may work on a changed node now.
+        return any(each.ok or (is_node and each.code is Code.UNSCHEDULABLE) for each in statuses)
+
+
+def _nodes_of_pods(changed: object) -> Collection[str]:
+    if isinstance(changed, PodsChanged):
+        return changed.node_names
+    return [changed.spec.node_name if isinstance(changed, pod_api.Pod) else ""]
 
 
 def _any_change(resource: str) -> Registration:

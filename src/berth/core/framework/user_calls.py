@@ -20,6 +20,13 @@ class PluginChanged(msgspec.Struct, frozen=True):
         return ClusterEvent(f"plugins/{self.plugin}", Action.UPDATE, f"{self.plugin}Changed")
 
 
+class PodsChanged(msgspec.Struct, frozen=True):
+    """A notice of the nodes whose pods have changed since a plugin was last asked about its waiting pods."""
+
+    plugin: str
+    node_names: frozenset[str]
+
+
 class PermitDecided(msgspec.Struct, frozen=True):
     """A notice that a plugin ends a pod's wait in Permit. Without a *rejection*, the pod is allowed."""
 
@@ -35,7 +42,7 @@ class PreEnqueueFailed(msgspec.Struct, frozen=True):
     message: str
 
 
-Notice = PluginChanged | PermitDecided | PreEnqueueFailed
+Notice = PluginChanged | PodsChanged | PermitDecided | PreEnqueueFailed
 
 
 class Limits:

@@ -278,13 +278,18 @@ class Scheduler:
             return True
         return any(traits.needs_raw_json for profile in profiles.in_use() for traits in profile.traits.values())
 
-    def counts(self) -> SchedulerCounts:
-        running = {
+    @property
+    def running(self) -> dict[str, int]:
+        """The number of running tasks, by metric label."""
+        return {
             "binding": len(self._bindings.running),
             "PreBind": len(self._bindings.in_pre_bind),
             "DefaultPreemption": self._evictions.running,
             "prioritizing_extender": self._attempts.extenders.prioritizing,
         }
+
+    def counts(self) -> SchedulerCounts:
+        running = self.running
         queue = self._parts.queue
         members, groups = queue.group_counts()
         cache = self._parts.cluster.counts()

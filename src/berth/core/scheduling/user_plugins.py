@@ -5,7 +5,7 @@ from typing import Final
 from berth.api.meta import PodUid
 from berth.core.framework.interface import BackgroundPlugin
 from berth.core.framework.status import error
-from berth.core.framework.user_calls import PermitDecided, PluginChanged, PreEnqueueFailed
+from berth.core.framework.user_calls import PermitDecided, PluginChanged, PodsChanged, PreEnqueueFailed
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure, failed_scheduling
 from berth.core.scheduling.instructions import Write
@@ -35,6 +35,8 @@ class UserPlugins:
             match parts.notices.popleft():
                 case PluginChanged() as notice:
                     self._wake(notice)
+                case PodsChanged() as notice:
+                    wake_pods(parts, PluginChanged(notice.plugin).cluster_event, None, notice)
                 case PermitDecided(plugin, uid, rejection) if uid in parts.waiting:
                     if rejection is None:
                         parts.waiting[uid].allow(plugin)

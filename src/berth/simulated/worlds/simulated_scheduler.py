@@ -35,6 +35,7 @@ _NO_PLUGIN: Final = (
 _LOOK_S: Final = 2**-17  # about one step of a search for devices; its multiples are exact
 _LONGEST_BINDING_S: Final = 901.0  # the limit of a wait in Permit
 _LONGEST_REST_S: Final = 120.0  # of a group
+_GATHERING_S: Final = 2.0  # a user's plugin may wake its pods only in the next second
 
 
 def limits_of(effective: EffectiveConfig) -> Iterator[str]:
@@ -70,6 +71,7 @@ class SimulatedScheduler:
         self, server: SimulatedApiServer, effective: EffectiveConfig, seed: int, observer: Observer | None
     ) -> None:
         self._server = server
+        self._has_user_plugins = bool(effective.user_plugins)
         config = effective.config
         self.cluster = Cluster(request_rules(effective.features))
         self.scheduler = Scheduler(
@@ -128,7 +130,7 @@ class SimulatedScheduler:
     @property
     def has_tasks(self) -> bool:
         """True while a binding or a preemption is under way."""
-        return any(self.scheduler.counts().running.values())
+        return any(self.scheduler.running.values())
 
     def next_decision_s(self, progress_s: float) -> float:
         """Return the next time at which a wait may end by itself: by a hold, its end, or a minimum run time.
@@ -155,7 +157,9 @@ class SimulatedScheduler:
         backoff_s = self.scheduler.config.pod_max_backoff_seconds + 1.0
         if counts.groups.get("active") or counts.groups.get("backoff"):
             return _LONGEST_REST_S + backoff_s
-        return backoff_s if counts.queue["active"] or counts.queue["backoff"] else 0.0
+        if counts.queue["active"] or counts.queue["backoff"]:
+            return backoff_s
+        return _GATHERING_S if self._has_user_plugins and counts.queue["unschedulable"] else 0.0
 
 
 def queue_order(pod: Entry) -> int:
