@@ -299,16 +299,17 @@ def test_a_terminal_gets_the_cause_before_the_search(tmp_path, monkeypatch, caps
 
     monkeypatch.setattr("berth.cli.copy_answers.find_repairs", search)
     monkeypatch.setattr("sys.stderr.isatty", lambda: True)
+    monkeypatch.setattr("berth.cli.changing_line._QUIET_S", 0)
     monkeypatch.setenv("TERM", "xterm")
     (tmp_path / "c.json").write_text(json.dumps([NODE, a_pod("p", cpu="3")]))
 
-    assert explain(["p", str(tmp_path / "c.json"), "-n", "default", "-o", "json"]) == 0
+    assert explain(["p", str(tmp_path / "c.json"), "-n", "default"]) == 0
 
     ((out, err),) = shown
     assert not out
     assert "p: It can never fit here" in err
     assert "Trying what would help" in err
-    assert json.loads(capsys.readouterr().out)["state"] == "waiting"
+    assert "p waits: it can never fit here" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("claims", [[], ["data"]])

@@ -59,7 +59,7 @@ def explain(arguments: Sequence[str]) -> int:
 
 
 def _run(args: Namespace) -> int:
-    with progress_line(search_options(args).time_s) as show_cause:
+    with progress_line(args.output, search_options(args).time_s) as show_cause:
         text = _answer(args, show_cause)
     print(text)
     return 0

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.cli.invocation import called
 from berth.cli.named_pods import one_pod, parse_name, waiting_pods_of
+from berth.cli.progress_line import step_line
 from berth.cli.source_options import namespace_of, seconds
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -108,7 +109,8 @@ def print_plan(options: Namespace, world: SimulatedCluster) -> int:
     """Search for a plan, print or save it, and return the exit code."""
     end_s = time.monotonic() + options.time
     search = _empty_nodes if options.empty_nodes else _room_for_size if options.room_for else _room_for_pod
-    plan, lines, remarks = search(options, world, lambda: time.monotonic() > end_s)
+    with step_line(options.output, f"Searching for moves, for up to {options.time:g} s"):
+        plan, lines, remarks = search(options, world, lambda: time.monotonic() > end_s)
     is_document = options.output in _FORMATS.values()
     if plan and is_document:
         print(encoded(plan, options.output))

@@ -1,64 +1,47 @@
-"""Shows on a terminal how a search for repairs or a simulation goes on. Pipes and files get only the final answer."""
+"""Shows on a terminal how long work goes on. Pipes, files and those who ask for JSON or YAML get only the answer."""
 
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-
-from rich import console, live, progress, text
+from typing import TYPE_CHECKING
 
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.reports.explanation_text import causes_text
-from berth.tools.reports.over_time_text import time_text
-from berth.tools.reports.terminal import safe
-from berth.tools.simulate.playing import Progress
+
+if TYPE_CHECKING:
+    from berth.cli.changing_line import ChangingLine
 
 ShowCause = Callable[[Explanation | Overview], None]
 
 
-def show_nothing(_found: Explanation | Overview) -> None:
-    """Do nothing. This is the `ShowCause` for output that is not a terminal."""
+def show_nothing(_found: object) -> None:
+    """Do nothing. This stands in for a function that shows progress."""
+
+
+def _line_for(output: str) -> "ChangingLine | None":
+    if output in ("json", "yaml") or not sys.stderr.isatty():
+        return None
+    from berth.cli.changing_line import ChangingLine  # noqa: PLC0415 - rich is slow to import
+
+    return ChangingLine()
 
 
 @contextmanager
-def progress_line(time_s: float) -> Iterator[ShowCause]:
-    """Yield a function that shows causes on the terminal during the search. They are erased, except after Ctrl-C."""
-    if not sys.stderr.isatty():
+def step_line(output: str, first: str) -> Iterator[Callable[[str], None]]:
+    """Yield a function that names the present step of the work, after the *first*. *output* is the answer's format."""
+    if (line := _line_for(output)) is None:
         yield show_nothing
         return
-    terminal = console.Console(stderr=True)
-    line = progress.Progress(progress.TextColumn("{task.description}"), progress.TimeElapsedColumn(), console=terminal)
-    view = live.Live(console=terminal, transient=True, redirect_stdout=False, redirect_stderr=False)
-
-    def show(found: Explanation | Overview) -> None:
-        if not line.tasks:
-            line.add_task(f"Trying what would help, for up to {time_s:g} s", total=None)
-        view.update(console.Group(text.Text(causes_text(found)), line), refresh=view.is_started)
-        view.start(refresh=True)
-
-    try:
-        yield show
-    except KeyboardInterrupt:
-        view.transient = False
-        raise
-    finally:
-        view.stop()
+    with line:
+        line.show(first)
+        yield line.show
 
 
 @contextmanager
-def simulation_progress() -> Iterator[Callable[[str], Progress | None]]:
-    """Yield a function that adds a line for a configuration, and returns what updates it. The lines are erased."""
-    if not sys.stderr.isatty():
-        yield lambda _config: None
+def progress_line(output: str, time_s: float) -> Iterator[ShowCause]:
+    """Yield a function that shows causes on the terminal during the search. They are erased, except after Ctrl-C."""
+    if (line := _line_for(output)) is None:
+        yield show_nothing
         return
-    played = progress.TextColumn("{task.description}: {task.fields[played]}", markup=False)
-    columns = progress.SpinnerColumn(), played, progress.TimeElapsedColumn()
-    terminal = console.Console(stderr=True)
-    with progress.Progress(*columns, console=terminal, transient=True, redirect_stdout=False) as lines:
-
-        def add(config: str) -> Progress:
-            for earlier in lines.task_ids:
-                lines.update(earlier, total=1, completed=1)
-            task = lines.add_task(safe(config), total=None, played="loading")
-            return lambda at_s, waiting: lines.update(task, played=f"{time_text(at_s)} played, {waiting} waiting")
-
-        yield add
+    with line:
+        yield lambda found: line.show(f"Trying what would help, for up to {time_s:g} s", above=causes_text(found))

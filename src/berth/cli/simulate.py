@@ -3,7 +3,8 @@
 import shlex
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Final, get_args
 
 from msgspec.structs import replace
@@ -11,7 +12,7 @@ from msgspec.structs import replace
 from berth.cli.copy_rules import with_default_rules
 from berth.cli.invocation import called
 from berth.cli.make_room import add_plan_options, check_plan_options, print_plan
-from berth.cli.progress_line import simulation_progress
+from berth.cli.progress_line import step_line
 from berth.cli.saved_pages import simulation_html
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
@@ -30,11 +31,12 @@ from berth.simulated.worlds.time_annotations import RUNS_FOR, parse_seconds
 from berth.tools.explain.words import listed
 from berth.tools.repairs.settings import Selection, SettingError, parse_selection, parse_setting
 from berth.tools.reports.over_time_plot import over_time_svg
+from berth.tools.reports.over_time_text import time_text
 from berth.tools.reports.simulation_text import simulation_text
 from berth.tools.reports.terminal import encoded, safe
 from berth.tools.simulate.arrivals import has_times, misspelt_times
 from berth.tools.simulate.history import as_history, past_schedulers
-from berth.tools.simulate.playing import Play
+from berth.tools.simulate.playing import Play, Progress
 from berth.tools.simulate.results import Simulation
 from berth.tools.simulate.scenario import NewNodes, Order, Scenario
 from berth.tools.simulate.simulation import MAX_COPIES, Measures, run_simulation
@@ -42,6 +44,7 @@ from berth.tools.simulate.table_jobs import with_fitted_jobs, with_gates_for_gan
 
 _OUTPUTS: Final = ("text", "wide", "json", "yaml", "html", "svg")
 _QUOTA: Final = Kind[Any]("ResourceQuota", dict, "v1", "resourcequotas")
+_LOADING: Final = "Loading the cluster"
 _WAITS: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
 _MAX_COUNT: Final = 150_000  # the pods of the largest cluster that Kubernetes supports
 
@@ -169,7 +172,8 @@ def _simulate(options: Namespace) -> int:
         if options.history or options.wait_at_most is not None:
             raise InputError("--history and --wait-at-most do not go with a plan of moves, which is for the present")
         snapshot = read_sources(options, options.sources)
-        world = Play(snapshot, config_of_copy(options, snapshot), scenario, snapshot.seed).to_end()
+        with step_line(options.output, _LOADING):
+            world = Play(snapshot, config_of_copy(options, snapshot), scenario, snapshot.seed).to_end()
         return print_plan(options, world)
     if options.output not in ("", *_OUTPUTS):
         raise InputError(f"--output: want one of {', '.join(_OUTPUTS)}, got {options.output!r}")
@@ -184,8 +188,8 @@ def _simulate(options: Namespace) -> int:
         configs = [(name, with_default_rules(each, past_schedulers(sources), snapshot)) for name, each in configs]
     snapshot = with_fitted_jobs(snapshot, [each for _, each in configs])
     measures = Measures(options.runs, template, options.max_pods)
-    with simulation_progress() as progress_of:
-        simulation, worlds = run_simulation(snapshot, configs, scenario, measures, progress_of)
+    with step_line(options.output, _LOADING) as show:
+        simulation, worlds = run_simulation(snapshot, configs, scenario, measures, partial(_progress, show), show)
     text = _render(options, simulation)
     print(simulation_html(simulation, worlds, text) if options.output == "html" else text)
     waits = any(
@@ -207,6 +211,11 @@ def _simulate(options: Namespace) -> int:
         text = f"--fail-if-waiting cannot tell whether an operator creates pods for {listed(unknown)}."
         print(safe(f"{text} If none does, add {flags}"), file=sys.stderr)
     return _WAITS if waits or unplayed or unknown else 0
+
+
+def _progress(show: Callable[[str], None], run: str) -> Progress:
+    show(f"{run}: placing the first pods")
+    return lambda at_s, waiting: show(f"{run}: {time_text(at_s)} played, {waiting} waiting")
 
 
 def _unknown_kinds(snapshot: Snapshot, without_pods: Sequence[str]) -> list[str]:

@@ -1,6 +1,5 @@
 """`berth size`: counts the nodes that some workloads need."""
 
-import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
 from typing import Final
@@ -10,6 +9,7 @@ from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, amount, is_
 from berth.api.selectors import label_key_fault, label_value_fault
 from berth.api.storage import OLD_ZONE, ZONE
 from berth.cli.invocation import called
+from berth.cli.progress_line import step_line
 from berth.cli.source_options import SOURCES_HELP, add_world_options, config_of_copy, exit_code_of, read_sources
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import InputError
@@ -157,15 +157,9 @@ def _size(options: Namespace) -> int:
     snapshot = without_nodes(read_sources(options, options.sources), options.assume)
     effective = config_of_copy(options, snapshot)
     snapshot, shape = in_one_domain(snapshot, shape, effective.config)
-    try:
-        sizing = SizeSearch(snapshot, effective, scenario, shape, max_nodes=options.max_nodes, on_try=_show).sizing()
-    finally:
-        _show("")
+    with step_line(options.output, "Creating the pods") as show:
+        sizing = SizeSearch(
+            snapshot, effective, scenario, shape, max_nodes=options.max_nodes, on_try=lambda it: show(f"Trying {it}")
+        ).sizing()
     print(sizing_text(sizing) if options.output == "text" else encoded(sizing, options.output))
     return _NO_NUMBER if sizing.nodes is None or sizing.unplaceable else 0
-
-
-def _show(step: str) -> None:
-    """Replace the line of progress. An empty *step* removes it."""
-    if sys.stderr.isatty():
-        print(f"\r\x1b[K{step and f'Trying {step}...'}", end="", file=sys.stderr, flush=True)

@@ -1,6 +1,7 @@
 """``--until-full``: adds copies of a pod, or of its gang, until the scheduler finds no node."""
 
 from collections import Counter
+from collections.abc import Callable
 from itertools import count
 from typing import Final
 
@@ -20,10 +21,12 @@ _LOWEST_PRIORITY: Final = -(2**31)  # so a copy preempts no pod
 _NAME: Final = "until-full"
 
 
-def fill(world: SimulatedCluster, template: Snapshot, max_pods: int, notes: list[str]) -> Filling:
+def fill(
+    world: SimulatedCluster, template: Snapshot, max_pods: int, notes: list[str], on_step: Callable[[str], None]
+) -> Filling:
     """Count how many copies of a pod fit into the world, which is left unchanged. Remarks are appended to *notes*.
 
-    *template* has one pod or workload, and any objects that its pods need.
+    *template* has one pod or workload, and any objects that its pods need. *on_step* gets a line of progress.
     """
     models = [each for each in template.objects if each["kind"] in _TEMPLATES]
     if len(models) != 1:
@@ -41,7 +44,7 @@ def fill(world: SimulatedCluster, template: Snapshot, max_pods: int, notes: list
         except InputError as error:
             raise InputError(f"--until-full {template.origin}: {title_of(model)}: {error}") from error
         world.remove(pod)
-        by_node, left = _add_copies(world, pod, group, size, max_pods)
+        by_node, left = _add_copies(world, pod, group, size, max_pods, on_step)
         sentence, reasons = _refusal(world, left) if left else ("", {})
         notes += (*template.notes, *checker.notes, *world.notes)
     like = "/".join(key_in_store(model))
@@ -80,12 +83,18 @@ def _group_of(world: SimulatedCluster, pod: JsonObject) -> tuple[JsonObject | No
 
 
 def _add_copies(
-    world: SimulatedCluster, pod: JsonObject, group: JsonObject | None, size: int, max_pods: int
+    world: SimulatedCluster,
+    pod: JsonObject,
+    group: JsonObject | None,
+    size: int,
+    max_pods: int,
+    on_step: Callable[[str], None],
 ) -> tuple[Counter[str], Pod | None]:
     """Add copies of *pod* until one finds no node. Return the number of copies by node, and that last copy, if any."""
     by_node = Counter[str]()
     numbers = count(1)
-    for _ in range(max_pods // size):
+    for done in range(max_pods // size):
+        on_step(f"Filling the cluster: {done * size} placed")
         if group is not None:
             name = world.put(_copy(group, next(numbers)))["metadata"]["name"]
             pod = _in_group(pod, group, name)

@@ -46,11 +46,12 @@ def run_simulation(
     configs: Sequence[tuple[str, EffectiveConfig]],
     scenario: Scenario,
     measures: Measures,
-    progress_of: Callable[[str], Progress | None] = lambda _config: None,
+    progress_of: Callable[[str], Progress | None] = lambda _run: None,
+    on_step: Callable[[str], None] = lambda _step: None,
 ) -> tuple[Simulation, list[SimulatedCluster]]:
     """Play the scenario with each of the named *configs*.
 
-    Returns the results, and each simulated cluster at its end.
+    Returns the results, and each simulated cluster at its end. *on_step* is passed to `fill`.
     """
     runs = []
     worlds = []
@@ -63,9 +64,9 @@ def run_simulation(
             play.world.scheduler.record(log)
         run = _result(name, play, old_uids)
         if measures.runs > 1:
-            run = replace(run, repeats=_repeats(play.world, snapshot, scenario, measures.runs))
+            run = replace(run, repeats=_repeats(name, play.world, snapshot, scenario, measures.runs, progress_of))
         if measures.template is not None:
-            run = replace(run, filling=fill(play.world, measures.template, measures.max_pods, notes))
+            run = replace(run, filling=fill(play.world, measures.template, measures.max_pods, notes, on_step))
         runs.append(run)
         worlds.append(play.world)
         notes += (*play.world.notes, *play.notes, *run.not_created, *_overfull(run))
@@ -139,10 +140,18 @@ def _waiting(world: SimulatedCluster) -> list[WaitingPods]:
     return list(found.values())
 
 
-def _repeats(first: SimulatedCluster, snapshot: Snapshot, scenario: Scenario, runs: int) -> Repeats:
+def _repeats(
+    config: str,
+    first: SimulatedCluster,
+    snapshot: Snapshot,
+    scenario: Scenario,
+    runs: int,
+    progress_of: Callable[[str], Progress | None],
+) -> Repeats:
     waits: dict[str, list[int]] = {}
-    for seed in range(snapshot.seed, snapshot.seed + runs):
-        world = first if seed == snapshot.seed else Play(snapshot, first.effective, scenario, seed).to_end()
+    for number, seed in enumerate(range(snapshot.seed, snapshot.seed + runs), 1):
+        progress = progress_of(f"{config}, run {number} of {runs}")
+        world = first if number == 1 else Play(snapshot, first.effective, scenario, seed, progress).to_end()
         for workload in dict.fromkeys(map(Owners(world).workload, world.waiting())):
             waits.setdefault(workload, []).append(seed)
     return Repeats(runs, waits)
