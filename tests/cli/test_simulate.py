@@ -73,10 +73,20 @@ def test_a_workload_that_cannot_create_its_pods_fails_the_check(kind: str) -> No
     assert printed(f"now.yaml --fail-if-waiting --remove {kind}/app", app).startswith("No pod waits.")
 
 
-@pytest.mark.parametrize(("version", "kind"), [("v1", "ResourceQuota"), ("autoscaling/v2", "HorizontalPodAutoscaler")])
-def test_a_manifest_that_would_change_the_number_of_pods_gets_a_note(version: str, kind: str) -> None:
+ONLY_MINIMUM = "autoscaler, except for the minimum, which berth simulate and berth size apply"
+
+
+@pytest.mark.parametrize(
+    ("version", "kind", "words"),
+    [
+        ("v1", "ResourceQuota", "object that would limit or scale pods"),
+        ("autoscaling/v2", "HorizontalPodAutoscaler", ONLY_MINIMUM),
+        ("keda.sh/v1alpha1", "ScaledObject", ONLY_MINIMUM),
+    ],
+)
+def test_a_manifest_that_would_change_the_number_of_pods_gets_a_note(version: str, kind: str, words: str) -> None:
     manifest = an_object(version, kind, "app", namespace="default")
-    assert f"1 object that would limit or scale pods ({kind} default/app)" in printed("now.yaml", manifest)
+    assert f"1 {words} ({kind} default/app)" in printed("now.yaml", manifest)
 
 
 def test_a_kind_may_have_its_group_as_kubectl_prints_it() -> None:

@@ -13,6 +13,7 @@ Reason = Literal[
     "exported",  # a workload like the first, which exists in a cluster; so other objects are its pods
     "invalid",
     "no-effect",
+    "autoscaler",  # it would add replicas under load
     "hook",
     "custom",
     "text",

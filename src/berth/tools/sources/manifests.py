@@ -29,7 +29,12 @@ from berth.tools.sources.skipped_note import short_place
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _NAMESPACED: Final = ("PodGroup", "ElasticQuota")  # custom kinds whose objects may leave out the namespace
 _UNREAD: Final = frozenset({"Binding", "CustomResourceDefinition"})
-_NO_EFFECT: Final = frozenset({"ResourceQuota", "HorizontalPodAutoscaler", "VerticalPodAutoscaler", "ScaledObject"})
+_NOT_PLAYED: Final[dict[str, Reason]] = {
+    "ResourceQuota": "no-effect",
+    "VerticalPodAutoscaler": "no-effect",
+    "HorizontalPodAutoscaler": "autoscaler",
+    "ScaledObject": "autoscaler",
+}
 _OBJECT_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "spec"})
 _ANY_CUSTOM_KIND: Final = ServedResource(group="example.com", kind="Custom", plural="customs")
 
@@ -244,8 +249,8 @@ def _invalid_field(resource: ServedResource | None, obj: JsonObject) -> str:
 def _reason_for_no_effect(obj: JsonObject, group: str, resource: ServedResource | None) -> Reason | None:
     kind = obj["kind"]
     exists = obj["metadata"].get("uid")
-    if kind in _NO_EFFECT:
-        return None if exists else "no-effect"
+    if kind in _NOT_PLAYED:
+        return None if exists else _NOT_PLAYED[kind]
     if resource and kind == "CronJob":
         return None if exists else "cron-job"
     if resource and kind == "ReplicationController":

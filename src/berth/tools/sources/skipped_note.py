@@ -18,6 +18,7 @@ _WORDS: Final[dict[Reason, tuple[str, str]]] = {
     "plain-kustomization": ("kustomization", " whose files are read as they are"),
     "cron-job": ("CronJob", ""),
     "no-effect": ("object", " that would limit or scale pods"),
+    "autoscaler": ("autoscaler", ", except for the minimum, which berth simulate and berth size apply"),
     "invalid": ("invalid part", " that scheduling does not need"),
     "unknown": ("object", " of a kind that Berth does not know, so any pods that an operator creates are missing"),
     "hook": ("Helm hook", " for tests, rollbacks or deletions"),
