@@ -158,6 +158,14 @@ def test_a_bad_table_is_refused(table, text, error):
         read_files([table(text)])
 
 
+def test_an_empty_request_gets_a_note_but_a_zero_does_not():
+    notes = read("start,end,Cores,gpu,members\n0s,1h,,0,\n0s,1h,n/a,,1\n0s,,,,1\n0s,1h,1,1,1").notes
+    assert notes[2:] == (
+        "t.csv: Cores counts as 0 for 2 jobs without a value (line 2 and line 3).",
+        "t.csv: gpu counts as 0 for 1 job without a value (line 3).",
+    )
+
+
 def test_notes_name_all_that_is_left_out():
     notes = read("May\nstart,end,cpu,memroy,user,\n0s,1h,1,1Gi,ann,x\n0s,,1,1Gi,bo,").notes
     assert notes == (

@@ -177,4 +177,10 @@ def _notes(table: Table, name: str, unfinished: Sequence[int]) -> list[str]:
     if unfinished:
         lines = listed(f"line {each}" for each in unfinished)
         notes.append(f"{name}: left out {counted(len(unfinished), 'job')} without a start or an end ({lines}).")
+    played = {line: table.rows[line] for line in sorted(table.rows.keys() - unfinished)}
+    for meaning, column in table.columns.items():
+        is_request = meaning not in (*TIMES, *OTHERS)
+        if is_request and (empty := [f"line {line}" for line, row in played.items() if _is_empty(row[meaning])]):
+            jobs = counted(len(empty), "job")
+            notes.append(f"{name}: {column.title} counts as 0 for {jobs} without a value ({listed(empty)}).")
     return notes
