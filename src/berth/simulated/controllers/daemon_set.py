@@ -7,6 +7,7 @@ Source: k8s pkg/controller/daemon/{daemon_controller,update}.go, util/daemonset_
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
@@ -46,7 +47,7 @@ def reconcile(daemon_set: JsonObject, state: ControllerCache, now: datetime) -> 
     spec = _pod_spec(daemon_set["spec"]["template"])
     revisions = latest_revisions(plan)
     version = template_hash(daemon_set["spec"]["template"])
-    wanted, tolerable = _nodes(plan, spec)
+    wanted, tolerable = _nodes(state.all("Node"), spec)
     _set_status(plan, by_node, wanted, version)
     for number, node_name in enumerate(wanted):
         if not by_node.get(node_name):
@@ -63,6 +64,11 @@ def reconcile(daemon_set: JsonObject, state: ControllerCache, now: datetime) -> 
     return plan
 
 
+def selects(daemon_set: JsonObject, node: JsonObject) -> bool:
+    """True if the node should have a pod of the DaemonSet."""
+    return bool(_nodes([node], _pod_spec(daemon_set["spec"]["template"]))[0])
+
+
 def _pod_spec(template: JsonObject) -> JsonObject:
     """The pod spec, with the tolerations of all pods of DaemonSets."""
     spec: JsonObject = template["spec"]
@@ -72,14 +78,14 @@ def _pod_spec(template: JsonObject) -> JsonObject:
     return {**spec, "tolerations": [*own, *(each for each in added if each not in own)]}
 
 
-def _nodes(plan: Plan, spec: JsonObject) -> tuple[list[str], set[str]]:
+def _nodes(nodes: Iterable[JsonObject], spec: JsonObject) -> tuple[list[str], set[str]]:
     """The nodes that should have a pod, and the nodes where an existing pod may stay."""
     asked = {name: spec[name] for name in ("nodeSelector", "affinity") if spec.get(name)}
     affinity = required_node_affinity(msgspec.convert(asked, PodSpec))
     tolerations = msgspec.convert(spec["tolerations"], tuple[Toleration, ...])
     wanted = []
     tolerable = set()
-    for obj in plan.state.all("Node"):
+    for obj in nodes:
         node = msgspec.convert({"metadata": _matched(obj), "spec": section(obj, "spec")}, Node)
         if not affinity.matches(node) or spec.get("nodeName") not in (None, "", node.metadata.name):
             continue

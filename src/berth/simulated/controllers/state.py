@@ -79,7 +79,7 @@ class ControllerCache:
     def candidates(self, kind: str, obj: JsonObject) -> Iterator[JsonObject]:
         """Yield the pods that a budget *obj* may cover, or the budgets that may cover a pod *obj*."""
         other = "PodDisruptionBudget" if kind == "Pod" else "Pod"
-        for label in _labels(kind, obj):
+        for label in _labels(kind, obj) if self._kinds[other] else ():
             yield from self._labelled.get((other, obj["metadata"]["namespace"], label), {}).values()
 
     def find(self, uid: str) -> Id | None:

@@ -113,9 +113,10 @@ class SimulatedControllers(Controllers):
         for each in list(self.state.all("DaemonSet")):
             if not has_template(each) or not self._is_idle("DaemonSet", each):
                 continue
-            plan = self._daemon_plan(each, node)
-            if plan.steps and not (old and (self._daemon_plan(each, old).steps or self._has_daemon(each, node))):
-                self._write(plan)
+            if not old or (
+                daemon_set.selects(each, node) and not (daemon_set.selects(each, old) or self._has_daemon(each, node))
+            ):
+                self._write(self._daemon_plan(each, node))
 
     def _daemon_plan(self, workload: JsonObject, node: JsonObject) -> Plan:
         """Plan the DaemonSet's pod for *node* alone, so that the cost does not depend on the size of the cluster."""
