@@ -1,5 +1,6 @@
 """Causes that the filters alone do not give: narrow rights, other schedulers, kubelets, controllers and autoscalers."""
 
+import gc
 import json
 from contextlib import nullcontext
 
@@ -16,6 +17,7 @@ from berth.cli.explain import explain
 from berth.cli.main import main
 from berth.core.plugins.volume_binding.plugin import REASONS
 from berth.testing import an_object
+from berth.tools.sources.files import joined
 from berth.tools.sources.leader import NotInstalledError
 
 NO_CPU = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: 1 No victims."
@@ -337,3 +339,16 @@ def test_a_workload_is_not_told_the_refusal_of_another(tmp_path, capsys):
     assert capsys.readouterr().out.startswith("Job default/j is suspended")
     assert main(["explain", "deploy/d", str(file), "-n", "default"]) == 1
     assert "no PriorityClass with name absent" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("file", ["p", "missing"])
+def test_the_collector_rests_only_until_the_copy_is_loaded(tmp_path, monkeypatch, file):
+    seen = []
+    monkeypatch.setattr("berth.cli.copy_answers.find_repairs", lambda *_: seen.append(gc.isenabled()) or ((), ""))
+    monkeypatch.setattr("berth.cli.explain.joined", lambda it: seen.append(gc.isenabled()) or joined(it))
+    (tmp_path / "p.json").write_text(json.dumps([NODE, a_pod("p", cpu="3")]))
+
+    explain(["p", str(tmp_path / f"{file}.json"), "-n", "default"])
+
+    assert seen == ([False, True] if file == "p" else [])
+    assert gc.isenabled()

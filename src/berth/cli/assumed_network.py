@@ -50,11 +50,13 @@ def assumed_network(snapshot: Snapshot) -> AssumedNetwork | None:
 
 def _hard_limits(obj: JsonObject) -> Iterator[tuple[str, bool]]:
     """Yield the level of each limit, and whether it is that of segments. A tier's number has an empty name."""
-    for meta in (obj["metadata"], _at(obj, "spec", "template", "metadata")):
+    for annotations in (obj["metadata"].get("annotations"), _at(obj, "spec", "template", "metadata", "annotations")):
         for key in (topology.LEVEL_ANNOTATION, topology.SEGMENT_LEVEL_ANNOTATION):
-            if name := _at(meta, "annotations", key):
+            if isinstance(annotations, dict) and (name := annotations.get(key)):
                 yield str(name), key == topology.SEGMENT_LEVEL_ANNOTATION
-    spec = obj.get("spec") if obj["kind"] == "PodGroup" else None
+    if obj["kind"] != "PodGroup":
+        return
+    spec = obj.get("spec")
     policies = _at(spec, "subGroupPolicy")
     for each in (spec, *(policies if isinstance(policies, list) else ())):
         limit = _at(each, "networkTopology")

@@ -2,11 +2,10 @@
 
 import os
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
-from functools import partial
+from collections.abc import Callable, Sequence
 from typing import Final
 
-from berth.cli.copy_answers import answers_on
+from berth.cli.copy_answers import CopyAnswers, answers_on
 from berth.cli.invocation import called
 from berth.cli.leader_answers import explain_live, is_for_leader
 from berth.cli.named_pods import Named, is_kind, names_in, parse_name, parse_selector
@@ -15,6 +14,7 @@ from berth.cli.progress_line import ShowCause, progress_line
 from berth.cli.repair_options import add_repair_options, search_options
 from berth.cli.saved_pages import explanation_html
 from berth.cli.source_options import SOURCES_HELP, add_world_options, exit_code_of, namespace_of, read_sources
+from berth.process.runtime.garbage_collection import paused_collector
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.reports.explanation_text import explanation_text, overview_text
@@ -59,17 +59,21 @@ def explain(arguments: Sequence[str]) -> int:
 
 
 def _run(args: Namespace) -> int:
-    with progress_line(args.output, search_options(args).time_s) as show_cause:
-        text = _answer(args, show_cause)
+    with progress_line(args.output, search_options(args).time_s) as show_cause, paused_collector() as on_loaded:
+        text = _answer(args, show_cause, on_loaded)
     print(text)
     return 0
 
 
-def _answer(args: Namespace, show_cause: ShowCause) -> str:
+def _answer(args: Namespace, show_cause: ShowCause, on_loaded: Callable[[], None]) -> str:
+    def on_copy(snapshot: Snapshot) -> CopyAnswers:
+        answers = answers_on(args, snapshot, show_cause)
+        on_loaded()
+        return answers
+
     namespace = namespace_of(args)
     is_selected = parse_selector(args.selector)
     names, sources = _names_and_sources(args, namespace)
-    on_copy = partial(answers_on, args, show_cause=show_cause)
     if args.output != "html" and is_for_leader(args, names, sources):
         return _rendered(args, explain_live(args, names[0], lambda it: on_copy(it).about_one(names[0]), show_cause))
     manifests = [read_files(args.filename, namespace)] if args.filename else []

@@ -4,6 +4,8 @@ It skips frozen objects. They are still freed with their last reference, unless 
 """
 
 import gc
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 COLLECT_AFTER: Final = (100_000, 50, 100)  # the collector's thresholds
@@ -20,6 +22,24 @@ def collect_rarely() -> None:
 def freeze_first_lists() -> None:
     gc.collect(0)  # the older generations have survived a collection, and hold next to no garbage
     gc.freeze()
+
+
+@contextmanager
+def paused_collector() -> Iterator[Callable[[], None]]:
+    """Pause the collector while a command loads what it keeps to its end. Yield a function that ends the pause early.
+
+    That function freezes all objects, or the next collection would visit them after all.
+    """
+
+    def resume() -> None:
+        gc.freeze()
+        gc.enable()
+
+    gc.disable()
+    try:
+        yield resume
+    finally:
+        gc.enable()
 
 
 def collect_all() -> None:
