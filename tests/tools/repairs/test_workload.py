@@ -12,6 +12,7 @@ from testkit.worlds import a_workload, ended, world_of
 from berth.api.json_objects import replaced
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.explanation import explain
+from berth.tools.repairs.proofs import Prover
 from berth.tools.repairs.search import SearchOptions, find_repairs
 from berth.tools.reports.explanation_text import explanation_text
 
@@ -131,3 +132,37 @@ def test_a_rollout_that_is_not_played_is_named():
     repairs, searched = repairs_in(world, depth=1)
     assert (repairs[0].places, repairs[0].of) == (51, 51)
     assert "The rollout is too large to be played" in searched
+
+
+def counted_calls(monkeypatch, name):
+    """The changes of each call of this method of the prover."""
+    calls = []
+    method = getattr(Prover, name)
+    monkeypatch.setattr(
+        Prover, name, lambda self, changes, *more: calls.append(changes) or method(self, changes, *more)
+    )
+    return calls
+
+
+def test_changes_that_leave_too_many_pods_waiting_are_not_bisected(monkeypatch):
+    others = [owned(a_pod(f"web-{each}", cpu="2100m", nodeName=each), each) for each in "ab"]
+    world = ended(*map(a_node, "ab"), *others, a_workload("Job", "p", cpu="2", parallelism=6))
+    plays = counted_calls(monkeypatch, "at_rest")
+    found = repairs_in(world)
+    with_bound = len(plays)
+    plays.clear()
+    monkeypatch.setattr("berth.tools.repairs.search._Search._may_place_enough", lambda *_: True)
+
+    assert repairs_in(world) == found
+    assert with_bound < len(plays)
+
+
+def test_pods_are_resized_on_a_tainted_node_only_together_with_a_change_that_opens_it(monkeypatch):
+    world = ended(
+        a_node("a", taints=[a_taint("x")]), owned(a_pod("web", cpu="2", nodeName="a")), a_pod("p", cpu="2100m")
+    )
+    attempts = counted_calls(monkeypatch, "attempt")
+
+    assert {"resize+toleration", "resize+untaint"} <= {each.kind for each in repairs_in(world, show_all=True)[0]}
+    with_resize = ({kind for each in changes for kind in each.costs} for changes in attempts)
+    assert all(each & {"toleration", "untaint"} for each in with_resize if "resize" in each)

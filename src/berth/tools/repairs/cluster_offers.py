@@ -32,6 +32,8 @@ _HIGHEST_USER_PRIORITY: Final = 1_000_000_000  # Kubernetes reserves higher valu
 
 
 def _resizes(world: SimulatedCluster, rejection: Rejection) -> Iterator[Offer]:
+    if rejection.is_barred:  # the change that opens the node comes first, and then resizes are offered
+        return
     node = rejection.node.metadata.name
     for resource in (each for each in _RESIZABLE if each in rejection.short):
         workloads = defaultdict[tuple[str, int], list[Pod]](list)

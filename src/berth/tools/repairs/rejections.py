@@ -15,6 +15,7 @@ from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.api.selectors import Requirement
 from berth.core.cluster.pods import PodInfo
+from berth.core.framework.interface import Scope
 from berth.core.plugins.node_resources.shortages import checked_requests
 from berth.core.scheduling.asking.questions import Questions
 from berth.core.scheduling.asking.verdicts import NOT_ASKED, Verdicts
@@ -32,6 +33,7 @@ class Rejection(msgspec.Struct, frozen=True):
         short: the resources that the node lacks. For a group, all requested ones.
         nodes: the nodes to change, one after the other. For several pods, all of this kind.
         largest: the largest requests among the members.
+        is_barred: True if the node would reject the pod whatever pods it had, as for a taint or a label.
     """
 
     questions: Questions
@@ -42,6 +44,7 @@ class Rejection(msgspec.Struct, frozen=True):
     nodes: tuple[str, ...]
     is_group: bool
     largest: Mapping[str, int]
+    is_barred: bool
 
     @property
     def node(self) -> Node:
@@ -101,6 +104,7 @@ def _kinds(
     pod = verdicts.pod
     kinds = list[list[Rejection]]()
     selected = _selected_labels(pod)
+    of_node = {each.name for each in verdicts.profile.filter if each.scope is Scope.NODE}
     distance = _distances(verdicts)
     if (promise := promise_of_rows(questions, pod.pod)) is not None:  # the nodes of the best domain go first
         distance = np.lexsort((distance, -promise)).argsort().astype(np.float64)
@@ -108,6 +112,7 @@ def _kinds(
         statuses = [verdicts.status(plugin, code) for plugin, code in codes if code != NOT_ASKED]
         plugins = [each.name for each in verdicts.profile.filter] if is_group else [each.plugin for each in statuses]
         plugins += [each.plugin for each in verdicts.of_pod]
+        is_barred = any(each.plugin in of_node for each in statuses)
         reasons = {reason for each in statuses for reason in each.reasons}
         asked = (name for name, _ in checked_requests(pod.asked))
         short = tuple(name for name in asked if is_group or f"Insufficient {name}" in reasons)
@@ -121,7 +126,15 @@ def _kinds(
             kinds.append(
                 [
                     Rejection(
-                        questions, pod, row, tuple(plugins), short, names or (table.name(row),), is_group, largest
+                        questions,
+                        pod,
+                        row,
+                        tuple(plugins),
+                        short,
+                        names or (table.name(row),),
+                        is_group,
+                        largest,
+                        is_barred,
                     )
                     for row in kind[: _NODES_PER_KIND + 1]
                 ]

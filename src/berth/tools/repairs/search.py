@@ -58,7 +58,7 @@ from berth.tools.repairs.rejections import nearest_rejections, waiting_members
 from berth.tools.repairs.restart_offer import restart_offers
 from berth.tools.repairs.rollout_offer import rollout_offers
 from berth.tools.repairs.storage_offers import storage_offers
-from berth.tools.repairs.thresholds import Sizes, least_sizes, thresholds
+from berth.tools.repairs.thresholds import SizedAttempt, Sizes, least_sizes, thresholds
 from berth.tools.repairs.wider_limit import wider_limits
 from berth.tools.repairs.wording import repair_of
 
@@ -285,16 +285,20 @@ class _Search:
             limits += sorted(each.price for each in self.best.values())[_SHOWN - 1 :]
         return min(limits, default=inf)
 
-    def _may_win(self, offers: Offers) -> bool:
-        return self._price(map(self._smallest.__getitem__, offers)) < self._limit(offers)
+    def _may_win(self, offers: Offers, left: int = 0) -> bool:
+        return self._price(map(self._smallest.__getitem__, offers), self._costs_of_left(left)) < self._limit(offers)
 
-    def _most(self, offers: Offers) -> Sizes:
-        """Return the largest size of each offer at which the repair could still be cheap enough."""
+    def _costs_of_left(self, left: int) -> dict[str, float]:
+        return {"partial": 1 + left / self._prover.workload.lacking if left else 0}
+
+    def _most(self, offers: Offers, left: int = 0) -> Sizes:
+        """Return the largest size of each offer at which the repair could be cheap enough, if *left* pods wait on."""
 
         def is_too_dear(offer: Offer, size: int) -> bool:
             if self._smallest[offer].on_nodes and offer.most <= FEW_NODES:  # some of these nodes may be spared later
                 return False
-            return self._price(it.at(size) if it is offer else self._smallest[it] for it in offers) >= limit
+            changes = (it.at(size) if it is offer else self._smallest[it] for it in offers)
+            return self._price(changes, self._costs_of_left(left)) >= limit
 
         limit = self._limit(offers)
         return tuple(bisect_left(range(it.most + 1), True, 2, key=partial(is_too_dear, it)) - 1 for it in offers)
@@ -321,16 +325,41 @@ class _Search:
             return outcome if is_harmless else replace(outcome, does_harm=True)
 
         played = cache(lambda sizes: self._prover.at_rest(_at(offers, sizes), attempt(sizes)))
+        is_last = len(offers) == self._options.depth  # else a longer set needs to know the victims that these harm
+        if is_last and not self._may_place_enough(offers, judged, played):
+            return
         left = [self._try_sizes(offers, sizes, attempt(sizes)) for sizes in thresholds(self._most(offers), attempt)]
         if offers in self._harmed and any(each.most > 1 for each in offers):
             left += (self._try_sizes(offers, sizes, judged(sizes)) for sizes in thresholds(self._most(offers), judged))
         if any(left) and self._may_win(offers) and max(most := self._most(offers)) > 1:
             fewest = played(most).left
-            if fewest < min(filter(None, left)):
+            if fewest < min(filter(None, left)) and self._may_place_enough(offers, judged, played):
                 sizes = least_sizes(most, lambda sizes: played(sizes).left <= fewest)
                 self._keep_if_best(
                     offers, sizes, on_existing_nodes(self._prover.world, _at(offers, sizes)), played(sizes)
                 )
+
+    def _may_place_enough(self, offers: Offers, judged: SizedAttempt, played: SizedAttempt) -> bool:
+        """Return False if the *offers* leave so many pods waiting that they are too dear at any size.
+
+        Smaller sizes place no more pods than the largest. So the surcharge at the largest sizes lowers the sizes that
+        are affordable, which may raise the surcharge again. This takes fewer simulations than a bisection.
+        """
+        lacking = self._prover.workload.lacking
+        most = self._most(offers)
+        if lacking == 1 or max(most) == 1 or self._limit(offers) == inf:
+            return True
+        while judged(most).node:
+            left = lacking if judged(most).does_harm else played(most).left
+            if left == lacking:  # it does harm, which a smaller size may not
+                return True
+            if not self._may_win(offers, left):
+                return False
+            affordable = tuple(map(min, most, self._most(offers, left)))
+            if affordable == most:
+                return True
+            most = affordable
+        return judged(most).may_need_less
 
     def _try_sizes(self, offers: Offers, sizes: Sizes, outcome: Outcome) -> int:
         """Check the *offers* at these *sizes* against the whole workload, and keep the repair if it is the best so far.
@@ -353,8 +382,7 @@ class _Search:
     def _keep_if_best(self, offers: Offers, sizes: Sizes, changes: list[Change], outcome: Outcome) -> None:
         prover = self._prover
         waiting = prover.workload.lacking
-        partial_costs = {"partial": 1 + outcome.left / waiting if outcome.left else 0}
-        price = self._price(changes, outcome.costs, partial_costs)
+        price = self._price(changes, outcome.costs, self._costs_of_left(outcome.left))
         if not changes or outcome.left == waiting or price >= self._limit(offers):
             return
         if breaks_limit_range(prover.world, prover.members, changes):
