@@ -62,11 +62,9 @@ def apart(name: str) -> Json:
     return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
 
 
-def spread(name: str) -> Json:
+def spread(name: str, otherwise: str = "DoNotSchedule") -> Json:
     own = {"labelSelector": {"matchLabels": {"app": name}}}
-    return {
-        "topologySpreadConstraints": [{"topologyKey": ZONE, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", **own}]
-    }
+    return {"topologySpreadConstraints": [{"topologyKey": ZONE, "maxSkew": 1, "whenUnsatisfiable": otherwise, **own}]}
 
 
 def running() -> Iterator[Json]:
