@@ -216,7 +216,6 @@ class Attempts:
             attempt.has_slice = True  # so the queue goes next
             attempt.consultation = None  # the extenders' answers were for the cluster without this part
             raise NeedsSlice
-        entry.has_failed_in_parts = attempt.has_parts and not decision.status.ok
         if preemption is not None:
             self._group_evictions.start(entry, preemption)
         if decision.status.ok:

@@ -5,18 +5,24 @@ from typing import Any
 import pytest
 from testkit.builders.config import a_document, decoded
 from testkit.builders.groups import a_group, a_member, members_of
-from testkit.drivers.group_search import GROUPS_ON
+from testkit.drivers.group_search import GROUPS_ON, apart
+from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.recordings import Tape
 from testkit.drivers.with_extenders import ClusterWithExtenders
+from testkit.live import manifests
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
+from testkit.live.pod_groups import CustomGroups
 
 from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.framework.unfinished import Progress
 from berth.core.plugins.node_ports import NodePorts
-from berth.core.scheduling.groups import greedy, group_search, large_groups
-from berth.core.scheduling.instructions import BindPod
+from berth.core.scheduling.groups import greedy, group_binding, group_search, large_groups
+from berth.core.scheduling.instructions import BindPod, PatchPodStatus
 from berth.core.scheduling.observer import Observer
-from berth.testing.builders import a_pod
+from berth.testing.builders import a_node, a_pod
+
+WORKER = {"role": "worker"}
 
 
 def with_gang(members: list[Pod], **options: Any) -> ClusterWithExtenders:
@@ -28,10 +34,10 @@ def with_gang(members: list[Pod], **options: Any) -> ClusterWithExtenders:
 
 def num_assumed(world: ClusterWithExtenders) -> int:
     """Run the cycles until the attempts have ended. No binding is answered."""
-    for _ in range(20):
+    for _ in range(40):
         world.asked()
         if world.queue.in_flight.paused:
-            world.tick(1)
+            world.tick(60)
     return world.cluster.counts()["assumed_pods"]
 
 
@@ -124,10 +130,12 @@ def test_a_gang_that_the_filters_refuse_takes_no_room_in_parts(monkeypatch: pyte
         pytest.param({"cpu": "500m"}, False, id="it could take a third"),
         pytest.param({"cpu": "500m", "priority": 1}, True, id="it outranks the gang"),
         pytest.param({"memory": "1Gi"}, True, id="it asks for something else"),
+        pytest.param({"spec": apart("worker", "host")}, False, id="it would repel members"),
+        pytest.param({"spec": apart("other", "host")}, True, id="it repels other pods"),
     ],
 )
 def test_a_pod_goes_between_the_parts_only_if_the_rest_keeps_its_room(monkeypatch, rival, goes_between):
-    world = slow_gang(monkeypatch, 8, cpu="200m").add(a_pod(**rival))
+    world = slow_gang(monkeypatch, 8, cpu="200m", labels=WORKER).add(a_pod(**rival))
     world.next()
     assert sent(world) == ["web"] * goes_between
     num_assumed(world)
@@ -151,10 +159,57 @@ def test_a_small_group_of_the_same_namespace_goes_between_the_parts(monkeypatch)
     assert sent(world) == ["small-0"]
 
 
-def test_a_gang_starts_although_reading_its_members_takes_longer_than_a_search_may(monkeypatch):
-    monkeypatch.setattr(greedy, "_READING_S", 0.1)
-    world = with_gang(members_of("g", 30), observer=slowed(monkeypatch, group_search, "by_spec", 2.0))
-    assert (num_assumed(world), world.patches_sent) == (30, [])
+@pytest.mark.parametrize(
+    "slow",
+    [(group_search, "by_spec"), (greedy.Greedy, "feasible"), (greedy.Greedy, "find")],
+    ids=["reading the members", "the check before the first member", "each member"],
+)
+def test_a_gang_starts_although_a_single_step_takes_longer_than_a_search_may(monkeypatch, slow):
+    monkeypatch.setattr(large_groups, "_LARGE", 2)
+    world = with_gang(members_of("g", 26), observer=slowed(monkeypatch, *slow, 5.0))
+    assert (num_assumed(world), world.patches_sent) == (26, [])
+
+
+def test_a_large_gang_that_runs_out_of_time_is_told_what_it_lacks(monkeypatch):
+    monkeypatch.setattr(large_groups, "_LARGE", 2)
+    world = with_gang(
+        members_of("g", 8, cpu="200m", labels=WORKER), observer=slowed(monkeypatch, greedy.Greedy, "find")
+    )
+    world.set_node(a_node("n2", cpu="1", labels={"host": "n2"}))
+    world.add(a_pod("shy", on="n2", spec=apart("worker", "host")))
+    assert num_assumed(world) == 0
+    assert world.message("g-0").endswith(
+        "have room for only 5 such members; the other nodes: 1 node(s) didn't satisfy existing pods anti-affinity rules"
+    )
+
+
+@pytest.mark.parametrize("goes_on", [True, False], ids=["it starts", "it loses a member"])
+def test_no_claim_is_written_before_the_last_part(monkeypatch, goes_on):
+    monkeypatch.setattr(greedy, "PART_STEPS", 2)
+    monkeypatch.setattr(group_binding, "_PRE_BINDS_AT_ONCE", 3)
+    form = CustomGroups()
+    names = [f"g-{number}" for number in range(7)]
+    pods = [form.join(a_pod_with(name, name), "g") for name in names]
+    cluster = GroupSimulation()
+    cluster.put(manifests.a_node("n"), a_device_class(), a_slice("n", *names), *map(a_device_claim, names))
+    cluster.put(form.group("g", 7), *pods)
+    cluster.deliver_all()
+    while cluster.cluster.counts()["assumed_pods"] < 6:
+        cluster.schedule_one()
+    assert {type(each) for each in cluster.requests} == {PatchPodStatus}, "only the nominations"
+    cluster.delete(*([] if goes_on else pods[-1:]))
+    cluster.run(5)
+    allocated = [each for each in cluster.listed("resourceclaims").values() if each.get("status", {}).get("allocation")]
+    assert len(allocated) == len(cluster.bound()) == 7 * goes_on
+
+
+def test_a_gang_is_told_that_its_search_for_victims_ran_out_of_time(monkeypatch):
+    observer = slowed(monkeypatch, greedy.Greedy, "find")
+    world = with_gang([], observer=observer).add(a_pod("a", on="n1", cpu="1"), a_pod("b", on="n2", cpu="1"))
+    world.put(POD_GROUP, a_group("g", 8, priority=5))
+    world.add(*members_of("g", 8, cpu="200m", priority=5)).asked()
+    assert world.evicted() == []
+    assert any(each.note.endswith("the search for pods to evict ran out of time") for each in world.recorded)
 
 
 def test_a_gang_beyond_the_largest_size_is_told_so(monkeypatch):

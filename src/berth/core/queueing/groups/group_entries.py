@@ -57,8 +57,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         has_changed: its members or objects have changed since its last attempt.
         has_advanced: its attempt has placed a member for the first time.
         has_yielded: since its last attempt, it has let a group of a better rank go first; see `Pace`.
-        has_failed_in_parts: its last attempt gave up members that had their nodes. If it is small enough, the
-            next one is a single cycle, which may try other orders and preempt.
         retry: what its last attempt has left it waiting for.
         shortage: while it lasts, the change of a pod does not wake the group.
         paced_until_s: each attempt that places no new member moves this time on; see `Pace`.
@@ -83,7 +81,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     has_changed: bool = False
     has_advanced: bool = False
     has_yielded: bool = False
-    has_failed_in_parts: bool = False
     retry: Retry = Retry.AT_ONCE
     shortage: Shortage | None = None
     paced_until_s: float = -math.inf

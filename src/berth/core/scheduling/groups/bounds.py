@@ -147,6 +147,15 @@ def short_terms(terms: Sequence[AffinityTerm]) -> list[AffinityTerm]:
     return [term for term in terms[:MAX_TERMS] if size(term) <= MAX_REQUIREMENTS]
 
 
+def repel_each_other(one: PodInfo, other: PodInfo) -> bool:
+    """Return True if the required anti-affinity of one of the pods may select the other."""
+    return any(
+        term.selector.matches(second.pod.metadata.labels)
+        for first, second in ((one, other), (other, one))
+        for term in first.affinity_terms.required_anti[:MAX_TERMS]
+    )
+
+
 def _key_that_parts(members: list[PodInfo]) -> str:
     """Return the topology key of an anti-affinity term that selects all *members*, or an empty text."""
     for term in short_terms(members[0].affinity_terms.required_anti):

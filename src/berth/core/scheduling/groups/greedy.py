@@ -47,7 +47,6 @@ from berth.core.scheduling.trial import Trial
 MAX_STEPS: Final = 12_000
 _MAX_S: Final = 1.0  # steps do not count the work inside plugins, and all other pods wait
 MAX_MEMBERS: Final = 25_000  # each part of an attempt reads all members once, and other pods wait for that too
-_READING_S: Final = 0.0005  # for each member, before the first is placed; enough for a machine that is ten times slower
 PART_STEPS: Final = 4000  # a run pauses after these; see `large_groups`
 _PART_S: Final = 0.6  # or this long after its cycle began; the rest of a second is for the start of the binding cycles
 _LEAST_PART_S: Final = 0.2  # of placing, or a slow machine would spend nearly all its time on reading the members
@@ -114,37 +113,43 @@ class Greedy:
     def ran_out_of_time(self) -> bool:
         return self._ran_out_before or self.overtime_s > 0
 
-    def renew_time(self, limit_s: float = _MAX_S) -> None:
+    def renew_time(self, limit_s: float) -> None:
         self._ran_out_before = self.ran_out_of_time
         self._end_s = self._finder.steps.now() + limit_s
 
     @contextmanager
     def in_parts(self, start_s: float) -> Iterator[None]:
-        """Let long runs pause within a block. *start_s* is the stopwatch when other pods began to wait."""
+        """Let long runs pause within a block. *start_s* is the stopwatch when other pods began to wait.
+
+        The search has no time limit until `limit_time`. While all goes well, a slow machine only makes smaller parts.
+        """
         self._pause_at_s = start_s + _PART_S
-        self._end_s += self._size * _READING_S
+        self._end_s = math.inf
         try:
             yield
         finally:
-            self._end_s = min(self._end_s, self._finder.steps.now() + _MAX_S)
             self._pause_at_s = math.inf
+            self.limit_time()
 
-    def begin_run(self) -> Position:
-        """Return the present position. With the first run, the time for reading the members is over."""
-        now_s = self._finder.steps.now()
-        if self._pause_at_s < math.inf:
-            self._end_s = min(self._end_s, now_s + _MAX_S)
-        return Position(self.steps, now_s)
+    def limit_time(self) -> None:
+        """Start the time limit, if it does not run yet. Call this before any work that no pause can end."""
+        if self._end_s == math.inf:
+            self._end_s = self._finder.steps.now() + _MAX_S
+
+    def position(self) -> Position:
+        return Position(self.steps, self._finder.steps.now())
 
     def pauses(self, start: Position, rows: Rows) -> bool:
         """Pause if the work on *rows* since *start* makes a part, and say so. The caller must have placed a member."""
-        if self._pause_at_s == math.inf:
-            return False
-        is_late = self._finder.steps.now() > max(self._pause_at_s, start.time_s + _LEAST_PART_S)
-        self._ran_out_before |= is_late
-        if is_late or self.steps - start.steps >= PART_STEPS or self.must_end:
+        if self._pause_at_s < math.inf and (self.is_long(start) or self.steps - start.steps >= PART_STEPS):
             self.paused_on = rows
         return self.paused_on is not None
+
+    def is_long(self, start: Position) -> bool:
+        """Say whether the search should return what it has placed since *start*, because other pods wait."""
+        is_late = self._finder.steps.now() > max(self._pause_at_s, start.time_s + _LEAST_PART_S)
+        self._ran_out_before |= is_late
+        return is_late or self.must_end
 
     def run(
         self,
@@ -157,7 +162,7 @@ class Greedy:
     ) -> Decision:
         """Try the members in *order*, after the assignments *before*. If too few fit, this run is undone."""
         mark = self.trial.mark()
-        start = self.begin_run()
+        start = self.position()
         assigned = list(before)
         failures = dict[PodUid, Failure]()
         states = {each.member.uid: each.state for each in before}
@@ -167,7 +172,7 @@ class Greedy:
         is_scored = not (pick or leaf.proposals)
         shortlist = Shortlist(self._finder) if is_scored and needs_shortlist(len(order), len(rows)) else None
         for tried, member in enumerate(order, 1):
-            has_enough = status.ok and assigned and (self.steps - start.steps > _ENOUGH_STEPS or self.must_end)
+            has_enough = status.ok and assigned and (self.steps - start.steps > _ENOUGH_STEPS or self.is_long(start))
             if has_enough or not (status.ok or status.code is Code.WAIT):
                 break
             if assigned and not leaf.is_segment and not status.ok and self.pauses(start, rows):
@@ -243,12 +248,14 @@ class Greedy:
         else:
             state, found = early or self.find(member, rows, alternative)
         if isinstance(found, Failure):
+            self.limit_time()
             state.end_cycle()
             return state, found
         pod = member.on(self.table.name(pick(member, found)) if pick else found.node_name, state.extra_resources)
         status = self.trial.place(state, pod)
         state.end_cycle()
         if not status.ok:
+            self.limit_time()
             return state, failure_of_one_node(status)
         self.chosen[member.uid] = pod.pod.spec.node_name
         extenders = self.extenders.of(member) if self.extenders else None

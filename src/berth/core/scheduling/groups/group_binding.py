@@ -32,6 +32,8 @@ from berth.core.scheduling.tasks import Future
 # A group binds this many members at a time. Only its first so many count towards the loop's limit of parallel
 # bindings, or two large groups would stop all scheduling cycles until their last member is bound.
 BINDINGS_AT_ONCE: Final = 16
+_PRE_BINDS_AT_ONCE: Final = 1000  # after a gang's last part; to start these takes about 0.1 s, in which other pods wait
+_PRE_BIND_GAP_S: Final = 0.3  # until the next ones start
 _FIRST_BACKOFF_S: Final = 0.25  # it doubles, which makes four requests in three seconds; a bound member resets it
 _LONGEST_BACKOFF_S: Final = 3.0  # short, because the bound members are idle meanwhile
 _REPORT_AFTER_S: Final = 5.0  # most volumes are provisioned by then
@@ -62,7 +64,7 @@ class _Member(msgspec.Struct, eq=False):
     stage: _Stage = _Stage.PREPARING
     ready_s: float = math.inf
     failure: Failure | None = None  # the last one
-    goes_on: Future[None] = msgspec.field(default_factory=Future)  # resolved at BINDING and RELEASED
+    goes_on: Future[None] = msgspec.field(default_factory=Future)  # resolved at BINDING and RELEASED, and for PreBind
 
 
 class GroupBinding:
@@ -96,6 +98,7 @@ class GroupBinding:
         self._faults: dict[str, Status] = {}  # by name; without the members that were only released with others
         self._num_members = 0
         self._awaits_members = True
+        self._before_pre_bind: list[_Member] = []
         self._is_stopping = False
         self._has_waited = False
         self._backoff_s = _FIRST_BACKOFF_S
@@ -120,7 +123,15 @@ class GroupBinding:
         for stage in (_Stage.PREPARING, _Stage.READY):
             for member in [it for key, at in self._at[stage].items() if key not in hopeful for it in at.values()]:
                 self._fail(member, Failure(error(f"released with its pod group, because {lack}")))
+        if self._before_pre_bind:
+            self._tasks.start(self._start_pre_binds())
         self._wake()
+
+    async def _start_pre_binds(self) -> None:
+        for number, member in enumerate(self._before_pre_bind, 1):
+            self._tasks.resolve(member.goes_on, None)
+            if number % _PRE_BINDS_AT_ONCE == 0:
+                await self._tasks.sleep_until(self._tasks.now_s + _PRE_BIND_GAP_S)
 
     @property
     def is_sending(self) -> bool:
@@ -335,6 +346,10 @@ class GroupBinding:
             return Failure(pre_flight)
         if member.failure is None and not (status := await bindings.wait(placement)).ok:
             return failure_of_one_node(status)
+        if member.failure is None and pre_flight.ok and self._awaits_members:
+            self._before_pre_bind.append(member)  # its claims would stay allocated if a later part failed
+            await member.goes_on
+            member.goes_on = Future()
         if member.failure is not None:
             return member.failure
         self._parts.queue.done(member.entry.uid)

@@ -27,7 +27,7 @@ from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, De
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import failed_tree, invalid_tree
-from berth.core.scheduling.groups.large_groups import ready_for_parts, rest_of
+from berth.core.scheduling.groups.large_groups import ready_for_parts, rest_of, with_cause_for_size
 from berth.core.scheduling.groups.member_checks import disagreement
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
@@ -38,7 +38,11 @@ from berth.core.scheduling.nodes.filters import CycleError
 
 _LOG = logging.getLogger(__name__)
 
-_MOST_IN_ONE_CYCLE: Final = 4000  # members; a search for more would run out of time, and could then say nothing
+# Other pods wait during the search for victims, which cannot pause. It places all members about three times.
+_VICTIMS_S: Final = 1.0
+_VICTIMS_S_PER_MEMBER: Final = 0.001
+_LONGEST_VICTIMS_S: Final = 3.0  # well below the time in which the leader must renew its lease
+_OUT_OF_TIME: Final = "the search for pods to evict ran out of time"
 
 GroupOutcome = tuple[RootDecision, GroupPostFilterResult | None]
 
@@ -83,7 +87,7 @@ class GroupCycle(NamedTuple):
             return decision, None
         if search.greedy.extenders:
             search.greedy.extenders.is_what_if = True
-        greedy.renew_time()
+        greedy.renew_time(min(_VICTIMS_S + _VICTIMS_S_PER_MEMBER * len(search.members), _LONGEST_VICTIMS_S))
         what_if = GroupWhatIf(search, groups, self.root, decision, self.last_round, self.progress)
         result = run_pod_group_post_filter(what_if)
         if self.review and result.victims and not result.is_ongoing:
@@ -91,17 +95,20 @@ class GroupCycle(NamedTuple):
         if not result.status.ok:
             decision = replace(decision, obstacles=frozenset(what_if.obstacles))
         if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
-            result = result._replace(remark="")
+            result = result._replace(remark="" if result.status.ok else _OUT_OF_TIME)
             leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
             decision = replace(decision, leaves=tuple(leaves))
         return after_post_filter(decision, result), result
 
     def _place(self) -> RootDecision:
-        if self.parts_since_s is not None:
-            with self.search.greedy.in_parts(self.parts_since_s):
-                if leaves := ready_for_parts(self.search, self.leaves):
-                    return place_root(self.search, self.root, leaves)
-        return place_root(self.search, self.root, self.leaves)
+        search = self.search
+        if self.parts_since_s is None:
+            return place_root(search, self.root, self.leaves)
+        with search.greedy.in_parts(self.parts_since_s):
+            ready = ready_for_parts(search, self.leaves)
+            if not isinstance(ready, Cause):
+                return place_root(search, self.root, ready)
+        return with_cause_for_size(place_root(search, self.root, self.leaves), ready)
 
     def _spoils_plan(self, decision: RootDecision) -> bool:
         """Return True if a part of the group would start off its nominated nodes, so the rest may need new victims."""
@@ -157,9 +164,9 @@ class GroupCycles:
             recorder.cycle_begins(finder)
         tie_breaker = entry.consecutive_errors_count  # so the same cluster gives the same message in each attempt
         with GroupSearch(finder, self._parts.cluster, entry.members, tie_breaker, attempt.progress) as search:
-            cycle = GroupCycle(search, entry.root, leaves, self._rounds.get(entry.root.key), attempt.progress)
-            if not entry.has_failed_in_parts or len(entry.members) > _MOST_IN_ONE_CYCLE:
-                cycle = cycle._replace(parts_since_s=attempt.run_start_s)
+            last_round = self._rounds.get(entry.root.key)
+            since_s = attempt.run_start_s
+            cycle = GroupCycle(search, entry.root, leaves, last_round, attempt.progress, parts_since_s=since_s)
             if isinstance(extenders, GroupConsultation):
                 configured = self._parts.profiles.config.extenders
                 search.consult(extenders, configured, leaves)

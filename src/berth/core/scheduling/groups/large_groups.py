@@ -1,8 +1,8 @@
 """Places a large gang in parts, so that other pods need not wait for all its members.
 
 For example, a gang has 10,000 members. The first cycle of its attempt places 4000, and then pauses. These keep their
-nodes and pass Permit, but are not bound. Other pods get a turn. The second cycle places 4000 more, and the third the
-rest. Only then are all bound. If a later cycle finds too few nodes, all members are released.
+nodes and pass Permit, but do not enter PreBind. Other pods get a turn. The second cycle places 4000 more, and the third
+the rest. Only then are all bound. If a later cycle finds too few nodes, all members are released.
 
 A cycle cannot take back the parts before it. So it pauses only if all members seem to fit, and the hardest go first.
 """
@@ -14,17 +14,20 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.core.cluster.columns import Rows
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.status import unresolvable
 from berth.core.scheduling.groups.bounds import by_spec, shape_of
-from berth.core.scheduling.groups.decision import Leaf, RootDecision
+from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.rest import Rest
+from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.nodes.find_nodes import Found
 
 _LARGE: Final = 1000  # members; a smaller gang pauses only if its plugins are slow, and is cheap to release
 
 
-def ready_for_parts(search: GroupSearch, leaves: Sequence[Leaf]) -> Sequence[Leaf] | None:
-    """Return the leaves with their members in a good order, or None if the search should not pause."""
+def ready_for_parts(search: GroupSearch, leaves: Sequence[Leaf]) -> Sequence[Leaf] | Cause:
+    """Return the leaves with their members in a good order, or the reason why the gang does not seem to fit."""
     if len(leaves) > 1 or search.needed(leaves[0]) < _LARGE:
         return leaves
     (leaf,) = leaves
@@ -39,12 +42,28 @@ def ready_for_parts(search: GroupSearch, leaves: Sequence[Leaf]) -> Sequence[Lea
         has_pod_rules = sample.affinity_terms.required or sample.pod.spec.topology_spread_constraints or sample.volumes
         if isinstance(found, Found) and not has_pod_rules:
             spare -= max(0, len(shape.members) - shape.slots[found.rows].sum().item())
-    if spare < 0:
-        return None
+            if spare < 0:
+                return _lack(leaf, shape.slots[found.rows].sum().item(), sample, found, len(rows))
     if len(bounds.specs) == 1:
         return leaves
     members = sorted(leaf.members, key=lambda each: (-each.priority, slots.get(each.spec_template, 0)))
     return [replace(leaf, members=tuple(members))]
+
+
+def _lack(leaf: Leaf, slots: int, sample: PodInfo, found: Found, num_nodes: int) -> Cause:
+    reasons = ", ".join(f"{count} {it.message}" for it, count in fit_error_of_nodes(num_nodes, found.rejected()).counts)
+    sentence = f"the nodes that take {sample.pod.metadata.name} have room for only {slots} such members"
+    sentence += f"; the other nodes: {reasons}" if reasons else ""
+    return Cause("room", sentence, leaf.scheduled, leaf.min_count, is_proven=False)
+
+
+def with_cause_for_size(decision: RootDecision, cause: Cause) -> RootDecision:
+    """Give *cause* to a search that has reached its limit. The gang's size would only hide it."""
+    if decision.cause is None or decision.cause.kind != "size":
+        return decision
+    status = unresolvable(f"{GROUP_UNSCHEDULABLE}: {cause.sentence}")
+    leaves = tuple(replace(each, status=status, cause=cause) for each in decision.leaves)
+    return replace(decision, status=status, leaves=leaves)
 
 
 def rest_of(search: GroupSearch, part: RootDecision, rows: Rows) -> Rest:

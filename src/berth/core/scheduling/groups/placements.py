@@ -204,6 +204,7 @@ class PlacementSearch:
             if not left or is_spent or (is_ordered and len(decision.assignments) >= most):
                 break
             search.trial.undo_to(mark)
+            search.greedy.limit_time()
         self._is_proven &= not left
         if not fitting or fitting[0].decision is decision:
             return decision

@@ -33,13 +33,13 @@ from berth.core.framework.traits import ROOM_CHECKS, Checks
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.bounds import (
-    MAX_TERMS,
     Bounds,
     by_spec,
     counted_requests,
     free_amounts,
     names_of_rejecting,
     overcommitted_resource,
+    repel_each_other,
 )
 from berth.core.scheduling.groups.close_groups import domains_of, segment_domains_of
 from berth.core.scheduling.groups.decision import Cause, RootDecision
@@ -169,7 +169,7 @@ class GroupWhatIf:
     def may_repel(self, pod: PodInfo) -> bool:
         claims = self._claims.intersection(each.persistent_volume_claim for each in pod.volumes)
         samples = (members[0] for members in self._specs[:_MOST_SHAPES])
-        return bool(claims) or any(_avoids(sample, pod) or _avoids(pod, sample) for sample in samples)
+        return bool(claims) or any(repel_each_other(sample, pod) for sample in samples)
 
     @cached_property
     def _claims(self) -> set[object]:
@@ -229,11 +229,6 @@ class GroupWhatIf:
 
 def _negated_share(resource: str, pod: PodInfo) -> int:
     return -pod.taken.get(resource, 0)
-
-
-def _avoids(pod: PodInfo, other: PodInfo) -> bool:
-    terms = pod.affinity_terms.required_anti[:MAX_TERMS]
-    return any(term.selector.matches(other.pod.metadata.labels) for term in terms)
 
 
 def run_pod_group_post_filter(group: GroupWhatIf) -> GroupPostFilterResult:

@@ -15,7 +15,7 @@ from berth.api.quantity import QuantityError
 from berth.core.cluster.columns import Amounts, Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
-from berth.core.scheduling.groups.bounds import by_spec, free_amounts
+from berth.core.scheduling.groups.bounds import by_spec, free_amounts, repel_each_other
 
 _Rivals = Sequence[tuple[PodInfo, int]]
 """A sample of equal pods, and their number."""
@@ -45,13 +45,19 @@ def endangers(table: NodeTable, pods: Iterable[PodInfo], rests: Sequence[Rest]) 
 
 
 def _could_crowd_out(table: NodeTable, rest: Rest, own: _Rivals, others: _Rivals) -> bool:
-    if rest.sample.pod.spec.resource_claims and any(sample.pod.spec.resource_claims for sample, _ in own):
-        return True  # it would take long to count the free devices
+    if any(_may_clash(rest.sample, sample) for sample, _ in own):
+        return True
     slots = _slots(table, rest, ())
     if (slots == _slots(table, rest, own)).all():
         return False
     lost = sum(count * _most_slots_taken(rest, sample) for sample, count in (*own, *others))
     return bool(slots.sum() - lost < rest.size)
+
+
+def _may_clash(member: PodInfo, rival: PodInfo) -> bool:
+    """Return True if two pods compete for something that slots do not count."""
+    have_claims = member.pod.spec.resource_claims and rival.pod.spec.resource_claims
+    return bool(have_claims or (member.host_ports and rival.host_ports)) or repel_each_other(member, rival)
 
 
 def _slots(table: NodeTable, rest: Rest, rivals: _Rivals) -> Amounts:

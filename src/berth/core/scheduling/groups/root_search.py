@@ -157,7 +157,7 @@ class _Run:
         complete = len(tree.children) - remaining
         failed = 0
         status = feasible(complete, remaining, failed)
-        start = greedy.begin_run()
+        start = greedy.position()
         mark = self._search.trial.mark()
         for child in sorted(tree.children, key=lambda each: -self.first[each.group.key]):
             if status.code is Code.WAIT and self._search.trial.mark() > mark and greedy.pauses(start, rows):

@@ -22,6 +22,7 @@ from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.closeness import Closeness
 from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.core.scheduling.groups.greedy import PART_STEPS
 from berth.core.scheduling.groups.group_search import FEW_STEPS, GroupSearch
 
 _LEAST_TRIES: Final = 4  # domains for a segment, even if the budget of steps is spent
@@ -65,12 +66,12 @@ class SegmentSearch:
         states = dict[PodUid, CycleState]()
         failed = dict[Hashable, Decision]()  # a later segment with the same key would fail too
         lacking = Counter(each.rule for each in complete if each.is_required)
-        start = search.greedy.begin_run()
+        start = search.greedy.position()
         for segment in complete:
             is_short = len(assigned) < search.needed(leaf) or +lacking
             if assigned and is_short and search.greedy.pauses(start, rows):
                 return Decision(leaf, SUCCESS, tuple(assigned))
-            if search.greedy.must_end and not is_short:
+            if not is_short and search.greedy.is_long(start):
                 break
             if (key := _key_of(segment)) in failed:
                 continue
@@ -159,6 +160,7 @@ class SegmentSearch:
             if decision.status.code is not Code.UNSCHEDULABLE:
                 return decision
             failed.append((code, decision))
+            self._search.greedy.limit_time()
         if not failed:
             cause = Cause("topology", f"no {level.name} can take {segment.title}")
             return Decision(self._leaf, self._search.greedy.unfit(), cause=cause)
@@ -197,6 +199,8 @@ class SegmentSearch:
 
     def _try(self, segment: Segment, rows: Rows) -> Decision:
         leaf = self._leaf_of(segment)
+        if len(leaf.members) > PART_STEPS:  # a segment cannot pause
+            self._search.greedy.limit_time()
         decision = self._search.fit(self._closeness.propose(leaf, rows, segment) if self._closeness else leaf, rows)
         self._plugins |= decision.rejecting_plugins
         if decision.status.ok and self._closeness:
