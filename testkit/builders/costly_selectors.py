@@ -19,8 +19,10 @@ def grown(times: int, first: str, step: str, end: str = "size(x) > 0") -> str:
 
 COSTLY: Mapping[str, Callable[[int], str]] = {
     "loops with sums": lambda n: repeated(n, "+".join("ab" * 10) + " > 0"),
-    "loops with errors": lambda n: repeated(n, "quantity('x').sign() > 0"),
+    "loops with errors": lambda n: repeated(n, "sign(quantity('x')) > 0"),
     "loops with missing keys": lambda n: repeated(n, "device.attributes.d.none == 1 || true"),
+    "loops with absent domains": lambda n: repeated(n, " && ".join(["has(device.attributes.none)"] * 5)),
+    "many domains": lambda n: "||".join(["has(device.capacity.a.b)"] * 8 * n),
     "loops with patterns": lambda n: repeated(n, "!device.driver.matches('^.a.*b[^0-9]+...')"),
     "loops with time zones": lambda n: repeated(n, "timestamp(a).getHours('No/Where') > 0"),
     "a long map": lambda n: f"{ones(10 * n)}.map(x, x).size() > 0",

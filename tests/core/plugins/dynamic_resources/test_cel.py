@@ -55,10 +55,16 @@ TRUE = {
     "a field with a computed name": 'device["capa" + "city"].size() == 2',
     "an unknown domain with a computed name": 'device.attributes["no." + device.driver].size() == 0',
     "an unknown domain through another name": 'cel.bind(all, device.capacity, all["none"].size() == 0)',
+    "an unknown domain, which is found": 'device.attributes[?"none"].hasValue() && has(device.capacity.none)',
+    "an unknown domain, which is not listed after its use": (
+        'cel.bind(all, device.attributes, all["none"] == {} && !("none" in all) && all.size() == 2)'
+    ),
+    "unknown domains in a loop": f"{[*range(30)]}.all(a, size(device.attributes[string(a)]) == 0)",
+    "an unknown domain inside twenty macros": "[1].all(x, " * 20 + 'device.attributes["none"] == {}' + ")" * 20,
     "more than a quantity": f'{MEMORY}.compareTo(quantity("39Gi")) > 0 && {MEMORY}.isGreaterThan(quantity("1"))',
     "the same quantity, written otherwise": f'{MEMORY} == quantity("40960Mi")',
     "sums of quantities": f'{MEMORY}.add(quantity("1Gi")).sub(1) == quantity("44023414783")',
-    "a whole quantity": f"{MEMORY}.isInteger() && {MEMORY}.asInteger() == 42949672960 && {MEMORY}.sign() == 1",
+    "a whole quantity": f"{MEMORY}.isInteger() && {MEMORY}.asInteger() == 42949672960 && sign({MEMORY}) == 1",
     "a fractional quantity": (
         '!device.capacity["other.example.com"].slots.isInteger()'
         ' && device.capacity["other.example.com"].slots.asApproximateFloat() == 1.5'
@@ -70,6 +76,7 @@ TRUE = {
     "the same version, built otherwise": f'{FIRMWARE} == semver("1.10.3-rc.2+other")',
     "parts of a version": f"{FIRMWARE}.major() == 1 && {FIRMWARE}.minor() == 10 && {FIRMWARE}.patch() == 3",
     "a loose version": 'semver("v1.2", true) == semver("1.2.0") && isSemver("v01", true)',
+    "a short loose version, which has no pre-release": '!isSemver("1.2-rc", true) && isSemver("01.02.03-rc", true)',
     "what is a version": 'isSemver("1.2.3") && !isSemver("1.2") && !isSemver("1.2.3-01")',
     "a list that includes something": f'{OWN}.links.includes("left") && !{OWN}.links.includes("up")',
     "a single value that is the list": f'{OWN}.model.includes("a100")',
@@ -80,6 +87,7 @@ TRUE = {
     "lists as sets": (
         "sets.contains([1, 2], [2]) && sets.intersects([1], [1, 2]) && sets.equivalent([1, 2, 1], [2, 1])"
     ),
+    "sets, in which true is not 1": "!sets.contains([dyn(1)], [dyn(true)]) && !sets.intersects([dyn(0)], [dyn(false)])",
     "patterns": '"gpu-a100".find("[0-9]+") == "100" && "a1b2".findAll("[0-9]") == ["1", "2"]',
     "a limited number of matches": '"a1b2".findAll("[0-9]", 1) == ["1"] && "ab".find("[0-9]") == ""',
     "empty matches as Go counts them": '"baaac".findAll("a*") == ["", "aaa", ""] && "ab".findAll("x*", 0) == []',
@@ -98,10 +106,15 @@ def test_a_selector_can_ask_for(expression: str) -> None:
 
 
 FAILURES = {
-    "computed domains without end": (
-        f"{[*range(9)]}.all(a, {[*range(9)]}.all(b, size(device.attributes[string(a * 100 + b)]) == 0))",
-        "CEL runtime error: the expression reads more than 16 domains that the device lacks",
+    "sign as a method": (f"{MEMORY}.sign() == 1", "CEL compile error"),
+    "a function that only the evaluator has": ("math.abs(-1) == 1", "CEL compile error"),
+    "a text in reverse, which Kubernetes lacks": ('"ab".reverse() == "ba"', "CEL compile error"),
+    "a missing attribute that is named like a domain": (
+        'device.attributes["none"].x == 1 || "x" in device.attributes',
+        "CEL runtime error: no such key: x",
     ),
+    "a missing key of the selector's own map": ('{"a": {"b": 1}}["c"].size() == 0', "no such key: c"),
+    "macros of many levels": ("[1].all(x, " * 25 + "true" + ")" * 25, "want at most 20 levels of macros"),
     "a missing attribute": (f'{OWN}.nothing == "x"', "CEL runtime error: no such key: nothing"),
     "a missing domain": (
         'device.attributes["none.example.com"].x == 1',

@@ -12,10 +12,10 @@ from typing import Any, Final
 import msgspec
 
 from berth.api.dra import Device
+from berth.core.plugins.dynamic_resources.cel_domains import with_default_domains
 
 _BUDGET_MS: Final = 20  # for one selector and one device; the evaluator cannot be interrupted, so all pods wait
 _MAX_RESULTS: Final = 64  # cached per device; bounds the memory if every claim has selectors of its own
-_MAX_ABSENT_DOMAINS: Final = 16  # each costs one more run, and a loop can compute thousands
 _SHORT: Final = 300  # characters; a program takes up to half a kilobyte of memory for each
 _MISSING_KEY: Final = re.compile(r'Key not found in map : "(.*)"', re.DOTALL)
 _STATUS_CODE: Final = re.compile(r"[A-Z_]+: ")
@@ -142,31 +142,18 @@ class CelDevice:
 
 
 def _evaluate(program: _Program, scalars: dict[str, Any], maps: dict[str, dict[str, Any]]) -> bool:
-    """Run a compiled selector for one device.
-
-    Upstream's maps give an empty map for an unknown domain, yet do not contain it. The library has no such maps. So if
-    a key is missing, it is added as a domain, and the expression runs again.
-    """
-    time_ns = 0.0
-    for _ in range(_MAX_ABSENT_DOMAINS + 1):
-        time_ns += program.estimate_ns(_widths(maps))
-        _check_budget(time_ns)
-        try:
-            result = program.compiled.eval(data={"device": scalars | maps})
-        except RuntimeError as error:  # the expression exceeded its budget
-            raise ExpressionError(_upstream_text(str(error))) from error
-        kind = result.type().name()
-        if kind == "BOOL":
-            return bool(result.value())
-        if kind != "ERROR":
-            raise ExpressionError(f"CEL result of type {kind.lower()} could not be converted to bool")
-        missing = _MISSING_KEY.search(result.value())
-        if missing is None:
-            raise ExpressionError(_upstream_text(result.value()))
-        if all(missing[1] in domains for domains in maps.values()):
-            raise ExpressionError(_NO_SUCH_KEY + missing[1])
-        maps = {field: {missing[1]: {}} | domains for field, domains in maps.items()}
-    raise ExpressionError(f"the expression reads more than {_MAX_ABSENT_DOMAINS} domains that the device lacks")
+    """Run a compiled selector for one device."""
+    _check_budget(program.estimate_ns(_widths(maps)))
+    try:
+        result = program.compiled.eval(data={"device": scalars | maps})
+    except RuntimeError as error:  # the expression exceeded its budget
+        raise ExpressionError(_upstream_text(str(error))) from error
+    kind = result.type().name()
+    if kind == "BOOL":
+        return bool(result.value())
+    if kind != "ERROR":
+        raise ExpressionError(f"CEL result of type {kind.lower()} could not be converted to bool")
+    raise ExpressionError(_upstream_text(result.value()))
 
 
 def _widths(maps: dict[str, dict[str, Any]]) -> tuple[int, int, int]:
@@ -189,6 +176,8 @@ def _check_budget(time_ns: float) -> None:
 
 
 def _upstream_text(text: str) -> str:
+    if missing := _MISSING_KEY.search(text):
+        return _NO_SUCH_KEY + missing[1]
     if "No matching overloads" in text:
         return "no such overload"
     return "division by zero" if "divide by zero" in text else _STATUS_CODE.sub("", text, count=1)
@@ -224,4 +213,8 @@ def _compile(expression: str) -> Iterator[_Program | None]:
     yield None
     # Leaving out a map saves time per device. For a long expression, the test would cost more than that.
     maps = cel_library.maps_read_by(expression) if len(expression) <= _SHORT else cel_library.MAPS
-    yield _Program(cel_library.compile_for_device(expression), maps, {}, estimate_ns)
+    checked = cel_library.check_for_device(expression)
+    yield None
+    rewritten = yield from with_default_domains(checked)
+    yield None
+    yield _Program(cel_library.program_of(rewritten), maps, {}, estimate_ns)

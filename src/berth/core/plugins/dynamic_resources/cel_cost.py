@@ -9,14 +9,16 @@ Source: the numbers of the fields are those of cel-spec proto/cel/expr/syntax.pr
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
+from berth.core.plugins.dynamic_resources import cel_tree
 from berth.core.plugins.dynamic_resources.cel_library import PYTHON_FUNCTIONS
+from berth.core.plugins.dynamic_resources.cel_tree import among, fields_of
 
 MAX_TERMS: Final = 3000  # the type check takes about 6 µs for each
 
@@ -34,7 +36,6 @@ _CLAUSE_CHARS: Final = 200  # per character of a format: "%.1000f" can give 1400
 _MAX_REPEATS: Final = 1000  # RE2's limit for the product of nested counts
 
 _REPEAT: Final = re.compile(r"(.?)\{(?:\d*,)?(\d{1,4}),?\}", re.DOTALL | re.ASCII)
-_MORE: Final = 0x80  # in a byte of a varint
 
 
 class TooManyTermsError(Exception):
@@ -96,63 +97,37 @@ _SCALAR: Final = ValueSize()
 
 def read_tree(serialized: bytes) -> Term:
     """Decode the syntax tree of a ``ParsedExpr`` in a protobuf ``Any``. Raises `TooManyTermsError`."""
-    parsed = dict(_fields(serialized))[2]
-    return _read_term(dict(_fields(parsed))[2], iter(range(MAX_TERMS)))
+    parsed = dict(fields_of(serialized))[2]
+    return _read_term(dict(fields_of(parsed))[2], iter(range(MAX_TERMS)))
 
 
 def _read_term(message: bytes, allowed: Iterator[int]) -> Term:
     if next(allowed, None) is None:
         raise TooManyTermsError
-    ((kind, body),) = _fields(message)
-    fields = _fields(body)
+    ((kind, body),) = fields_of(message)
+    fields = fields_of(body)
     named = dict(fields)
     match kind:
-        case 3:
+        case cel_tree.LITERAL:
             return _literal(fields[0][1].decode("latin-1")) if fields else _SCALAR
-        case 4:
+        case cel_tree.NAME:
             return named[1].decode()
-        case 9:
+        case cel_tree.LOOP:
             parts = [_read_term(named[number], allowed) for number in (2, 4, 5, 6, 7)]
             return _Loop(named[1].decode(), named[3].decode(), parts)
-        case 5:
+        case cel_tree.SELECT:
             function = "_._"
             children = [named[1]]
-        case 6:
+        case cel_tree.CALL:
             function = named[2].decode().lstrip(".")
-            children = _among(fields, 1, 3)
-        case 7:
+            children = among(fields, 1, 3)
+        case cel_tree.LIST:
             function = "[]"
-            children = _among(fields, 1)
+            children = among(fields, 1)
         case _:
             function = "@message" if 1 in named else "{}"
-            children = [each for entry in _among(fields, 2) for each in _among(_fields(entry), 3, 4)]
+            children = [each for entry in among(fields, 2) for each in among(fields_of(entry), 3, 4)]
     return _Call(function, [_read_term(each, allowed) for each in children])
-
-
-def _among(fields: Iterable[tuple[int, bytes]], *numbers: int) -> list[bytes]:
-    return [value for number, value in fields if number in numbers]
-
-
-def _fields(message: bytes) -> list[tuple[int, bytes]]:
-    """Decode the texts and nested messages of a protobuf message, with their field numbers (all below 16)."""
-    found = []
-    at = 0
-    while at < len(message):
-        number, wire_type = divmod(message[at], 8)
-        if wire_type == 1:  # a double
-            at += 9
-            continue
-        value = message[at + 1] % _MORE
-        shift = 7
-        at = at + 2
-        while message[at - 1] >= _MORE:
-            value = value | message[at] % _MORE << shift
-            shift = shift + 7
-            at = at + 1
-        if wire_type:
-            found.append((number, message[at : at + value]))
-            at += value
-    return found
 
 
 def _literal(text: str) -> ValueSize:

@@ -7,13 +7,13 @@ Source: k8s apiserver/pkg/cel/library/quantity.go, semverlib.go, lists.go, regex
 """
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, lru_cache
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 from cel_expr_python import cel
-from cel_expr_python.ext import ext_bindings, ext_lists, ext_math, ext_optional, ext_strings
+from cel_expr_python.ext import ext_bindings, ext_lists, ext_optional, ext_strings
 
 from berth.api.dra import DeviceAttribute
 from berth.api.numbers import MAX_INT64, MIN_INT64
@@ -27,7 +27,7 @@ _VERSION: Final = b"v"
 _NUMBER: Final = r"(0|[1-9][0-9]*)"
 _WORDS: Final = r"[0-9A-Za-z-]+(?:\.[0-9A-Za-z-]+)*"
 _SEMVER: Final = re.compile(rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(?:-({_WORDS}))?(?:\+({_WORDS}))?", re.ASCII)
-_LOOSE: Final = re.compile(r"v?([0-9]+)(?:\.([0-9]+))?(?:\.([0-9]+))?([-+].*)?", re.ASCII | re.DOTALL)
+_STRINGS_VERSION: Final = 2  # of the extension, as in Kubernetes
 
 
 class _Semver(NamedTuple):
@@ -55,11 +55,18 @@ def version(text: str) -> bytes:
 
 def normalized_version(text: str, is_loose: bool) -> bytes:
     """Normalize a loose version, which may have a ``v`` in front, missing parts and leading zeros."""
-    match = _LOOSE.fullmatch(text) if is_loose else None
-    if match is None:
+    if not is_loose:
         return version(text)
-    numbers = ".".join((number or "").lstrip("0") or "0" for number in match.groups()[:3])
-    return version(numbers + (match[4] or ""))
+    parts = [_normalized_part(part) for part in text.removeprefix("v").split(".", 2)]
+    return version(".".join([*parts, "0", "0"][:3]))
+
+
+def _normalized_part(part: str) -> str:
+    """Remove the leading zeros. As in Kubernetes, a longer part that then has no number gets a 0."""
+    if len(part) <= 1:
+        return part
+    rest = part.lstrip("0")
+    return rest if rest[:1].isdecimal() else "0" + rest
 
 
 @lru_cache(maxsize=4096)
@@ -144,7 +151,18 @@ def _includes(held: Any, value: Any) -> bool:
 
 
 def _contains(values: Sequence[Any], wanted: Sequence[Any]) -> bool:
-    return all(each in values for each in wanted)
+    return all(_found_in(values, wanted))
+
+
+def _intersects(one: Sequence[Any], other: Sequence[Any]) -> bool:
+    return any(_found_in(one, other))
+
+
+def _found_in(values: Sequence[Any], wanted: Sequence[Any]) -> Iterator[bool]:
+    """Tell for each of *wanted* whether it is among *values*. Unlike in Python, true does not equal 1."""
+    truths = [each for each in values if isinstance(each, bool)]
+    others = [each for each in values if not isinstance(each, bool)]
+    return (each in (truths if isinstance(each, bool) else others) for each in wanted)
 
 
 def _same(one: Any, other: Any) -> bool:
@@ -216,12 +234,12 @@ _I = "int"
 _B = "bool"
 _L = "list"
 _D = "dyn"
-_SCALARS: Final = (_I, _S, _B, _V)
+_SCALARS: Final = (_I, _S, _B, _V, _Q, "double")
 
 _FUNCTIONS: Final = (
     _Function("quantity", (_S,), _Q, quantity, is_method=False),
     _Function("isQuantity", (_S,), _B, lambda text: _succeeds(quantity, text), is_method=False),
-    _Function("sign", (_Q,), _I, lambda value: _sign_of(_nano(value), 0)),
+    _Function("sign", (_Q,), _I, lambda value: _sign_of(_nano(value), 0), is_method=False),
     _Function("isInteger", (_Q,), _B, _is_integer),
     _Function("asInteger", (_Q,), _I, _as_integer),
     _Function("asApproximateFloat", (_Q,), "double", lambda value: _nano(value) / _NANO),
@@ -256,7 +274,7 @@ _FUNCTIONS: Final = (
     _Function("findAll", (_S, _S), "strings", _find_all),
     _Function("findAll", (_S, _S, _I), "strings", _find_all),
     _Function("sets.contains", (_L, _L), _B, _contains, is_method=False),
-    _Function("sets.intersects", (_L, _L), _B, lambda one, other: any(each in one for each in other), is_method=False),
+    _Function("sets.intersects", (_L, _L), _B, _intersects, is_method=False),
     _Function("sets.equivalent", (_L, _L), _B, lambda a, b: _contains(a, b) and _contains(b, a), is_method=False),
 )
 
@@ -307,9 +325,17 @@ def result_type(expression: str) -> str:
     return str(checked.return_type().name()).lower()
 
 
-def compile_for_device(expression: str) -> Any:
-    """Compile the expression to a program with one variable, the map ``device``. Raises `RuntimeError`."""
-    return _environment(frozenset({"device"}), is_for_check=False).compile(expression)
+def check_for_device(expression: str) -> bytes:
+    """Return the serialized tree of the expression, whose one variable is the map ``device``. Raises `RuntimeError`."""
+    return bytes(_environment(frozenset({"device"}), is_for_check=False).compile(expression).serialize())
+
+
+def program_of(checked: bytes) -> Any:
+    """Turn a tree from `check_for_device` into a program. Raises `RuntimeError`."""
+    try:
+        return _environment(frozenset({"device"}), is_for_check=False).deserialize(checked)
+    except RuntimeError as error:  # protobuf reads only 100 levels of messages, and a macro takes four
+        raise RuntimeError("want at most 20 levels of macros inside each other, got more") from error
 
 
 def maps_read_by(expression: str) -> Mapping[str, Callable[[Any], Any]]:
@@ -333,8 +359,8 @@ def _environment(variables: frozenset[str], *, is_for_check: bool) -> Any:
         overload = cel.Overload(name, types[each.gives], parameters, each.is_method, each.call)
         # At run time, the overloads for quantities and for versions have the same signature.
         overloads.setdefault(each.name, {}).setdefault(",".join(kind.name() for kind in parameters), overload)
-    extensions = [ext_strings.ExtStrings(), ext_optional.ExtOptional(), ext_bindings.ExtBindings(), ext_math.ExtMath()]
-    extensions.append(ext_lists.ExtLists())
+    strings = ext_strings.ExtStrings(_STRINGS_VERSION)
+    extensions = [strings, ext_optional.ExtOptional(), ext_bindings.ExtBindings(), ext_lists.ExtLists()]
     functions = [cel.FunctionDecl(name, list(by_types.values())) for name, by_types in overloads.items()]
     declared = {name: _VARIABLES[name] for name in variables}
     return cel.NewEnv(variables=declared, extensions=extensions, functions=functions)
