@@ -14,6 +14,7 @@ from testkit.builders.objects import ALL_KINDS
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, ResourceClaim, ResourceClaimStatus
 from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.api.zero_values import with_zero_values
 from berth.core.cluster import kinds
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.objects import Kind
@@ -50,7 +51,11 @@ _HEAD: Final = msgspec.json.Decoder(_Head)
 
 def decoded(kind: str, raw: msgspec.Raw) -> Any:
     """Decode a manifest by its kind, which may have a group prefix. Unknown kinds stay plain JSON."""
-    return _TYPED.get(kind.rpartition("/")[2], _OTHER).decode(raw)
+    decoder = _TYPED.get(kind.rpartition("/")[2], _OTHER)
+    try:
+        return decoder.decode(raw)
+    except msgspec.ValidationError:  # Go writes some empty lists as null; the informers read these in the same way
+        return decoder.decode(with_zero_values(raw, decoder.type))
 
 
 class ScenarioCluster:

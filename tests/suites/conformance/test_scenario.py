@@ -11,7 +11,7 @@ from testkit.builders.versioned import features
 
 from berth.api.dra import ResourceClaimStatus
 from berth.api.pod import Pod
-from berth.core.cluster.kinds import RESOURCE_CLAIM
+from berth.core.cluster.kinds import RESOURCE_CLAIM, RESOURCE_SLICE
 
 
 def world(*manifests: dict[str, Any]) -> ScenarioCluster:
@@ -94,3 +94,8 @@ def test_an_ambiguous_deallocation_is_an_error(reason: str) -> None:
     both = [claim(name, allocated=True, special_of="p") for name in ("one", "two")]
     with pytest.raises(ValueError, match="gave up one of 2"):
         follow(world(node("n"), *both), waiting("p", claims=("one", "two")), **gave_up(reason))
+
+
+def test_a_list_that_go_writes_as_null_is_empty() -> None:
+    place = world({"kind": "ResourceSlice", "metadata": {"name": "s"}, "spec": {"driver": "d", "devices": None}})
+    assert place.cluster.objects.get(RESOURCE_SLICE, "s").spec.devices == ()
