@@ -201,8 +201,9 @@ def rights() -> str:
 
 
 def versions() -> str:
-    """The served versions of Kubernetes, and the releases that the tests run against."""
-    return table(("Kubernetes", "tested with"), *((row.minor, _tested_with(row.minor)) for row in ROWS))
+    """The served versions of Kubernetes, their newest known releases, and those that the tests run against."""
+    rows = ((row.minor, row.reference.removeprefix("v"), _tested_with(row.minor)) for row in ROWS)
+    return table(("Kubernetes", "newest release that Berth knows", "tested with"), *rows)
 
 
 def _tested_with(minor: str) -> str:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import msgspec
+from e2e.controlplane import build as control_plane
 from e2e.gobuild import AssetsError
 from suites.conformance.compare import PARTS, differences, hint_differences
 from suites.conformance.oracle import build
@@ -34,7 +35,7 @@ from suites.conformance.records import (
 from suites.conformance.report import Case, Report
 from suites.conformance.runner import HINTS
 
-from berth.core.config.releases import numbers_of
+from berth.core.config.releases import NEWEST_PATCHES, numbers_of
 
 LEFT_OUT: Final = "left-out.txt"
 # The alpha gates whose form in a version Berth lacks. Berth warns of them, so their answers cannot be wanted of it.
@@ -48,7 +49,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     try:
         program = build.ensure(options.minor)
-        left_out = record(program, QUESTIONS, VECTORS / options.minor)
+        release = control_plane.release(options.minor).kubernetes
+        left_out = record(program, QUESTIONS, VECTORS / options.minor, _if_outdated(release))
         print("\n".join(_left_out_lines(left_out)))
         print("\n".join(change_lines(program, VECTORS / options.minor, options.show)))
     except (AssetsError, OracleError, VectorError) as error:
@@ -57,8 +59,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return 0
 
 
-def record(program: Path, questions: Path, folder: Path) -> dict[str, str]:
+def record(program: Path, questions: Path, folder: Path, release: str = "") -> dict[str, str]:
     """Write the answers of *program* to all *questions* into *folder*, and return the reasons of those left out.
+
+    The answers name *release* as their version, if it is given.
 
     Raises:
         OracleError: the program failed.
@@ -73,7 +77,8 @@ def record(program: Path, questions: Path, folder: Path) -> dict[str, str]:
         left_out |= results.left_out | _lacking(results.answered.values(), folder.name)
         link = os.path.relpath(source, (folder / place).parent)
         kept = (each for each in asked if each["name"] not in left_out)
-        write_documents(folder / place, [_answer(each, results.answered[each["name"]], link) for each in kept])
+        version = {"version": release} if release else {}
+        write_documents(folder / place, [_answer(it, results.answered[it["name"]] | version, link) for it in kept])
     folder.mkdir(parents=True, exist_ok=True)
     lines = (f"{name}: {reason}\n" for name, reason in sorted(left_out.items()))
     (folder / LEFT_OUT).write_text("".join(lines), encoding="utf-8")
@@ -112,6 +117,12 @@ def change_lines(program: Path, folder: Path, show: int) -> Iterator[str]:
                 _count_changes(document, after[document["name"]], report)
     yield f'Cases that are equal in {older[-1].name} ("wanted") and {folder.name} ("came"):'
     yield from report.lines(by_plugin=False)
+
+
+def _if_outdated(release: str) -> str:
+    """Return *release* if Berth knows a newer patch release, which is what a version without a patch number means."""
+    minor, _, patch = release.partition("-")[0].rpartition(".")
+    return release if int(patch) < NEWEST_PATCHES.get(minor, 0) else ""
 
 
 def _versions(folder: Path) -> list[Path]:

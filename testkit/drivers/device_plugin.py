@@ -13,7 +13,7 @@ from testkit.builders.objects import a_cluster, a_handle, rows_of, started
 from testkit.builders.storage import with_objects
 from testkit.fakes.plugins import NoStatuses
 
-from berth.api.dra import ResourceClaim
+from berth.api.dra import DeviceRequestAllocationResult, ResourceClaim
 from berth.api.node import Node
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.core.cluster.cache import Cluster
@@ -66,6 +66,7 @@ class Scene:
     conflicts: int = 0
     story: list[Event] = field(default_factory=list)
     done: list[tuple[str, Any]] = field(default_factory=list)
+    counted: list[tuple[str, str]] = field(default_factory=list)
     waits: list[Turns] = field(default_factory=list)
     elsewhere: ResourceClaim | None = None
     pending: list[Callable[[], Coroutine[Any, Any, None]]] = field(default_factory=list)
@@ -128,6 +129,10 @@ class Scene:
     def record_event(self, pod: Pod, reason: str, action: str, note: str) -> None:
         assert pod.uid == self.pod.uid
         self.done.append(("event", (reason, action, note)))
+
+    def count_wait(self, pod: Pod, device: DeviceRequestAllocationResult, status: str, _seconds: float) -> None:
+        assert pod.uid == self.pod.uid
+        self.counted.append((device.device, status))
 
     def _write(self, doing: str, thing: T) -> T:
         if self.refuses in (doing, f"{doing} of {thing.metadata.name}" if isinstance(thing, ResourceClaim) else ""):

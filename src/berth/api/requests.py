@@ -33,6 +33,7 @@ PODS: Final = "pods"
 HUGE_PAGES_PREFIX: Final = "hugepages-"
 DEVICE_CLASS_PREFIX: Final = "deviceclass.resource.kubernetes.io/"
 _BYTE_UNITS: Final = (("Ti", 2**40), ("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10))
+_LIMIT_ONLY: Final = ("pids", "swap")  # these limits of containers are not added up
 _QUOTA_PREFIX: Final = "requests."
 _SCALAR_PREFIXES: Final = (HUGE_PAGES_PREFIX, "attachable-volumes-")
 
@@ -61,6 +62,7 @@ class RequestRules(msgspec.Struct, frozen=True, kw_only=True):
         status_includes_overhead: subtract the overhead from that status, and read each of its totals by itself.
         scores_count_pod_level: scores add up requests by these rules; otherwise they see only the containers' specs.
         saturates: the argument of `amount`.
+        partial_limits: `pod_limits` adds up CPU and memory even if some containers have no limit.
     """
 
     use_status: bool = False
@@ -73,6 +75,7 @@ class RequestRules(msgspec.Struct, frozen=True, kw_only=True):
     status_includes_overhead: bool = False
     scores_count_pod_level: bool = False
     saturates: bool = False
+    partial_limits: bool = True
 
 
 SPEC_ONLY: Final = RequestRules()
@@ -99,7 +102,7 @@ def pod_requests(pod: Pod, rules: RequestRules = SPEC_ONLY) -> NanoAmounts:
     return total
 
 
-def pod_limits(pod: Pod) -> NanoAmounts:
+def pod_limits(pod: Pod, rules: RequestRules = SPEC_ONLY) -> NanoAmounts:
     """The limits of *pod*, in billionths by resource name. Resources without a limit are left out.
 
     Raises:
@@ -109,6 +112,14 @@ def pod_limits(pod: Pod) -> NanoAmounts:
         k8s component-helpers/resource/helpers.go, ``PodLimits``.
     """
     total = _aggregate(pod, SPEC_ONLY, _spec_limits, _spec_limits)
+    if rules.extra_resources and (extra := pod.status.extra_node_allocatable_resources):
+        more = _nano(extra_of(extra).limits)
+        _add(total, {name: nano for name, nano in more.items() if name != EPHEMERAL_STORAGE or name in total})
+    if not rules.partial_limits:
+        for name in _LIMIT_ONLY:
+            total.pop(name, None)
+        for limits in map(_spec_limits, (*pod.spec.init_containers, *pod.spec.containers)):
+            total = {name: nano for name, nano in total.items() if name not in (CPU, MEMORY) or limits.get(name)}
     if pod.spec.resources is not None:
         whole_pod = _nano(pod.spec.resources.limits)
         total.update((name, nano) for name, nano in whole_pod.items() if _supported_at_pod_level(name))

@@ -131,6 +131,22 @@ def test_a_fault_of_kubernetes_ends_with_the_patch_release_that_fixed_it(
     assert behaviours.negative_namespace_selector_matches_all == selects_all_namespaces
 
 
+@pytest.mark.parametrize(
+    ("behaviour", "fixed", "first_fixed"),
+    [
+        ("negative_namespace_selector_matches_all", False, ["1.34.13", "1.35.10", "1.36.6"]),
+        ("dra_limit_error_names_request", True, ["1.34.12", "1.35.9", "1.36.5", "1.37.1"]),
+        ("dra_rule_without_selector_taints_all", False, ["1.37.1"]),
+    ],
+)
+def test_a_fix_that_went_into_several_versions_starts_in_each_with_its_own_patch_release(behaviour, fixed, first_fixed):
+    for release in first_fixed:
+        minor, _, patch = release.rpartition(".")
+        servers = (f"v{minor}.0", f"v{minor}.{int(patch) - 1}", f"v{release}", minor)
+        found = [getattr(resolve_version(None, each)[0].behaviours, behaviour) for each in servers]
+        assert found == [not fixed, not fixed, fixed, fixed], release
+
+
 TAIL = [
     ("TaintToleration", 3),
     ("NodeAffinity", 2),

@@ -15,6 +15,7 @@ from berth.api.resize import RESIZE_PREEMPTION
 from berth.core.cluster import kinds
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.instructions import DeletePod
+from berth.core.scheduling.observer import Observer
 from berth.testing.builders import a_node, a_pod
 
 FULL = "0/1 nodes are available: 1 Insufficient cpu. preemption: "
@@ -216,3 +217,17 @@ def test_a_reload_can_turn_resizes_off_and_on() -> None:
     assert not is_queued(world)
     world.reconfigure(decoded(a_document(), minor="1.38"))
     assert is_queued(world)
+
+
+@pytest.mark.parametrize(("minor", "has_own_event"), [("1.37", False), ("1.38", True)])
+def test_a_resize_enters_the_queue_with_its_own_event_since_1_38(minor, has_own_event) -> None:
+    events = []
+
+    class Entries(Observer):
+        def pod_queued(self, _queue, event, **_) -> None:
+            events.append(event)
+
+    world = DrivenCluster(parts_of(minor=minor, gates={RESIZE_PREEMPTION: True}, observer=Entries()))
+    world.set_node(a_node("n1", cpu="4"))
+    world.add(resized())
+    assert [event == "AssignedPodResize" for event in events] == [has_own_event]

@@ -7,15 +7,17 @@ from collections.abc import Mapping
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
+from testkit.builders.config import features_of, row_of
 
-from berth.api.pod import Container, Pod, ResourceRequirements
-from berth.process.metrics.pod_resources import LIMIT, REQUEST, PodResources
+from berth.api.pod import Container, ExtraNodeAllocatableResource, Pod, ResourceRequirements
+from berth.api.requests import SPEC_ONLY, RequestRules
+from berth.process.metrics.pod_resources import LIMIT, REQUEST, PodResources, shown_rules
 from berth.testing.builders import a_container, a_pod
 
 
-async def shown(*pods: Pod, leads: bool = True) -> dict[str, dict[str, float]]:
+async def shown(*pods: Pod, leads: bool = True, rules: RequestRules = SPEC_ONLY) -> dict[str, dict[str, float]]:
     """The samples for *pods*: family -> resource -> value."""
-    text = (await PodResources(lambda: pods, lambda: leads).expose(compress=False)).decode()
+    text = (await PodResources(lambda: pods, lambda: leads, rules).expose(compress=False)).decode()
     return {
         family.name: {sample.labels["resource"]: sample.value for sample in family.samples}
         for family in text_string_to_metric_families(text)
@@ -57,6 +59,46 @@ PAGES: Mapping[str, tuple[Pod, Mapping[str, Mapping[str, float]]]] = {
 @pytest.mark.parametrize(("pod", "page"), PAGES.values(), ids=PAGES.keys())
 async def test_requests_and_limits(pod: Pod, page: Mapping[str, Mapping[str, float]]) -> None:
     assert await shown(pod) == page
+
+
+BOTH = limited({}, {"cpu": "1", "memory": "1Ki"})
+LIMITS_BY_VERSION = {
+    "a container without limits": (a_pod(containers=[BOTH, limited({}, {}, "b")]), {"cpu": 1, "memory": 1024}, {}),
+    "an init container with one limit": (
+        a_pod(containers=[BOTH], init_containers=[limited({}, {"cpu": "2"}, "i")]),
+        {"cpu": 2, "memory": 1024},
+        {"cpu": 2},
+    ),
+    "a limit of zero, and another resource": (
+        a_pod(containers=[BOTH, limited({}, {"cpu": "0", "memory": "1Ki", "example.com/gpu": "1"}, "b")]),
+        {"cpu": 1, "memory": 2048, "example.com/gpu": 1},
+        {"memory": 2048, "example.com/gpu": 1},
+    ),
+    "a limit of the whole pod, and overhead": (
+        a_pod(
+            containers=[BOTH, limited({}, {}, "b")],
+            spec={"resources": ResourceRequirements(limits={"cpu": "4"}), "overhead": {"cpu": "1", "memory": "1"}},
+        ),
+        {"cpu": 5, "memory": 1025},
+        {"cpu": 5},
+    ),
+    "a resource that has only limits": (a_pod(containers=[limited({}, {"swap": "1Ki"})]), {"swap": 1024}, {}),
+}
+
+
+@pytest.mark.parametrize(("pod", "before", "since"), LIMITS_BY_VERSION.values(), ids=LIMITS_BY_VERSION.keys())
+async def test_a_limit_that_only_some_containers_have_is_no_limit_since_1_38(pod, before, since) -> None:
+    for minor, want in (("1.37", before), ("1.38", since)):
+        assert (await shown(pod, rules=shown_rules(features_of(row_of(minor), {})))).get(LIMIT, {}) == want
+
+
+@pytest.mark.parametrize(("is_on", "cpu"), [(False, 1), (True, 3)])
+async def test_what_claims_take_from_the_node_counts_with_its_gate_but_creates_no_limit(is_on, cpu) -> None:
+    limits = {"cpu": "2", "memory": "1Ki", "ephemeral-storage": "1Ki"}
+    extra = ExtraNodeAllocatableResource(container_name="", requests={"cpu": "2"}, limits=limits)
+    pod = a_pod(containers=[limited({"cpu": "1"}, {"cpu": "1"})], status={"extra_node_allocatable_resources": (extra,)})
+    rules = shown_rules(features_of(row_of("1.38"), {"DRANodeAllocatableResources": is_on}))
+    assert await shown(pod, rules=rules) == {REQUEST: {"cpu": cpu}, LIMIT: {"cpu": cpu}}
 
 
 UNITS = {

@@ -28,6 +28,8 @@ def test_a_metric_has_the_stage_of_its_version(minor, stage):
     ("name", "lacks", "has"),
     [
         ("scheduler_pod_scheduled_after_flush_total", "1.35", "1.36"),
+        ("scheduler_dra_bindingconditions_allocations_total", "1.35", "1.36"),
+        ("scheduler_dra_bindingconditions_wait_duration_seconds", "1.35", "1.36"),
         ("scheduler_queued_entities", "1.36", "1.37"),
         ("scheduler_resize_preemption_victims", "1.37", "1.38"),
         ("scheduler_preemption_evaluation_duration_seconds", "1.37", "1.38"),
@@ -74,3 +76,13 @@ def test_the_gauge_of_waiting_resizes_returns_to_zero():
     for count in (2, 0):
         registry.refresh()
         assert registry.families["scheduler_queued_entities"]["backoff", "pod", "pod_resize"].value == count
+
+
+def test_each_device_of_a_pod_has_its_wait_and_only_one_with_conditions_is_counted():
+    metrics, families = metrics_of("1.37")
+    metrics.device_waited("p", "gpu", "timeout", 600, has_conditions=True)
+    metrics.device_waited("p", "nic", "timeout", 600, has_conditions=False)
+    counted = {"profile": "p", "driver": "gpu", "status": "timeout"}
+    assert series(families["scheduler_dra_bindingconditions_allocations_total"]) == [counted]
+    waited = series(families["scheduler_dra_bindingconditions_wait_duration_seconds"])
+    assert waited == [counted, counted | {"driver": "nic"}]

@@ -78,6 +78,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """PodTopologySpread is also asked about toleration changes of assigned pods."""
     claim_delete_event: bool
     """DynamicResources registers ResourceClaim/Delete."""
+    resize_has_own_add_event: bool
+    """A deferred resize enters the queue with the event AssignedPodResize."""
     anti_affinity_hint_any_term: bool
     """A pod concerns an anti-affinity hint if it matches any required term; otherwise it must match all."""
     leftover_flush_retries_gated_pods: bool
@@ -92,6 +94,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """InterPodAffinity retries a pod if a pod is deleted whose anti-affinity selects it."""
     affinity_hints_read_namespaces: bool
     """The hints of InterPodAffinity match namespace selectors against a namespace's labels; otherwise against none."""
+    deletion_hint_parses_affinity: bool
+    """The hint of InterPodAffinity for a deleted pod fails if the waiting pod's affinity cannot be parsed."""
     fit_hint_on_shrunk_node: bool
     """A pod is woken if its nominated node becomes too small for it."""
     condition_follows_generation: bool
@@ -126,6 +130,8 @@ class Behaviours(msgspec.Struct, frozen=True, kw_only=True):
     """Scores count pod-level requests and the status of a resize. Containers get default requests in every pod."""
     pod_status_includes_overhead: bool
     """The overhead is subtracted from the totals in a pod's status; otherwise it counts in them and once more."""
+    partial_limits_count: bool
+    """A pod has a limit of CPU or memory if any container has one; otherwise all containers must have one."""
     amounts_saturate: bool
     """A request, or the sum of a node's requests, that exceeds 64 bits counts as the largest number."""
 

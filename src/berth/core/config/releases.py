@@ -16,7 +16,7 @@ Name = TypeVar("Name", bound=Hashable)
 Value = TypeVar("Value")
 
 NEWEST_PATCHES: Final = {
-    "1.34": 4,
+    "1.34": 13,
     "1.35": 12,
     "1.36": 8,
     "1.37": 2,

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from berth.api.dra import ResourceClaim
+from berth.api.dra import DeviceRequestAllocationResult, ResourceClaim
 from berth.api.meta import Condition, PodUid
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
@@ -126,6 +126,9 @@ class ClaimWriter(Protocol):
 
     def record_event(self, pod: Pod, reason: str, action: str, note: str) -> None:
         """Post an event of type Normal."""
+
+    def count_wait(self, pod: Pod, device: DeviceRequestAllocationResult, status: str, seconds: float) -> None:
+        """Count in the metrics that the pod of this device has waited for binding conditions."""
 
 
 class Handle(msgspec.Struct, frozen=True, kw_only=True):

@@ -120,6 +120,7 @@ class SchedulingQueue:
         stale = self.get(info.key)
         if info.pod.spec.node_name:
             self._resizes[info.key] = info.uid
+            label = "AssignedPodResize" if self._behaviours.resize_has_own_add_event else label
         if self._moves.to_active(entry, label or self._add_label):
             self._nominations.add(info)
         if stale is not None:

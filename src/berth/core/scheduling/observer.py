@@ -76,6 +76,9 @@ class Observer(QueueObserver):
     def claim_created(self, ok: bool) -> None:
         """The creation of a ResourceClaim for extended resources ended."""
 
+    def device_waited(self, profile: str, driver: str, status: str, seconds: float, has_conditions: bool) -> None:
+        """A pod's wait for binding conditions ended. This is called for each of its devices."""
+
     def preemption_evaluated(self, preemptor: str, result: str, seconds: float) -> None:
         """A preempting plugin looked for victims for a ``pod``, ``podgroup`` or ``resize``."""
 

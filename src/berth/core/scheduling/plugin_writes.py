@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, cast
 
-from berth.api.dra import ResourceClaim
+from berth.api.dra import DeviceRequestAllocationResult, ResourceClaim
 from berth.api.meta import Condition, ObjectMeta
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
@@ -115,6 +115,10 @@ class PluginWrites:
 
     def record_event(self, pod: Pod, reason: str, action: str, note: str) -> None:
         self._tasks.emit(RecordEvent(pod, "Normal", reason, action, note, pod.spec.scheduler_name))
+
+    def count_wait(self, pod: Pod, device: DeviceRequestAllocationResult, status: str, seconds: float) -> None:
+        has_conditions = bool(device.binding_conditions)
+        self._observer.device_waited(pod.spec.scheduler_name, device.driver, status, seconds, has_conditions)
 
     async def _patch(self, kind: Kind[K], before: K, patch: dict[str, Any], subresource: str = "") -> K:
         return cast("K", _checked(await self._tasks.write(PatchObject(kind, before.metadata, patch, subresource))))

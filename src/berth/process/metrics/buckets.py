@@ -23,6 +23,7 @@ VICTIMS: Final = exponential(1, 2, 7)
 GROUP_VICTIMS: Final = exponential(1, 2, 11)
 PREEMPTION: Final = exponential(0.001, 2, 16)
 SLI: Final = exponential(0.01, 2, 20)
+DEVICE_WAIT: Final = exponential(0.1, 2, 14)
 QUOTA_WAIT: Final = (2.0, 10.0, 40.0, 120.0, 600.0, 3600.0, 14400.0, 86400.0)  # few, since each queue has them all
 ATTEMPTS: Final = exponential(1, 2, 5)
 PLUGIN: Final = exponential(0.00001, 1.5, 20)

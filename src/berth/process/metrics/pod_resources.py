@@ -16,7 +16,17 @@ from typing import Final
 from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.api.requests import CPU, EPHEMERAL_STORAGE, HUGE_PAGES_PREFIX, MEMORY, pod_limits, pod_requests
+from berth.api.requests import (
+    CPU,
+    EPHEMERAL_STORAGE,
+    HUGE_PAGES_PREFIX,
+    MEMORY,
+    SPEC_ONLY,
+    RequestRules,
+    pod_limits,
+    pod_requests,
+)
+from berth.core.config.features import Features
 from berth.process.metrics.exposition import packed
 
 REQUEST: Final = "kube_pod_resource_request"
@@ -32,17 +42,30 @@ _SLICE: Final = 50  # pods at a time: about a millisecond of work
 _ESCAPED: Final = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
+def shown_rules(features: Features) -> RequestRules:
+    """The rules by which this version of kube-scheduler adds up the amounts on the page."""
+    behaviours = features.behaviours
+    return RequestRules(
+        extra_resources=behaviours.dra_extra_node_resources and features.enabled("DRANodeAllocatableResources"),
+        partial_limits=behaviours.partial_limits_count,
+    )
+
+
 class PodResources:
     """Renders the requests and limits of all pods. Only the leader has them; a standby's page is empty.
 
     Args:
         pods: returns the pods in the informer's cache.
         leads: True if this replica leads.
+        rules: the result of `shown_rules`.
     """
 
-    def __init__(self, pods: Callable[[], Iterable[Pod]], leads: Callable[[], bool]) -> None:
+    def __init__(
+        self, pods: Callable[[], Iterable[Pod]], leads: Callable[[], bool], rules: RequestRules = SPEC_ONLY
+    ) -> None:
         self._pods = pods
         self._leads = leads
+        self._rules = rules
 
     async def expose(self, *, compress: bool) -> bytes:
         """Render the current requests and limits as a page, with gzip if *compress*."""
@@ -51,7 +74,7 @@ class PodResources:
         limits: list[str] = []
         for start in range(0, len(pods), _SLICE):
             for pod in pods[start : start + _SLICE]:
-                _add_lines(pod, requests, limits)
+                _add_lines(pod, self._rules, requests, limits)
             await asyncio.sleep(0)
         return await asyncio.to_thread(_page, {REQUEST: requests, LIMIT: limits}, compress=compress)
 
@@ -65,13 +88,13 @@ def _page(lines: dict[str, list[str]], *, compress: bool) -> bytes:
     return packed(text.encode(), compress=compress)
 
 
-def _add_lines(pod: Pod, requests: list[str], limits: list[str]) -> None:
+def _add_lines(pod: Pod, rules: RequestRules, requests: list[str], limits: list[str]) -> None:
     """Add the samples of one pod, unless it has ended or is a placeholder."""
     if (pod.spec.node_name and pod.status.phase in _FINISHED) or is_placeholder(pod):
         return
     try:
-        requested = pod_requests(pod)
-        limited = pod_limits(pod)
+        requested = pod_requests(pod, rules)
+        limited = pod_limits(pod, rules)
     except QuantityError:  # the core leaves this pod out too, and has logged it
         return
     meta = pod.metadata

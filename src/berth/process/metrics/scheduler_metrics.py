@@ -58,6 +58,7 @@ class SchedulerFamilies:
         self._attempts(registry, versioned)
         self._preemption(registry, _if_on(versioned, row, gates.enabled("SchedulerAsyncPreemption")))
         self._resizes(_if_on(versioned, row, gates.enabled(_RESIZE_GATE)))
+        self._binding_conditions(_if_on(versioned, row, gates.enabled("DRADeviceBindingConditions")))
         self.event_duration = registry.histogram(
             "scheduler_event_handling_duration_seconds",
             "Time in seconds to process an event of the API server, by the event.",
@@ -154,6 +155,19 @@ class SchedulerFamilies:
             "Time in seconds of a preemption carried out in the background.",
             buckets.SLI,
             ("result",),
+        )
+
+    def _binding_conditions(self, registry: VersionedRegistry) -> None:
+        self.awaited_devices = registry.counter(
+            "scheduler_dra_bindingconditions_allocations_total",
+            "Devices whose binding conditions a pod has waited for. The status is success, failure, timeout or error.",
+            ("profile", "driver", "status"),
+        )
+        self.device_wait = registry.histogram(
+            "scheduler_dra_bindingconditions_wait_duration_seconds",
+            "Time in seconds that a pod waited for binding conditions, once for each of its devices.",
+            buckets.DEVICE_WAIT,
+            ("profile", "driver", "status"),
         )
 
     def _resizes(self, registry: VersionedRegistry) -> None:
@@ -394,6 +408,11 @@ class SchedulerMetrics(Observer):
 
     def claim_created(self, ok: bool) -> None:
         self._cycle.claims_created["success" if ok else "failure", "false", "", "Pod"].inc()
+
+    def device_waited(self, profile: str, driver: str, status: str, seconds: float, has_conditions: bool) -> None:
+        self._cycle.device_wait[profile, driver, status].observe(seconds)
+        if has_conditions:
+            self._cycle.awaited_devices[profile, driver, status].inc()
 
     def permit_waited(self, status: str, seconds: float) -> None:
         self._plugins.permit_wait[status,].observe(seconds)

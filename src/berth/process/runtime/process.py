@@ -22,7 +22,7 @@ from berth.kube.session import Api
 from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.config_metrics import ConfigMetrics
 from berth.process.metrics.instruments import MetricRegistry
-from berth.process.metrics.pod_resources import PodResources
+from berth.process.metrics.pod_resources import PodResources, shown_rules
 from berth.process.metrics.process_metrics import register_build, register_registrations, register_tasks
 from berth.process.metrics.scheduler_metrics import SchedulerMetrics
 from berth.process.runtime.api_writes import ApiWrites
@@ -96,7 +96,9 @@ class Process:
         self._past_use = PastUse(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, left_out, clock)
-        self.pod_resources = PodResources(self.informers.pods.store.values, self.leadership.is_leader)
+        self.pod_resources = PodResources(
+            self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
+        )
         self._options = options
         self._minor = row.minor
         self.unserved_version = unserved_version(options.emulated_version, server)

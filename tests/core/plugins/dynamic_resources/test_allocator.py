@@ -121,7 +121,7 @@ def test_a_claim_can_have_thirty_two_devices() -> None:
 @pytest.mark.parametrize(
     ("minor", "text"),
     [
-        ("1.34", "claim default/claim: number of requested devices 33 exceeds the claim limit of 32"),
+        ("1.34.11", "claim default/claim: number of requested devices 33 exceeds the claim limit of 32"),
         ("1.37", "claim default/claim, request b: adding 3 devices exceeds the claim limit of 32, with 30 already"),
     ],
 )

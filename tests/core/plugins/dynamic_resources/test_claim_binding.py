@@ -305,6 +305,7 @@ async def test_the_pod_waits_until_its_devices_are_ready() -> None:
     assert scene.done[-1] == ("event", ("BindingConditionsPending", "Scheduling", note))
     [wait] = scene.waits
     assert (wait.timeout_s, wait.woken) == (600, 2)
+    assert [status for _, status in scene.counted] == ["success"]
 
 
 async def test_devices_that_cannot_be_made_ready_stop_the_binding() -> None:
@@ -312,18 +313,21 @@ async def test_devices_that_cannot_be_made_ready_stop_the_binding() -> None:
     scene.reserve()
     broken = with_conditions(prepared(reserved_for=[scene.pod]), ("broken", "True"))
     assert await scene.pre_bind(shows(broken)) == error('device binding failed: claim=claim, reason=Why, message="so"')
+    assert [status for _, status in scene.counted] == ["failure"]
 
 
 async def test_devices_that_are_not_ready_in_time_stop_the_binding() -> None:
     scene = waiting_scene()
     scene.reserve()
     assert await scene.pre_bind() == error("device binding timeout: claim=default/claim")
+    assert [status for _, status in scene.counted] == ["timeout"]
 
 
 async def test_a_claim_that_goes_while_it_is_waited_for_stops_the_binding() -> None:
     scene = waiting_scene()
     scene.reserve()
     assert await scene.pre_bind(goes("claim")) == error("claim default/claim got deleted in the meantime")
+    assert [status for _, status in scene.counted] == ["error"]
 
 
 def test_a_pod_without_claims_has_nothing_to_wait_for() -> None:

@@ -203,6 +203,8 @@ MIXED = a_term(namespace_selector=where(("team", "Exists", []), ("team", "NotIn"
 @pytest.mark.parametrize(
     ("minor", "term", "want"),
     [
+        ("1.34.12", NEGATIVE, [OK, OK, OK]),
+        ("1.34.13", NEGATIVE, [FAR, FAR, OK]),
         ("1.36.5", NEGATIVE, [OK, OK, OK]),
         ("1.37", NEGATIVE, [FAR, FAR, OK]),
         ("1.36.5", MIXED, [FAR, FAR, OK]),
@@ -449,6 +451,14 @@ def test_a_pod_in_the_way_of_one_term_is_enough_in_newer_versions(minor: str, wa
     for event, old, new in ((DELETE, IS, None), (RELABEL, IS, IS_NOT)):
         assert hinted(plugin, event, cluster, SHUNNING_BOTH, old, new) is want
         assert hinted(plugin, event, cluster, SHUNNING_BOTH, IS_BOTH, new) is Hint.QUEUE
+
+
+def test_the_hint_for_a_deleted_pod_reads_no_affinity_since_1_38() -> None:
+    cluster = a_cluster()
+    pod = a_waiting_pod(near(a_term(FAULTY)))
+    assert hinted(affinity_in(cluster, minor="1.38"), DELETE, cluster, pod, IS, None) is Hint.SKIP
+    with pytest.raises(HintError, match="requiredAffinityTerms"):
+        hinted(affinity_in(cluster, minor="1.37"), DELETE, cluster, pod, IS, None)
 
 
 def test_a_hint_fails_for_malformed_terms() -> None:

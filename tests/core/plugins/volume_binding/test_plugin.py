@@ -679,3 +679,11 @@ def test_fractions_of_bytes_of_a_capacity_count_since_1_38(minor: str, fits: boo
     cluster = a_world(a_class(), a_claim(class_name="standard", size="1500m"), a_csi_driver(capacity=True), room)
     plugin = started(VolumeBinding, None, a_handle(cluster, minor=minor))
     assert [answer.ok for answer in judged(plugin, cluster, a_pod_with(claim("data")))] == [fits, fits]
+
+
+@pytest.mark.parametrize(("minor", "want"), [("1.37", Hint.SKIP), ("1.38", Hint.QUEUE)])
+def test_a_further_fraction_of_a_byte_wakes_pods_since_1_38(minor: str, want: Hint) -> None:
+    cluster = a_cluster()
+    plugin = started(VolumeBinding, None, a_handle(cluster, minor=minor))
+    event = ClusterEvent(Resource.CSI_STORAGE_CAPACITY, Action.UPDATE)
+    assert hinted(plugin, event, cluster, a_pod(), a_capacity(capacity="1100m"), a_capacity(capacity="1500m")) is want

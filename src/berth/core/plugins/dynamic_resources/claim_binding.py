@@ -28,7 +28,14 @@ from berth.core.cluster.device_claims import DeviceClaims
 from berth.core.framework.group_interface import UnfitGroup
 from berth.core.framework.handle import ClaimWriter, Wait, WriteConflictError, WriteError
 from berth.core.framework.status import Status, unresolvable, unschedulable
-from berth.core.plugins.dynamic_resources.claims import PodClaim, PodClaims, SharedClaims, is_reserved_for, readiness
+from berth.core.plugins.dynamic_resources.claims import (
+    PodClaim,
+    PodClaims,
+    SharedClaims,
+    has_binding_conditions,
+    is_reserved_for,
+    readiness,
+)
 from berth.core.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests, with_requests
 
 _TRIES: Final = 10  # all pods that share a claim write to it
@@ -36,6 +43,14 @@ _CREATED_TIMEOUT_S: Final = 120.0  # until the watch shows a new claim
 _NEWER_TIMEOUT_S: Final = 1.0  # short, because a server may also refuse the latest version for a moment
 _POLL_S: Final = 1.0  # the watch ends a wait sooner; this covers a missed wake-up
 _POLL_CONDITIONS_S: Final = 5.0  # the same, but rarer, because a device may take minutes to attach
+
+
+class _NotReadyError(WriteError):
+    """A device has failed, or is not ready in time. *status* is the label of the metrics."""
+
+    def __init__(self, message: str, status: str) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 class ClaimBinder:
@@ -64,17 +79,33 @@ class ClaimBinder:
             await self._writer.write_extra_resources(self._pod, extra)
 
     async def wait_until_ready(self, claims: Sequence[ResourceClaim], timeout_s: float) -> None:
-        """Wait for the binding conditions."""
+        """Wait for the binding conditions of those *claims* that have any, and report the wait for all."""
+        waited_for = [claim for claim in claims if has_binding_conditions(claim)]
+        start_s = self._clock() if self._clock else 0.0
+        try:
+            await self._wait_for_conditions(waited_for, timeout_s)
+        except WriteError as fault:
+            self._report_wait(claims, fault.status if isinstance(fault, _NotReadyError) else "error", start_s)
+            raise
+        self._report_wait(claims, "success", start_s)
+
+    async def _wait_for_conditions(self, claims: Sequence[ResourceClaim], timeout_s: float) -> None:
         with self._waiting(claims, timeout_s) as wait:
             while pending := [claim for claim in claims if not self._is_ready(claim)]:
                 if not await wait.pause(_POLL_CONDITIONS_S):
-                    raise WriteError(f"device binding timeout: claim={pending[-1].key}")
+                    raise _NotReadyError(f"device binding timeout: claim={pending[-1].key}", "timeout")
 
     def _is_ready(self, claim: ResourceClaim) -> bool:
         is_ready, fault = readiness(self._current(claim))
         if fault:
-            raise WriteError(fault)
+            raise _NotReadyError(fault, "failure")
         return is_ready
+
+    def _report_wait(self, claims: Iterable[ResourceClaim], status: str, start_s: float) -> None:
+        waited_s = self._clock() - start_s if self._clock else 0.0
+        for allocation in filter(None, (claim.status.allocation for claim in claims)):
+            for result in allocation.devices.results:
+                self._writer.count_wait(self._pod, result, status, waited_s)
 
     def _consumer(self, each: PodClaim) -> ResourceClaimConsumerReference:
         meta = self._pod.metadata

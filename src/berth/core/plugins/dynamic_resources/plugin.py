@@ -501,11 +501,11 @@ class DynamicResources:
             if claims.has_stale_extra or (extra and self._has_extra_resources):
                 await binder.write_extra_resources(extra)
             await binder.bind(claims)
-            pending = [each.claim for each in claims.in_use() if has_binding_conditions(each.claim)]
-            if pending and self._binding_timeout:
+            bound = [each.claim for each in claims.in_use()]
+            if any(map(has_binding_conditions, bound)) and self._binding_timeout:
                 note = f"waiting for binding conditions for device on node {node_name}"
                 writer.record_event(pod.pod, "BindingConditionsPending", "Scheduling", note)
-                await binder.wait_until_ready(pending, self._binding_timeout.seconds)
+                await binder.wait_until_ready(bound, self._binding_timeout.seconds)
         except WriteError as fault:
             return error(str(fault))
         return SUCCESS

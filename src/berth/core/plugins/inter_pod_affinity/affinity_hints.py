@@ -113,7 +113,8 @@ class AffinityHints:
         )
 
     def _deletion_helps(self, pod: PodInfo, gone: Pod) -> bool:
-        _check_parsed(pod.key, pod.affinity_terms, TermKind.REQUIRED_AFFINITY)
+        if self._behaviours.deletion_hint_parses_affinity:
+            _check_parsed(pod.key, pod.affinity_terms, TermKind.REQUIRED_AFFINITY)
         ours = _anti_affinity_terms(pod.key, pod.affinity_terms)
         if self._lacks_namespace(ours, gone) or self._conflicts(ours, gone):
             return True

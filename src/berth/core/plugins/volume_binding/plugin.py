@@ -7,12 +7,13 @@ are bound. All rejections are unresolvable.
 Source: k8s pkg/scheduler/framework/plugins/volumebinding/volume_binding.go; KEP-490, KEP-1472 and KEP-4049.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
 
-from berth.api.quantity import QuantityError, nano_value
+from berth.api.quantity import QuantityError, nano_value, value
 from berth.api.storage import (
     MIGRATED_PLUGINS,
     WAIT_FOR_FIRST_CONSUMER,
@@ -85,6 +86,7 @@ class VolumeBinding:
         self._writer = handle.writer
         self._search = VolumeSearch(handle)
         self._timeout_s = float(args.bind_timeout_seconds)
+        self._size_of = nano_value if handle.behaviours.storage_capacity_is_compared_exactly else value
         self._scorer = None
         if handle.gates.enabled("StorageCapacityScoring"):
             self._scorer = UtilizationScorer(args.shape or DEFAULT_SHAPE)
@@ -105,7 +107,9 @@ class VolumeBinding:
             Registration(ClusterEvent(Resource.NODE, Action.ADD | Action.UPDATE_NODE_LABEL)),
             for_all_pods(ClusterEvent(Resource.CSI_NODE, changed), _has_new_migrations),
             Registration(ClusterEvent(Resource.CSI_DRIVER, Action.UPDATE), _hint_for_csi_driver),
-            for_all_pods(ClusterEvent(Resource.CSI_STORAGE_CAPACITY, changed), _has_more_capacity),
+            for_all_pods(
+                ClusterEvent(Resource.CSI_STORAGE_CAPACITY, changed), partial(_has_more_capacity, self._size_of)
+            ),
         )
 
     def sign(self, pod: PodInfo) -> Hashable:
@@ -269,12 +273,12 @@ def _hint_for_csi_driver(pod: PodInfo, old: Any, new: Any) -> Hint:
     return queue_if(named and bool(before.spec.storage_capacity) and not after.spec.storage_capacity)
 
 
-def _has_more_capacity(old: Any, new: Any) -> bool:
+def _has_more_capacity(size_of: Callable[[str], int], old: Any, new: Any) -> bool:
     before, after = before_and_after(CsiStorageCapacity, old, new)
     if before is None:
         return True
     try:
-        limits = [None if each.limit is None else nano_value(each.limit) for each in (before, after)]
+        limits = [None if each.limit is None else size_of(each.limit) for each in (before, after)]
     except QuantityError as error:
         raise HintError(f"csistoragecapacity {after.metadata.name}: {error}") from error
     return limits[1] is not None and (limits[0] is None or limits[1] > limits[0])
