@@ -1,5 +1,11 @@
 # One command each: `make help` lists them.  Everything stands on `make env`, which takes a second once .venv is there.
-PYTHON ?= python3
+# The versions of requires-python in pyproject.toml. If python3 is none of them, the newest one on PATH is taken.
+PYTHONS := 3.14 3.13 3.12 3.11
+IS_SUPPORTED := import sys; version = "%d.%d" % sys.version_info[:2]; sys.exit(version not in "$(PYTHONS)".split())
+ifeq ($(origin PYTHON),undefined)
+PYTHON := $(or $(shell for each in python3 $(PYTHONS:%=python%); do \
+	$$each -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$each && break; done),python3)
+endif
 K8S ?= 1.37
 OLDEST_K8S := 1.34
 CLUSTER ?= nodes
@@ -40,7 +46,7 @@ $(COMPILED): $(INSTALLED)
 		from berth.kube.session import cheapest_transport; cheapest_transport()'
 	@touch $@
 $(INSTALLED): pyproject.toml
-	@$(PYTHON) -c '$(NEW_ENOUGH)'
+	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "$(UNSUPPORTED)" >&2; exit 1; }
 	@test "$$($(PRESENT))" = "$$($(WANTED))" || $(PYTHON) -m venv --clear .venv
 	@echo "installing what the scheduler needs into .venv: about a minute, once"
 	@$(PIP) .
@@ -49,8 +55,8 @@ $(INSTALLED): pyproject.toml
 PIP := $(BIN)/python -m pip install --quiet --no-compile --disable-pip-version-check --editable
 WANTED := $(PYTHON) -c 'import sys; print(sys.version)'
 PRESENT := test ! -x $(BIN)/python || $(BIN)/python -c 'import pip, sys; print(sys.version)' 2>/dev/null
-NEW_ENOUGH := import sys; version = "%d.%d" % sys.version_info[:2]; sys.exit(None if sys.version_info >= (3, 11) else \
-	"Berth needs Python 3.11 or newer, and $(PYTHON) is " + version + ". Name another one, as in: make demo PYTHON=python3.12")
+UNSUPPORTED := Berth needs Python $(lastword $(PYTHONS)) to $(firstword $(PYTHONS)), and $(PYTHON) is $$($(PYTHON) --version 2>&1). \
+	Install one of these, or name it, as in: make demo PYTHON=python$(firstword $(PYTHONS))
 # A Python that the command line or the environment names replaces the one that .venv was made with.
 ifneq ($(origin PYTHON),file)
 ifneq ($(shell $(PRESENT)),$(shell $(WANTED)))
