@@ -122,3 +122,25 @@ def test_a_changed_secret_is_a_difference_but_is_never_printed(run: Run) -> None
     results = [run("diff", old, new), run("diff", a_document(), new), run("show", new)]
     assert [code for code, _ in results] == [1, 1, 0]
     assert "hidden" not in str(results)
+
+
+def test_check_names_what_kube_scheduler_would_refuse_and_still_passes(run: Run) -> None:
+    plugins = {"multiPoint": {"enabled": names("NodePorts", "CapacityScheduling")}, "score": None}
+    arguments = [{"name": "CapacityScheduling", "args": {"halfLife": "1h"}}, {"name": "NodeAffinity"}]
+    document = a_document(profiles=[{"plugins": plugins, "pluginConfig": arguments}], heldRoom={})
+    note = "note: kube-scheduler 1.36 would"
+    lacked = "CapacityScheduling, which it does not have"
+    assert run("check --emulated-version=1.36", document) == (
+        0,
+        [
+            f"a.yaml:8: profiles[0].plugins.multiPoint.enabled[1]: {note} refuse the plugin {lacked}",
+            f"a.yaml:11: profiles[0].pluginConfig[0]: {note} ignore the arguments of {lacked}",
+            f"a.yaml:15: heldRoom: {note} refuse this field; Berth also takes it as the flag --held-room",
+            "0 faults, 0 warnings",
+        ],
+    )
+
+
+def test_the_flag_for_held_room_is_no_obstacle_for_kube_scheduler(run: Run) -> None:
+    assert run("check --held-room=forGangsAfter=0s", a_document(profiles=[None])) == (0, ["0 faults, 0 warnings"])
+    assert "  forGangsAfter: 0s" in run("show --held-room=forGangsAfter=0s", a_document())[1]

@@ -112,6 +112,13 @@ REFUSED = {
         ["--kube-api-qps=fast"],
         'invalid argument "fast" for "--kube-api-qps" flag: strconv.ParseFloat: parsing "fast": invalid syntax',
     ),
+    "no field of held room": (
+        ["--held-room=after=1m"],
+        (
+            'invalid argument "after=1m" for "--held-room" flag: want NAME=DURATION '
+            'with one of the names forGangsAfter, forPodsAfter, giveUpAfter, got "after=1m"'
+        ),
+    ),
     "no boolean": (
         ["--leader-elect=yes"],
         'invalid argument "yes" for "--leader-elect" flag: strconv.ParseBool: parsing "yes": invalid syntax',

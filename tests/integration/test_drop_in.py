@@ -17,8 +17,13 @@ from typing import Any
 import pytest
 import yaml
 from e2e.controlplane.build import DEFAULT_MINOR
+from msgspec.structs import fields
 
+from berth.cli.config import config
 from berth.cli.flags import EarlyExit, parse_flags
+from berth.core.config.types import KubeSchedulerConfiguration
+from berth.core.config.versions import ROWS
+from berth.core.plugins.registry import IN_TREE
 from berth.process.runtime.app import run
 from berth.process.runtime.logs import LogControl
 from berth.process.runtime.start_errors import StartError
@@ -449,3 +454,34 @@ def test_flags_mean_the_same(flags: list[str], reference: Judge, ours: Judge) ->
     assert isinstance(own, type(theirs)), (theirs, own)
     if isinstance(theirs, dict):
         assert own == theirs
+
+
+def enabling(plugin: str) -> bytes:
+    return f"{HEAD}profiles: [{{plugins: {{multiPoint: {{enabled: [{{name: {plugin}}}]}}}}}}]".encode()
+
+
+def all_fields() -> dict[str, bytes]:
+    """A file for each field at the top, so that a new one of Berth's own is noticed."""
+    keys = (field.encode_name for field in fields(KubeSchedulerConfiguration))
+    return {key: f"{HEAD}{key}: null".encode() for key in keys if key not in ROWS[0].unknown_fields}
+
+
+VALID_FOR_BERTH = {
+    **all_fields(),
+    **{name: enabling(name) for name in IN_TREE.keys() - {it.name for it in ROWS[0].multi_point} - {"Coscheduling"}},
+    "a bundled plugin": enabling("DevicePacking"),
+    "arguments of Berth's own": (HEAD + arguments("CapacityScheduling", "{halfLife: 1h}")).encode(),
+    "UTF-16": HEAD.encode("utf-16"),
+    "UTF-32": HEAD.encode("utf-32"),
+    "a comment before the document": f"# mine\n---\n{HEAD}".encode(),
+    "an empty document first": f"---\n---\n{HEAD}".encode(),
+}
+
+
+@pytest.mark.parametrize("name", sorted(VALID_FOR_BERTH))
+def test_the_check_says_if_the_reference_refuses_a_file(name, reference, tmp_path, capsys):
+    file = tmp_path / "config.yaml"
+    file.write_bytes(VALID_FOR_BERTH[name])
+    assert config(["check", str(file), f"--emulated-version={os.environ.get('K8S') or DEFAULT_MINOR}"]) == 0
+    theirs = reference([f"--config={file}", f"--master={NOWHERE}", "--secure-port=0"])
+    assert ("would refuse" in capsys.readouterr().out) == isinstance(theirs, str), theirs

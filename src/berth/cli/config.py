@@ -6,18 +6,20 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from berth.cli.checked_config import CheckedConfig, check_config, counted
+from berth.cli.checked_config import check_config, counted
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.invocation import called
+from berth.cli.way_back import refused_by_kube_scheduler
 from berth.core.config.comparison import ChangedValue, changed_values, needing_restart
+from berth.core.config.effective import ConfigLoader
 from berth.core.config.encode import encode_config, to_yaml
 from berth.core.config.faults import ConfigError, show
 from berth.core.config.redaction import redacted
 from berth.core.framework.profile import GROUP_POINTS, Profile
 from berth.process.runtime.config_loading import load_config
 
-_RUN_FLAGS: Final = ("plugin", "plugin-dir", "feature-gates", "emulated-version")
+_RUN_FLAGS: Final = ("plugin", "plugin-dir", "feature-gates", "emulated-version", "held-room")
 _POINTS_IN_ORDER: Final = (
     *("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score"),
     *("reserve", "permit", "preBind", "bind", "postBind"),
@@ -44,7 +46,8 @@ def _parser() -> argparse.ArgumentParser:
         prog=called("config"), description="Examine configuration files, without a cluster."
     )
     commands = parser.add_subparsers(dest="command", required=True)
-    check = commands.add_parser("check", parents=[shared], help="list faults and warnings; exit 1 if there are faults")
+    about = "list faults, warnings, and what kube-scheduler would refuse; exit 1 if there are faults"
+    check = commands.add_parser("check", parents=[shared], help=about)
     check.add_argument("file")
     shown = commands.add_parser("show", parents=[shared], help="print the configuration with all defaults")
     shown.add_argument("file", nargs="?", default="", help="without it, the default configuration")
@@ -55,23 +58,25 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _load(file: str, options: argparse.Namespace) -> CheckedConfig:
+def _loader(file: str, options: argparse.Namespace) -> ConfigLoader:
     flags = [f"--{name}={value}" for name in _RUN_FLAGS for value in getattr(options, FLAGS[name].field)]
-    return check_config(load_config(parse_flags([f"--config={file}", *flags], f"berth config {options.command}")))
+    return load_config(parse_flags([f"--config={file}", *flags], f"berth config {options.command}"))
 
 
 def _check(options: argparse.Namespace) -> int:
     try:
-        warnings = _load(options.file, options).warnings
+        loader = _loader(options.file, options)
+        effective, _, warnings = check_config(loader)
     except ConfigError as error:
         print(error, counted(len(error.faults), "fault"), sep="\n")
         return 1
-    print(*warnings, f"0 faults, {counted(len(warnings), 'warning')}", sep="\n")
+    notes = refused_by_kube_scheduler(loader.file, effective.row) if loader.file else []
+    print(*warnings, *notes, f"0 faults, {counted(len(warnings), 'warning')}", sep="\n")
     return 0
 
 
 def _show(options: argparse.Namespace) -> int:
-    scheduler = _load(options.file, options).scheduler
+    scheduler = check_config(_loader(options.file, options)).scheduler
     if not options.points:
         print(to_yaml(scheduler.config), end="")
         return 0
@@ -84,7 +89,7 @@ def _show(options: argparse.Namespace) -> int:
 
 
 def _diff(options: argparse.Namespace) -> int:
-    old, new = (_load(file, options).scheduler for file in (options.old, options.new))
+    old, new = (check_config(_loader(file, options)).scheduler for file in (options.old, options.new))
     old_fields = encode_config(old.config)
     new_fields = encode_config(new.config)
     old_values = _profile_values(old_fields.pop("profiles"))

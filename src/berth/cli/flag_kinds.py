@@ -17,6 +17,7 @@ from berth.api.durations import Duration
 from berth.api.quantity import parse_quantity
 from berth.core.config.faults import ConfigError
 from berth.core.config.gates import parse_bool, parse_settings
+from berth.core.config.options import HELD_ROOM_FIELDS
 
 _INT64 = 2**63
 _INT32 = 2**31
@@ -77,6 +78,16 @@ def _read_gates(text: str) -> dict[str, bool]:
         return parse_settings(text)
     except ConfigError as error:
         raise ValueError("; ".join(fault.detail for fault in error.faults)) from error
+
+
+def _read_held_room(text: str) -> dict[str, Duration]:
+    durations = {}
+    for entry in filter(None, map(str.strip, text.split(","))):
+        name, equals, duration = entry.partition("=")
+        if not equals or name not in HELD_ROOM_FIELDS:
+            raise ValueError(f'want NAME=DURATION with one of the names {", ".join(HELD_ROOM_FIELDS)}, got "{entry}"')
+        durations[name] = Duration.parse(duration)
+    return durations
 
 
 def _read_component_version(text: str) -> str:
@@ -150,6 +161,10 @@ def _show_gates(settings: dict[str, bool]) -> str:
     return ",".join(f"{name}={_show_bool(value)}" for name, value in sorted(settings.items()))
 
 
+def _show_durations(durations: dict[str, Duration]) -> str:
+    return ",".join(f"{name}={duration}" for name, duration in sorted(durations.items()))
+
+
 def _show_vmodule(pairs: tuple[tuple[str, int], ...]) -> str:
     return ",".join(f"{pattern}={level}" for pattern, level in pairs)
 
@@ -172,6 +187,7 @@ IP = FlagKind(word="ip", read=_read_ip)
 STRINGS = FlagKind(word="strings", read=_read_list, fold=_append, show=_show_list)
 INTS = FlagKind(word="int32s", read=_read_ints, fold=_append, show=_show_list)
 GATES = FlagKind(word="name=bool,...", read=_read_gates, fold=_merge, show=_show_gates)
+HELD_ROOM = FlagKind(word="name=duration,...", read=_read_held_room, fold=_merge, show=_show_durations)
 COMPONENT_VERSION = FlagKind(word="[kube=]MAJOR.MINOR", read=_read_component_version)
 VMODULE = FlagKind(word="pattern=N,...", read=_read_vmodule, fold=_append, show=_show_vmodule)
 METRIC_LABELS = FlagKind(word="metric,label=values", read=_read_metric_labels, fold=_merge, show=_show_metric_labels)

@@ -102,6 +102,7 @@ GROUPS: dict[str, tuple[Flag, ...]] = {
         Flag("vmodule", kinds.VMODULE, "verbosity by file pattern, text format only"),
     ),
     "Berth": (
+        Flag("held-room", kinds.HELD_ROOM, "overrides fields of heldRoom in the file, as in forGangsAfter=0s"),
         Flag("placeholder-namespace", kinds.STRING, "for pods that keep room against other schedulers; empty for none"),
         Flag("plugin", kinds.STRINGS, "plugin to load, as module:Class; repeatable"),
         Flag("plugin-dir", kinds.STRING, "folder whose Python files define plugins"),

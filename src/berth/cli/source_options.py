@@ -77,6 +77,7 @@ def add_scheduler_options(parser: ArgumentParser) -> Callable[..., object]:
     )
     add("--emulated-version", metavar="VERSION", help="decide as this Kubernetes does; default: that of the source")
     add("--feature-gates", action="append", default=[], metavar="NAME=BOOL", help="as for berth run")
+    add("--held-room", action="append", default=[], metavar="NAME=DURATION", help="as for berth run")
     add("--plugin", action="append", default=[], metavar="MODULE:CLASS", help="as for berth run")
     add("--plugin-dir", default="", metavar="FOLDER", help="as for berth run")
     return add
@@ -262,6 +263,7 @@ def _run_options(args: Namespace, file: str) -> RunOptions:
         "config": [] if file == DEFAULT_CONFIG else [file],
         "emulated-version": [args.emulated_version],
         "feature-gates": args.feature_gates,
+        "held-room": args.held_room,
         "plugin": args.plugin,
         "plugin-dir": [args.plugin_dir],
     }

@@ -181,3 +181,19 @@ def test_without_a_file_only_election_and_client_limits_are_validated() -> None:
 def test_the_file_is_not_decoded_again_if_the_server_has_the_assumed_version(tmp_path: Path) -> None:
     loader = ConfigLoader(parse_flags([f"--config={a_file(tmp_path, FILE)}"]), ())
     assert loader.provisional().config is loader.for_server(DEFAULT.minor).config
+
+
+def test_the_flag_for_held_room_overrides_only_the_fields_that_it_names(tmp_path: Path) -> None:
+    file = a_file(tmp_path, "heldRoom: {forGangsAfter: 2m, giveUpAfter: 1h}")
+    flags = ["--held-room=forGangsAfter=9s,forPodsAfter=1m", "--held-room=forGangsAfter=0s"]
+    for more, give_up_s in (([f"--config={file}"], 3600), ([], 1800)):
+        held = effective_config(parse_flags([*flags, *more])).held_room
+        seconds = [each.seconds for each in (held.for_gangs_after, held.for_pods_after, held.give_up_after)]
+        assert seconds == [0, 60, give_up_s]
+
+
+def test_a_fault_of_held_room_names_its_flag(tmp_path: Path) -> None:
+    for more in ([f"--config={a_file(tmp_path, '')}"], []):
+        with pytest.raises(ConfigError) as refusal:
+            effective_config(parse_flags(["--held-room=giveUpAfter=0s", *more]))
+        assert str(refusal.value) == '--held-room: heldRoom.giveUpAfter: Invalid value: "0s": must be greater than zero'

@@ -1,5 +1,6 @@
 """Reads a YAML or JSON file of settings, and remembers the line of each value for error messages."""
 
+import codecs
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -27,6 +28,7 @@ class Document:
         lines: by the path of each value. What an alias stands for has its lines only at the anchor.
         faults: one for each repeated key, of which the last value counts, and for each text in an unknown encoding.
         ignored_line: the line at which more than empty documents follow; 0 if nothing does.
+        tolerated: a phrase for each property of the text that kube-scheduler would refuse.
 
     Raises:
         ConfigError: *data* is neither YAML nor JSON, or exceeds a limit.
@@ -36,12 +38,16 @@ class Document:
         text = text_of(data)
         self._reader = _LineReader(text)
         self._is_garbled = text.count("\ufffd") > data.count("\ufffd".encode())
-        documents = (each for each in self._reader if each[1] is not None)
+        documents = ((index, line, value) for index, (line, value) in enumerate(self._reader) if value is not None)
+        self.value: Any
         try:
-            self.value: Any = next((value for _, value in documents), None)
+            skipped, _, self.value = next(documents, (0, 0, None))
         except TextError as error:
             raise ConfigError([other("", f"yaml: {error}")]) from error
         self.ignored_line = _first_line(documents)
+        self.tolerated = ["an empty document before the configuration"] if skipped else []
+        if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+            self.tolerated.append("the encoding UTF-32")
         self.lines: dict[str, int] = {}
         self.faults: list[Fault] = []
         self._visit(self.value, "")
@@ -74,9 +80,9 @@ def _path_of(key: str | int, parent: str) -> str:
     return f"{parent}.{key}" if parent else key
 
 
-def _first_line(documents: Iterator[tuple[int, Any]]) -> int:
+def _first_line(documents: Iterator[tuple[int, int, Any]]) -> int:
     try:
-        return next((line for line, _ in documents), 0)
+        return next((line for _, line, _ in documents), 0)
     except TextError as error:
         return error.line
 

@@ -15,7 +15,7 @@ from berth.core.config.gates import resolve_gates
 from berth.core.config.load import ConfigFile, decode_config, default_config
 from berth.core.config.options import RunOptions, apply_flags, flags_by_path, validate_options
 from berth.core.config.types import ClientConnection, KubeSchedulerConfiguration
-from berth.core.config.validation import REMOVED_PLUGINS, validate_leader_election, validated
+from berth.core.config.validation import REMOVED_PLUGINS, validate_held_room, validate_leader_election, validated
 from berth.core.config.versions import DEFAULT, ROWS, VersionRow, resolve_version
 
 
@@ -56,6 +56,10 @@ class ConfigLoader:
         self._file = ConfigFile(options.config) if options.config else file
         self._user_plugins = find_plugins(self._file.enabled_names().difference(plugins) if self._file else set())
         self._by_release: dict[str, EffectiveConfig] = {}
+
+    @property
+    def file(self) -> ConfigFile | None:
+        return self._file
 
     def provisional(self) -> EffectiveConfig:
         """Return the configuration to use until the API server's version is known.
@@ -117,7 +121,8 @@ class ConfigLoader:
         kube-scheduler then checks only leader election and the client's limits.
         """
         config = apply_flags(default_config(row, gates), self._options)
-        refuse([*validate_leader_election(config.leader_election), *_rate_faults(config.client_connection)])
+        faults = validate_leader_election(config.leader_election)
+        refuse([*faults, *_rate_faults(config.client_connection), *validate_held_room(config.held_room)])
         return config
 
 

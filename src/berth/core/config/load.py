@@ -46,6 +46,7 @@ class ConfigFile:
         document: the content as plain values.
         faults: those of its text, such as repeated keys.
         warnings: name what is left out.
+        tolerated: see `Document`.
 
     Raises:
         ConfigError: the file cannot be read or parsed.
@@ -66,6 +67,7 @@ class ConfigFile:
         self._lines = parsed.lines
         self.document = parsed.value
         self.faults = parsed.faults
+        self.tolerated = parsed.tolerated
         ignored = f"{path}:{parsed.ignored_line}: the rest of the file is ignored: only the first document counts"
         self.warnings = (ignored,) if parsed.ignored_line else ()
 

@@ -20,7 +20,7 @@ from berth.core.config.document import Document, read_bytes
 from berth.core.config.faults import ConfigError, Fault, forbidden, invalid, not_supported, other, refuse
 from berth.core.config.features import FeatureGates
 from berth.core.config.releases import numbers_of
-from berth.core.config.types import ClientConnection, KubeSchedulerConfiguration, LeaderElection
+from berth.core.config.types import ClientConnection, HeldRoomSettings, KubeSchedulerConfiguration, LeaderElection
 from berth.core.config.versions import VersionRow
 
 _ELECTION_DEFAULTS = LeaderElection()
@@ -70,6 +70,8 @@ CIPHER_SUITES = {
     "TLS_RSA_WITH_RC4_128_SHA": "RC4-SHA",
 }
 """IANA name, as flags and Go spell it -> OpenSSL's name, which a given build of OpenSSL may lack."""
+HELD_ROOM_FIELDS = {field.encode_name: field.name for field in fields(HeldRoomSettings)}
+"""The names that ``--held-room`` takes, which are those of the file -> the attributes of `HeldRoomSettings`."""
 _LABELS_FLAG = "--allow-metric-labels-manifest"
 
 
@@ -151,6 +153,7 @@ class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
     v: int = 0
     vmodule: tuple[tuple[str, int], ...] = ()
 
+    held_room: Mapping[str, Duration] = msgspec.field(default_factory=lambda: MappingProxyType({}))
     placeholder_namespace: str = DEFAULT_NAMESPACE
     plugin: tuple[str, ...] = ()
     plugin_dir: str = ""
@@ -171,7 +174,7 @@ class RunOptions(msgspec.Struct, frozen=True, kw_only=True):
 def apply_flags(config: KubeSchedulerConfiguration, options: RunOptions) -> KubeSchedulerConfiguration:
     """Return *config* with the flags applied.
 
-    ``--leader-elect*`` always counts, deprecated flags only without ``--config``.
+    ``--leader-elect*`` and ``--held-room`` always count, deprecated flags only without ``--config``.
     """
     given = options.explicit
 
@@ -179,6 +182,9 @@ def apply_flags(config: KubeSchedulerConfiguration, options: RunOptions) -> Kube
         return {key: getattr(options, _field(flag)) for flag, key in values.items() if flag in given}
 
     config = replace(config, leader_election=replace(config.leader_election, **chosen(_ELECTION)))
+    if options.held_room:
+        durations = {HELD_ROOM_FIELDS[key]: value for key, value in options.held_room.items()}
+        config = replace(config, held_room=replace(config.held_room or HeldRoomSettings(), **durations))
     if options.config:
         return config
     connection = replace(config.client_connection, **chosen(_CONNECTION))
@@ -221,7 +227,9 @@ _DEBUGGING = {"profiling": "enable_profiling", "contention-profiling": "enable_c
 def flags_by_path(options: RunOptions) -> dict[str, str]:
     """The given flags that override the file, by the path of their field."""
     keys = {field.name: field.encode_name for field in fields(LeaderElection)}
-    return {f"leaderElection.{keys[name]}": f"--{flag}" for flag, name in _ELECTION.items() if flag in options.explicit}
+    given = {flag: keys[name] for flag, name in _ELECTION.items() if flag in options.explicit}
+    of_election = {f"leaderElection.{key}": f"--{flag}" for flag, key in given.items()}
+    return of_election | {f"heldRoom.{key}": "--held-room" for key in options.held_room}
 
 
 def validate_options(options: RunOptions, row: VersionRow, gates: FeatureGates) -> list[Fault]:

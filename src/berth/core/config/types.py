@@ -216,4 +216,5 @@ class KubeSchedulerConfiguration(ConfigStruct, frozen=True):
     delay_cache_until_active: bool = False
     """A standby reads no objects until it leads. It needs less memory, and more time to take over."""
     held_room: HeldRoomSettings | None = None
-    """Room for large gangs and pods. Unset: the defaults of its fields."""
+    """Room for large gangs and pods. kube-scheduler refuses a file with this field, so prefer the flag `--held-room`,
+    which overrides it."""

@@ -61,7 +61,7 @@ def validate(config: KubeSchedulerConfiguration, features: Features) -> list[Fau
         faults.append(invalid("podMaxBackoffSeconds", config.pod_max_backoff_seconds, detail))
     faults += _validate_profiles(config.profiles, features)
     faults += _validate_extenders(config.extenders)
-    faults += _validate_held_room(config.held_room) if config.held_room else []
+    faults += validate_held_room(config.held_room)
     if any(each.ignored_by_scheduler for extender in config.extenders for each in extender.managed_resources):
         text = "couldn't build extenders: can't find NodeResourcesFitArgs in plugin config; ignoredByScheduler needs it"
         lacking = (i for i, each in enumerate(config.profiles) if "NodeResourcesFit" not in each.args_by_plugin())
@@ -82,7 +82,9 @@ def _percentages(
     return [*(fault for fault in faults if fault.path != here), needs_gate]
 
 
-def _validate_held_room(settings: HeldRoomSettings) -> list[Fault]:
+def validate_held_room(settings: HeldRoomSettings | None) -> list[Fault]:
+    if settings is None:
+        return []
     waits = {"forGangsAfter": settings.for_gangs_after, "forPodsAfter": settings.for_pods_after}
     negative = ((key, value) for key, value in waits.items() if value is not None and value < Duration())
     faults = [invalid(f"heldRoom.{key}", value, "must not be negative") for key, value in negative]
