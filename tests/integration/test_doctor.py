@@ -17,10 +17,12 @@ from testkit.servers.client import object_path
 from testkit.servers.controlplane import free_ports
 
 from berth.cli.doctor import doctor
+from berth.kube.leases import SLOWED_ANNOTATION
 
 pytestmark = pytest.mark.real
 
 ELECTION = {"resourceNamespace": "default", "resourceName": "examined"}
+LEASE = "/apis/coordination.k8s.io/v1/namespaces/default/leases/slowed"
 PLUGIN = """
 from berth.v1 import Plugin, Watch
 class Mine(Plugin):
@@ -108,3 +110,41 @@ def test_pod_groups_that_would_be_ignored_are_named(
     assert line in capsys.readouterr().out
     assert doctor([*flags, built_in.gates_flag()]) == 0
     assert f"{built_in.api_version} has podgroups" not in capsys.readouterr().out
+
+
+def test_without_credentials_of_the_scheduler_it_takes_those_of_kubectl(real_scene, monkeypatch, capsys):
+    monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
+    kubeconfig = real_scene.cluster.kubeconfig
+    file = real_scene.folder / "config.yaml"
+    file.write_text(json.dumps(a_document()))
+    monkeypatch.setenv("KUBECONFIG", str(real_scene.folder / "missing"))
+    assert doctor([f"--config={file}", f"--kubeconfig={kubeconfig}"]) == 0
+    assert f"for it, set clientConnection.kubeconfig in {file}\n" in capsys.readouterr().out
+    monkeypatch.setenv("KUBECONFIG", f"{real_scene.folder / 'missing'}:{kubeconfig}")
+    assert doctor([]) == 0
+    printed = capsys.readouterr().out
+    assert f"note   the checks use {kubeconfig}, which berth run would not read; for it, give --kubeconfig" in printed
+    assert "note   clientConnection.qps limits Berth to 50 bindings a second" in printed
+
+
+def test_log_and_doctor_say_that_the_rate_limit_slows_the_leader(real_scene, capsys):
+    scene = real_scene
+    election = {"resourceNamespace": "default", "resourceName": "slowed", "retryPeriod": "200ms"}
+    flags = ["--leader-elect-resource-namespace=default", "--leader-elect-resource-name=slowed", "--kube-api-qps=1000"]
+
+    def report():
+        assert doctor([*flags, f"--kubeconfig={scene.cluster.kubeconfig}"]) == 0
+        return capsys.readouterr().out
+
+    assert "slowed the leader" not in report()
+    scene.create(a_node("node"), *(a_pod(f"web-{number}") for number in range(12)))
+    leader = scene.start_scheduler(config={"leaderElection": election}, connection={"qps": 2, "burst": 1})
+    leader.wait_log("the rate limit slows scheduling")
+    line = "note   the rate limit of 2 writes a second last slowed the leader at 2"
+    scene.until("the doctor knows of it", lambda: line in report())
+
+    leader.kill()
+    scene.api.patch(LEASE, {"spec": {"holderIdentity": "kube-scheduler", "leaseDurationSeconds": 1}})
+    assert "slowed the leader" not in report()
+    scene.start_scheduler(config={"leaderElection": election})
+    scene.until("the report is gone", lambda: SLOWED_ANNOTATION not in json.dumps(scene.api.get(LEASE)))

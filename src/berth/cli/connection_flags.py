@@ -96,8 +96,11 @@ def _usual_paths() -> str:
 
 
 def _kubeconfig_paths(args: Namespace) -> list[str]:
-    if args.kubeconfig:
-        return [args.kubeconfig]
+    return [args.kubeconfig] if args.kubeconfig else usual_kubeconfigs()
+
+
+def usual_kubeconfigs() -> list[str]:
+    """The files that kubectl reads without ``--kubeconfig``, as far as they exist."""
     paths = _usual_paths().split(os.pathsep)
     return [each for each in paths if os.access(each, os.F_OK) and not Path(each).is_dir()]
 

@@ -14,6 +14,7 @@ import yaml
 
 from berth.api.holds import HOLD_KEY
 from berth.cli.checked_config import CheckedConfig, check_config, counted
+from berth.cli.connection_flags import usual_kubeconfigs
 from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.placeholder_check import LARGE, fault_of_placeholder
@@ -22,13 +23,13 @@ from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.config.faults import ConfigError
 from berth.core.config.options import RunOptions, ignored_flags
 from berth.core.config.redaction import redacted
-from berth.core.config.types import Extender, LeaderElection
+from berth.core.config.types import ClientConnection, Extender, KubeSchedulerConfiguration, LeaderElection
 from berth.core.plugins.registry import GANG_PLUGINS, IN_TREE
 from berth.core.scheduling.scheduler import Scheduler
-from berth.kube.credentials import CredentialKeeper, choose_source
+from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig, choose_source
 from berth.kube.discovery import discover, server_version
 from berth.kube.errors import KubeError, NotFoundError
-from berth.kube.leases import LeaseSpec
+from berth.kube.leases import SLOWED_ANNOTATION, Lease, Slowed
 from berth.kube.proxy import proxy_for
 from berth.kube.session import Api, ApiSession
 from berth.process.runtime.config_loading import load_config
@@ -38,7 +39,8 @@ from berth.tools.reports.terminal import safe
 
 _USAGE: Final = """Usage: berth doctor [--rbac] [flags of berth run]
 
-Checks configuration, API server, clock, API groups, rights, holds, extenders and lease, with Berth's own credentials.
+Checks configuration, API server, clock, API groups, rights, holds, extenders, lease and rate limit.
+Uses the credentials that berth run would use. If there are none, it uses --kubeconfig, $KUBECONFIG or ~/.kube/config.
 Exits with 1 if something is wrong.
 
   --rbac  instead, print the roles with the least rights that Berth needs; this needs no cluster"""
@@ -101,6 +103,14 @@ async def _examine(options: RunOptions) -> Findings:
         yield _NOTE, line
     loader = load_config(options)
     source = choose_source(loader.provisional().config.client_connection.kubeconfig, master=options.master)
+    if isinstance(source, InCluster) and not os.environ.get("KUBERNETES_SERVICE_HOST"):
+        advice = f"set clientConnection.kubeconfig in {options.config}" if options.config else "give --kubeconfig"
+        paths = [options.kubeconfig] if options.kubeconfig else usual_kubeconfigs()
+        if not paths:
+            yield _WRONG, f"no cluster: this is not a pod, and no kubeconfig was found; {advice}, or set KUBECONFIG"
+            return
+        source = Kubeconfig(paths[0], tuple(paths[1:]))
+        yield _NOTE, f"the checks use {os.pathsep.join(paths)}, which berth run would not read; for it, {advice}"
     keeper = await CredentialKeeper.open(source)
     async with ApiSession(keeper, server=options.master, timeout_s=_TIMEOUT_S, retries_reads=True) as session:
         version = await server_version(session)
@@ -116,6 +126,7 @@ async def _examine(options: RunOptions) -> Findings:
             "taints": _old_taints(session),
             "extenders": _extenders(checked.effective.config.extenders),
             "lease": _lease(session, checked.effective.config.leader_election),
+            "rate limit": _rate_limit(session, checked.effective.config),
         }
         for subject, findings in checks.items():
             async for finding in _guarded(subject, findings):
@@ -288,17 +299,48 @@ async def _lease(session: Api, election: LeaderElection) -> Findings:
     if not election.leader_elect:
         yield _NOTE, "leader election is off: run only one replica"
         return
-    namespace = election.resource_namespace
-    name = election.resource_name
-    lease = f"the lease {namespace}/{name}"
-    try:
-        body = await session.request("GET", f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}")
-    except NotFoundError:
-        yield _OK, f"{lease} does not exist yet"
-        return
-    spec = msgspec.convert(msgspec.json.decode(body).get("spec", {}), LeaseSpec)
-    renewed_s = datetime.fromisoformat(spec.renew_time).timestamp() if spec.renew_time else 0.0
-    if spec.holder_identity and time.time() < renewed_s + (spec.lease_duration_seconds or 0):
-        yield _NOTE, f"{lease} is held by {spec.holder_identity}: a new replica would stand by"
+    name = f"the lease {election.resource_namespace}/{election.resource_name}"
+    lease = await _read_lease(session, election)
+    if lease is None:
+        yield _OK, f"{name} does not exist yet"
+    elif _is_held(lease):
+        yield _NOTE, f"{name} is held by {lease.spec.holder_identity}: a new replica would stand by"
     else:
-        yield _OK, f"{lease} is free"
+        yield _OK, f"{name} is free"
+
+
+async def _read_lease(session: Api, election: LeaderElection) -> Lease | None:
+    path = f"/apis/coordination.k8s.io/v1/namespaces/{election.resource_namespace}/leases/{election.resource_name}"
+    try:
+        return msgspec.json.decode(await session.request("GET", path), type=Lease)
+    except NotFoundError:
+        return None
+
+
+def _is_held(lease: Lease) -> bool:
+    spec = lease.spec
+    renewed_s = datetime.fromisoformat(spec.renew_time).timestamp() if spec.renew_time else 0.0
+    return bool(spec.holder_identity) and time.time() < renewed_s + (spec.lease_duration_seconds or 0)
+
+
+async def _rate_limit(session: Api, config: KubeSchedulerConfiguration) -> Findings:
+    """The limit of the configuration, and the leader's own report that its limit has slowed it."""
+    qps = config.client_connection.qps
+    limit = f"clientConnection.qps limits Berth to {qps:g} bindings a second"
+    if qps < 0:
+        yield _OK, "clientConnection.qps sets no limit"
+    elif qps <= ClientConnection().qps:
+        yield _NOTE, f"{limit}; it can bind many more if you raise qps and burst"
+    else:
+        yield _OK, limit
+    lease = await _read_lease(session, config.leader_election) if config.leader_election.leader_elect else None
+    if lease is None or not (text := lease.metadata.get("annotations", {}).get(SLOWED_ANNOTATION)):
+        return
+    try:
+        slowed = msgspec.json.decode(text, type=Slowed)
+    except msgspec.DecodeError as error:
+        yield _NOTE, safe(f"the annotation {SLOWED_ANNOTATION} of the lease cannot be read: {error}")
+        return
+    if slowed.holder == lease.spec.holder_identity:
+        report = f"the rate limit of {slowed.qps:g} writes a second last slowed the leader at {slowed.at}"
+        yield _NOTE, safe(f"{report}; raise clientConnection.qps and burst if the API server can take more")

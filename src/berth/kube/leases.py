@@ -25,6 +25,7 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 CONTACT_ANNOTATION = "berth.dev/leader"
+SLOWED_ANNOTATION = "berth.dev/slowed-by-qps"
 
 _JITTER_FACTOR = 1.2  # as in client-go
 _RELEASED_DURATION_S = 1  # as in client-go; the API server refuses 0
@@ -74,6 +75,20 @@ class Contact(msgspec.Struct, frozen=True, rename="camel"):
     scheduler_names: tuple[str, ...]
 
 
+class Slowed(msgspec.Struct, frozen=True):
+    """The last time at which the rate limit slowed the leader. The Lease has it as JSON in `SLOWED_ANNOTATION`.
+
+    Attributes:
+        at: in RFC 3339.
+        qps: the limit at that time.
+        holder: as in `Contact`. The elector fills it in.
+    """
+
+    at: str
+    qps: float
+    holder: str = ""
+
+
 class Lease(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """A Lease; its metadata is kept as it came, so that labels and annotations survive our updates."""
 
@@ -110,6 +125,7 @@ class LeaderElector:
         on_stopped_leading: Callable[[], None],
         on_new_leader: Callable[[str], None] | None = None,
         contact: Callable[[], Contact | None] = lambda: None,
+        slowed: Callable[[], Slowed | None] = lambda: None,
         clock: Clock = SYSTEM_CLOCK,
     ) -> None:
         """Make an elector; nothing happens until `run`.
@@ -122,6 +138,7 @@ class LeaderElector:
             on_stopped_leading: called when the work has ended, before the lease is released, in every case.
             on_new_leader: called with the identity of each new leader, ours included.
             contact: its result is written with each renewal.
+            slowed: likewise. None removes the annotation, which may be that of an earlier leader.
             clock: for waits, jitter, expiry and time stamps.
 
         Raises:
@@ -137,6 +154,7 @@ class LeaderElector:
         self._on_stopped_leading = on_stopped_leading
         self._on_new_leader = on_new_leader
         self._contact = contact
+        self._slowed = slowed
         self._clock = clock
         self._path = f"/apis/coordination.k8s.io/v1/namespaces/{config.namespace}/leases"
         self._observed: Lease | None = None
@@ -314,8 +332,13 @@ class LeaderElector:
 
     async def _send(self, method: str, path: str, lease: Lease) -> None:
         """Write *lease*, and record the response. The lease's duration is counted from before the request."""
+        before = lease.metadata.get("annotations", {})
+        annotations = {key: value for key, value in before.items() if key != SLOWED_ANNOTATION}
         if contact := self._contact():
-            annotations = {**lease.metadata.get("annotations", {}), CONTACT_ANNOTATION: _encode(contact).decode()}
+            annotations[CONTACT_ANNOTATION] = _encode(contact).decode()
+        if slowed := self._slowed():
+            annotations[SLOWED_ANNOTATION] = _encode(msgspec.structs.replace(slowed, holder=self.identity)).decode()
+        if annotations != before:
             lease = Lease(metadata=lease.metadata | {"annotations": annotations}, spec=lease.spec)
         sent_at_s = self._clock.monotonic()
         answer = _decoded(await self._request(method, path, _encode(lease)))

@@ -8,7 +8,7 @@ from berth.api.meta import ObjectReference
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.kube.clock import Clock
 from berth.kube.event_recorder import EventRecorder
-from berth.kube.leases import Contact, ElectionConfig, LeaderElector, new_identity
+from berth.kube.leases import Contact, ElectionConfig, LeaderElector, Slowed, new_identity
 from berth.kube.session import Api
 from berth.process.metrics.client_metrics import ClientMetrics
 
@@ -22,6 +22,7 @@ class Leadership:
 
     Attributes:
         contact: gets this replica's identity, and describes its port for the Lease.
+        slowed: tells the Lease when the rate limit last slowed this replica.
     """
 
     def __init__(
@@ -40,6 +41,7 @@ class Leadership:
         self._identity = new_identity()
         self._has_led = False
         self.contact: Callable[[str], Contact | None] = lambda _: None
+        self.slowed: Callable[[], Slowed | None] = lambda: None
         self._elector = self._new_elector(session, clock) if config.leader_election.leader_elect else None
 
     async def run(self) -> None:
@@ -72,6 +74,7 @@ class Leadership:
             on_stopped_leading=self._stopped_leading,
             on_new_leader=lambda identity: _LOG.info("leader: %s", identity),
             contact=lambda: self.contact(self._identity),
+            slowed=lambda: self.slowed(),  # noqa: PLW0108 - the attribute is set later
             clock=clock,
         )
         self._metrics.watch_election(lambda: elector.slow_renewals)

@@ -35,6 +35,7 @@ from berth.process.runtime.left_out import LeftOut
 from berth.process.runtime.past_use import PastUse
 from berth.process.runtime.reload import Reloader
 from berth.process.runtime.scheduler_loop import SchedulerLoop
+from berth.process.runtime.slowdowns import Slowdowns
 from berth.process.runtime.unread_claims import report_unread_claims
 
 if TYPE_CHECKING:
@@ -85,11 +86,14 @@ class Process:
         metrics.watch_quotas(self.scheduler.questions().cluster.quotas)
         qps = config.client_connection.qps
         burst = config.client_connection.burst
-        self._dispatcher = Dispatcher(session, qps=qps, burst=burst, clock=clock, waited=client_metrics.request_waited)
+        self._client_metrics = client_metrics
+        self._slowdowns = Slowdowns(clock)
+        self._dispatcher = Dispatcher(session, qps=qps, burst=burst, clock=clock, waited=self._write_waited)
         self._recorder = EventRecorder(
             session, hostname=socket.gethostname(), qps=qps, burst=burst, clock=clock, busy=self._is_busy
         )
         self.leadership = Leadership(config, election_session, self._recorder, client_metrics, clock, self._schedule)
+        self.leadership.slowed = lambda: self._slowdowns.latest
         writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
         self.decisions = _recent_decisions(writes, clock) if options.ui else None
         self._loop = SchedulerLoop(self.scheduler, writes, clock)
@@ -190,10 +194,15 @@ class Process:
         connection = self.scheduler.config.client_connection
         self._dispatcher.set_rate(connection.qps, connection.burst)
         self._recorder.set_rate(connection.qps, connection.burst)
+        self._slowdowns.set_rate(connection.qps, connection.burst)
         for name, profile in self.scheduler.profiles.items():
             if profile.absent:
                 text = "profile %s: these plugins do not exist yet, pods are placed without them: %s"
                 _LOG.warning(text, name, ", ".join(profile.absent))
+
+    def _write_waited(self, method: str, seconds: float) -> None:
+        self._client_metrics.request_waited(method, seconds)
+        self._slowdowns.waited(seconds)
 
     def _is_busy(self) -> bool:
         return self._dispatcher.backlog >= _BUSY
