@@ -38,6 +38,7 @@ nav:
       - start/kind.md
   - Operate:
       - operate/install.md
+      - CHANGELOG.md
       - operate/differences.md
       - operate/reload.md
       - operate/monitor.md

@@ -3,10 +3,25 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from typing import Any
+
+from mkdocs.structure.files import File
 
 NAMES_IN_CELLS = re.compile(r"(?<=<code>)[^<]+(?=</code>(?:(?!<td).)*</td>)|(?<=<td>)\w+(?=</td>)", re.DOTALL)
 BETWEEN_WORDS = re.compile(r"(?<=\w[_./=])(?=\w)|(?<=[a-z])(?=[A-Z])")
+CHANGELOG = Path(__file__).parents[1] / "CHANGELOG.md"
+
+
+def on_files(files: Any, config: Any) -> Any:
+    """Add the changelog, which lies outside of this folder."""
+    files.append(File.generated(config, CHANGELOG.name, abs_src_path=str(CHANGELOG)))
+    return files
+
+
+def on_page_markdown(markdown: str, **_: Any) -> str:
+    """Correct the links to the changelog, which is one folder further down in the site than in the checkout."""
+    return markdown.replace(f"../{CHANGELOG.name})", f"{CHANGELOG.name})")
 
 
 def on_post_page(output: str, **_: Any) -> str:

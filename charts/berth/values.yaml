@@ -15,12 +15,22 @@ replicaCount: 2
 
 # A KubeSchedulerConfiguration. Running replicas reload it.
 config:
+  # The limit of writes to the API server. Each binding is one write. Events have a second limit of the same size.
+  clientConnection:
+    qps: 1000  # in a second, on average; kube-scheduler's default is 50
+    burst: 1000  # at once; kube-scheduler's default is 100
   leaderElection:
     leaderElect: true
     resourceName: ""  # empty: the release's full name; in replacement mode kube-scheduler
     resourceNamespace: ""  # empty: the release's namespace; in replacement mode kube-system
   profiles: []  # empty: one profile, named as the release's full name; in replacement mode default-scheduler
-  heldRoom: {}  # when room is held for large gangs and pods, such as {forGangsAfter: 1m, forPodsAfter: 5m}; 0s means never
+  heldRoom: {}  # prefer the value heldRoom below, because kube-scheduler refuses a file with this field
+
+# When Berth keeps room free for a large gang or pod that waits. These become the flag --held-room, and override config.heldRoom.
+heldRoom:
+  forGangsAfter: ""  # how long a gang waits before room is held for it. Empty: 1m. 0s: never.
+  forPodsAfter: ""  # the same for a single pod. Empty: 5m if there are quotas, and otherwise never.
+  giveUpAfter: ""  # after this time without progress, the room is released. Empty: 30m.
 
 # Your own plugins; enable them in config. They run with Berth's rights, so guard their ConfigMap like Berth's credentials.
 plugins:
@@ -187,7 +197,7 @@ metrics:
     labels:
       grafana_dashboard: "1"
 
-extraArgs: []
+extraArgs: []  # further flags of the scheduler; [--v=2] logs each binding and each failed attempt
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -36,6 +36,9 @@ metadata:
 data:
   config.yaml: |
     apiVersion: kubescheduler.config.k8s.io/v1
+    clientConnection:
+      burst: 1000
+      qps: 1000
     kind: KubeSchedulerConfiguration
     leaderElection:
       leaderElect: true

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import copy
+import shutil
 import subprocess
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -48,6 +50,9 @@ OTHER: dict[str, Any] = {
     "replicaCount": 1,
     "quotas.from": "Volcano",
     "quotas.halfLife": "1h",
+    "heldRoom.forGangsAfter": "0s",
+    "heldRoom.forPodsAfter": "1m",
+    "heldRoom.giveUpAfter": "1h",
     "topology.levels": ["example.com/rack"],
     "record.size": "1Gi",
     "config.leaderElection.leaderElect": None,
@@ -273,8 +278,64 @@ def test_one_value_turns_on_the_topology(topology, arguments, reads_hyper_nodes,
         assert ("hypernodes" in str(found["ClusterRole", role])) == reads_hyper_nodes
 
 
-def test_reused_values_may_lack_the_topology(render):
-    assert render({"topology": None}) == render({})
+STORED_CHARTS = sorted((HERE.parent / "tests" / "released").glob("*/chart.tgz"))
+SET_AFTER_REUSE = {
+    "nothing": {},
+    "all features": ALL_ON,
+    "one value of each group": {
+        "config": {"clientConnection": {"qps": 20}},
+        "heldRoom": {"forGangsAfter": "0s"},
+        "packing": {"moves": {"enabled": True, "resources": {"limits": {"memory": "8Gi"}}}},
+        "placeholders": {"hostPorts": True},
+        "quotas": {"halfLife": "1h"},
+        "topology": {"enabled": True},
+    },
+}
+
+
+@pytest.mark.parametrize("values", SET_AFTER_REUSE.values(), ids=SET_AFTER_REUSE)
+@pytest.mark.parametrize("stored", STORED_CHARTS, ids=lambda path: path.parent.name)
+def test_values_that_an_earlier_chart_lacks_have_their_defaults(stored, values, render, tmp_path):
+    """With --reuse-values, Helm takes the earlier chart's values.yaml instead of the new one."""
+    wanted = render(values)
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    with tarfile.open(stored) as archive:
+        (chart / "values.yaml").write_bytes(archive.extractfile("berth/values.yaml").read())
+    assert helm.render(chart, "berth", "kube-system", f"--values={tmp_path / 'values.yaml'}") == wanted
+
+
+def test_a_limit_of_the_moves_can_be_removed(render):
+    found = objects(render({"packing": {"moves": {"enabled": True, "resources": {"limits": None}}}}))
+    (container,) = found["CronJob", "berth-moves"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
+    assert list(container["resources"]) == ["requests"]
+
+
+RATES = {
+    "by default": ({}, (1000, 1000)),
+    "the user's own": ({"qps": 20, "burst": 30}, (20, 30)),
+    "no limit": ({"qps": -1}, (-1, 1000)),
+    "zero, which is kube-scheduler's default": ({"qps": 0, "burst": 0}, (50, 100)),
+    "beside another field": ({"kubeconfig": "/other"}, (1000, 1000)),
+}
+
+
+@pytest.mark.parametrize(("given", "wanted"), RATES.values(), ids=RATES)
+def test_the_rate_limit_is_high_unless_the_user_sets_it(given, wanted, render):
+    text = objects(render({"config": {"clientConnection": given}}))["ConfigMap", "berth"]["data"]["config.yaml"]
+    connection = decoded(yaml.safe_load(text)).client_connection
+    assert (connection.qps, connection.burst, connection.kubeconfig) == (*wanted, given.get("kubeconfig", ""))
+
+
+def test_held_room_reaches_scheduler_and_moves_as_a_flag(render):
+    held_room = {"forGangsAfter": "0s", "giveUpAfter": "1h"}
+    found = objects(render({"heldRoom": held_room, "packing": {"moves": {"enabled": True}}}))
+    assert "heldRoom" not in found["ConfigMap", "berth"]["data"]["config.yaml"]
+    (scheduler,) = found["Deployment", "berth"]["spec"]["template"]["spec"]["containers"]
+    assert parse_flags(scheduler["args"]).shown["held-room"] == "forGangsAfter=0s,giveUpAfter=1h0m0s"
+    pod = found["CronJob", "berth-moves"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+    plan = simulate_parser().parse_args(pod["initContainers"][1]["args"][1:])
+    move = move_parser().parse_args(pod["containers"][0]["args"][1:])
+    assert plan.held_room == move.held_room == ["forGangsAfter=0s", "giveUpAfter=1h"]
 
 
 DEFINITIONS = {

@@ -41,5 +41,7 @@ def test_every_alert_has_a_section_on_what_to_do() -> None:
 
 def test_the_pages_name_the_image_that_the_chart_uses() -> None:
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text("utf-8"))
-    named = {tag for page in PAGES for tag in re.findall(r"berth:(\d[\w.]*\d)", page.read_text("utf-8"))}
+    named = {
+        tag for page in PAGES for tag in re.findall(r"(?:berth:|image\.tag=)(\d[\w.]*\d)", page.read_text("utf-8"))
+    }
     assert named == {chart["appVersion"]}

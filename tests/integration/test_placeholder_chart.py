@@ -1,16 +1,18 @@
-"""The chart's objects for placeholders, its hooks and `berth doctor`, with Helm and a real API server.
+"""The chart's objects for placeholders, its upgrades and hooks, and `berth doctor`, with Helm and a real API server.
 
 No kubelet runs, so the tests run the commands of a hook's Job themselves, under its account.
 """
 
 import json
-import shutil
+import re
+import shlex
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
 import msgspec
 import pytest
+import yaml
 from deploy.render import CHART
 from e2e.helm import find as find_helm
 from testkit.live.deployed import Deployed
@@ -20,6 +22,7 @@ from testkit.servers.client import NODES, ApiClient, ApiError, object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
+from berth import __version__
 from berth.api.holds import HOLD_KEY
 from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.api.placeholders import placeholder_for
@@ -36,7 +39,12 @@ JOBS = "/apis/batch/v1/namespaces/kube-system/jobs"
 POLICIES = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
 ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
 DRY = {"dryRun": "All"}
-OLD_MANIFESTS = Path(__file__).parents[1] / "released" / "4c6d5ab" / "manifests" / "second-scheduler.yaml"
+ROOT = Path(__file__).parents[2]
+FIRST_CHART = ROOT / "tests" / "released" / "257346a" / "chart.tgz"
+OLD_CHART = ROOT / "tests" / "released" / "4c6d5ab" / "chart.tgz"  # of the release that held nodes with a taint
+GUIDE = (ROOT / "docs" / "operate" / "install.md").read_text("utf-8").split("\n## Upgrade\n")[1]
+DEPLOYMENT = "/apis/apps/v1/namespaces/kube-system/deployments/berth"
+CONFIG_MAP = "/api/v1/namespaces/kube-system/configmaps/berth"
 FOREIGN = a_taint("example.com/other", "kept")
 MOVES_ON = "--set=packing.moves.enabled=true"
 
@@ -94,6 +102,14 @@ class Release(Scene):
     def names(self, path):
         return [name for each in self.api.items(path) if "berth" in (name := each["metadata"]["name"])]
 
+    def image(self):
+        """The Deployment's image and generation."""
+        deployment = self.api.get(DEPLOYMENT)
+        return deployment["spec"]["template"]["spec"]["containers"][0]["image"], deployment["metadata"]["generation"]
+
+    def connection(self):
+        return yaml.safe_load(self.api.get(CONFIG_MAP)["data"]["config.yaml"]).get("clientConnection")
+
     def remove(self):
         self.helm("uninstall", "berth", "--no-hooks", "--ignore-not-found")
         self.until("the namespace is gone", lambda: not self.names("/api/v1/namespaces"), 120)
@@ -130,16 +146,6 @@ def release(own_cluster, tmp_path):
     release.remove()
 
 
-@pytest.fixture
-def old_chart(tmp_path):
-    """A chart with the objects of the release that held nodes with a taint."""
-    folder = tmp_path / "old"
-    (folder / "templates").mkdir(parents=True)
-    shutil.copy(CHART / "Chart.yaml", folder)
-    shutil.copy(OLD_MANIFESTS, folder / "templates")
-    return folder
-
-
 def test_the_account_creates_only_placeholders_and_they_go_with_the_feature(release):
     assert release.upgrade("--set=placeholders.hostPorts=true") == []
     release.create(a_node("node"))
@@ -169,6 +175,32 @@ def test_the_account_creates_only_placeholders_and_they_go_with_the_feature(rele
     assert release.api.items("/api/v1/pods") == []
 
 
+@pytest.mark.parametrize("mode", ["second", "replacement"])
+@pytest.mark.parametrize(("tag", "old"), [("", "0.1.0"), ("mine", "mine")], ids=["the chart's tag", "the user's tag"])
+def test_the_upgrade_of_the_guide_brings_the_new_image_and_a_rollback_the_old_one(mode, tag, old, release):
+    release.upgrade(f"--set=mode={mode},image.registry=registry.example.com,image.tag={tag}", chart=OLD_CHART)
+    assert release.image() == (f"registry.example.com/berth:{old}", 1)
+    command = shlex.split(re.search(r"^helm upgrade (?:.*\\\n)*.*", GUIDE, re.MULTILINE)[0].replace("\\\n", ""))
+    assert command[2:4] == ["berth", str(CHART.relative_to(ROOT))]
+    release.upgrade(*(word for word in command[4:] if word != "--wait"))  # no pod starts here
+    assert release.image() == (f"registry.example.com/berth:{__version__}", 2)
+    assert release.connection() == {"qps": 1000, "burst": 1000}
+    release.helm("rollback", "berth")
+    assert release.image() == (f"registry.example.com/berth:{old}", 3)
+
+
+@pytest.mark.parametrize("chart", [FIRST_CHART, OLD_CHART], ids=lambda path: path.parent.name)
+def test_reused_values_get_the_new_image_and_the_new_defaults_and_keep_the_users_own(chart, release):
+    release.upgrade("--set=config.clientConnection.qps=20", chart=chart)
+    release.upgrade("--reuse-values")
+    release.upgrade("--reuse-values", MOVES_ON)
+    assert release.image() == (f"berth:{__version__}", 2)
+    assert release.connection() == {"qps": 20, "burst": 1000}
+    assert (
+        release.api.get("/apis/batch/v1/namespaces/kube-system/cronjobs/berth-moves")["spec"]["schedule"] == "0 3 * * *"
+    )
+
+
 UPGRADES = {
     "with the same values": "--reset-then-reuse-values",
     "without holds": "--set=rbac.holds=false",
@@ -177,8 +209,8 @@ UPGRADES = {
 
 
 @pytest.mark.parametrize("flag", UPGRADES.values(), ids=UPGRADES)
-def test_an_upgrade_removes_the_old_taints_and_the_next_one_runs_no_job(flag, release, old_chart):
-    release.upgrade(chart=old_chart)
+def test_an_upgrade_removes_the_old_taints_and_the_next_one_runs_no_job(flag, release):
+    release.upgrade(chart=OLD_CHART)
     moving = a_taint(MOVE_TAINT_KEYS[0], PACKING)
     release.create(a_node("node", taints=[FOREIGN, a_taint(HOLD_KEY, "berth"), moving]))
     assert release.upgrade(flag) == ["--only=taints"]
@@ -188,8 +220,8 @@ def test_an_upgrade_removes_the_old_taints_and_the_next_one_runs_no_job(flag, re
     assert release.upgrade("--reuse-values") == []
 
 
-def test_taints_go_after_a_rollback_there_and_back_and_after_an_upgrade_without_hooks(release, old_chart):
-    release.upgrade(chart=old_chart)
+def test_taints_go_after_a_rollback_there_and_back_and_after_an_upgrade_without_hooks(release):
+    release.upgrade(chart=OLD_CHART)
     assert release.upgrade() == ["--only=taints"]  # the old leader may set one until it loses its right
     assert release.helm("rollback", "berth", "1") == []
     release.until("the namespace is gone", lambda: not release.names("/api/v1/namespaces"), 120)

@@ -9,6 +9,8 @@ In each folder, `commands.txt` has the command behind each JSON file.
 Team A borrows up to its limit, and team B reclaims. A gang of B gets room held, which keeps a small pod out and lets a
 short one in. A gang of A gets quota held. The dump and the second file of the recording begin there. Then B's gang
 starts. `manifests` has the files of `deploy/`.
+
+`chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
 import json

@@ -85,6 +85,11 @@ tolerations:
 {{- if or .Values.plugins.files .Values.plugins.configMap }}
 - --plugin-dir=/etc/berth
 {{- end }}
+{{- range $name, $duration := .Values.heldRoom }}
+{{- with $duration }}
+- --held-room={{ $name }}={{ . }}
+{{- end }}
+{{- end }}
 {{- if .Values.podGroups.builtIn }}
 - --feature-gates=GenericWorkload=true{{ if semverCompare "<1.37.0-0" .Capabilities.KubeVersion.Version }},GangScheduling=true{{ end }}
 {{- end }}
@@ -153,6 +158,7 @@ tolerations:
 {{- $replaces := eq .Values.mode "replacement" -}}
 {{- $full := include "berth.fullname" . -}}
 {{- $config := deepCopy .Values.config -}}
+{{- $_ := set $config "clientConnection" (include "berth.clientConnection" . | fromYaml) -}}
 {{- $election := $config.leaderElection | default dict -}}
 {{- $_ := set $election "resourceName" (default ($replaces | ternary "kube-scheduler" $full) $election.resourceName) -}}
 {{- $_ := set $election "resourceNamespace" (default ($replaces | ternary "kube-system" .Release.Namespace) $election.resourceNamespace) -}}

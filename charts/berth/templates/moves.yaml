@@ -1,5 +1,5 @@
 {{- if ((.Values.packing).moves).enabled }}
-{{- $moves := .Values.packing.moves }}
+{{- $moves := include "berth.moves" . | fromYaml }}
 {{- if and (eq .Values.mode "replacement") (eq (toString .Values.replicaCount) "1") }}
 {{- fail "packing.moves needs a replicaCount of 2 in the mode replacement: no scheduler would place a single replica again" }}
 {{- end }}
