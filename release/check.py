@@ -39,7 +39,7 @@ def changelog() -> str:
     """The changelog has the version, and no fragment is left."""
     left = len(list((ROOT / "news").glob("*.*.md")))
     if left:
-        return f"{left} fragments are left in news/. Run `make prepare VERSION={version()}`, and commit."
+        return f"{left} fragments are left in news/. Run `make prepare` with the next VERSION, and commit."
     return "" if notes(version()) else "CHANGELOG.md lacks this version"
 
 
