@@ -1,4 +1,8 @@
-"""`RackMeter`: counts the racks that each gang takes at its start, and the fewest that could have taken it."""
+"""`RackMeter`: counts the racks that each gang takes at its start, and the fewest that could have taken it.
+
+The fewest lie within the gang's hard limit, and go by requests, taints, node affinity and host ports. If some members
+have devices, only these members count.
+"""
 
 from collections.abc import Sequence
 

@@ -369,6 +369,7 @@ class Quotas(Accounts):
         """Yield what idle reserves leave to a unit of each parent's limit, and of the cluster. A due unit has no bound.
 
         Each item has the parent or the root, a resource, the amount, and the part that pods without a queue take.
+        Devices from claims are reserved only within a parent's limit, because the cluster's devices are not added up.
         """
         for at in (*unit.queue.path[1:], self.root) if self._reserves and not self.is_due(unit) else ():
             growth = at.booked.growth(self._uncounted(unit))

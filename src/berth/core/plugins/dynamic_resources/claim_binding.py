@@ -260,7 +260,7 @@ def release_claims(
 ) -> Status:
     """Release one claim for each tried member. With *of_groups*, a claim of the PodGroup may follow.
 
-    The events of these writes wake the group.
+    The events of these writes wake the group. A composite group, or one with a topology constraint, releases no claim.
 
     Source:
         k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``PodGroupPostFilter``.

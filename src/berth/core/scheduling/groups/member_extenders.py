@@ -195,6 +195,7 @@ class GroupConsultation(Consultation):
         """Ask about the nodes on which *member* would fit after evictions.
 
         The extender still sees the victims there. So a rejection counts only if evictions cannot lift it.
+        If an extender without ``preemptVerb`` gives a lasting reason in ``FailedNodes``, pods are evicted in vain.
         """
         known = self.replies[member.uid]
         name_of = self._table.name

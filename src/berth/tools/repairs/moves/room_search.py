@@ -199,7 +199,7 @@ class RoomSearch:
             domains = [domain for draft, domain in drafts if draft.clearings]
 
     def _domains(self, pod: Pod) -> list[_Domain]:
-        """Return the topology domains that may take the pod's group."""
+        """Return the topology domains that may take the pod's group. Moves do not aim at those of single segments."""
         questions = self._world.scheduler.questions()
         level = hard_limits(questions, pod).of_gang
         if level and (promise := promise_of_rows(questions, pod)) is not None:
