@@ -36,6 +36,7 @@ nav:
       - README.md
       - start/quick.md
       - start/kind.md
+      - How it works, and glossary: how-it-works.md
   - Operate:
       - operate/install.md
       - CHANGELOG.md
@@ -74,6 +75,5 @@ nav:
       - evidence/figures.md
       - evidence/guarantees.md
   - Contribute:
-      - how-it-works.md
       - architecture.md
       - release.md
