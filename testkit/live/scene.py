@@ -52,8 +52,9 @@ class Scene:
         kubeconfig: Path | None = None,
     ) -> SchedulerProcess:
         """Start one more scheduler; it is killed when the scenario ends."""
-        connection = {**connection, "kubeconfig": str(kubeconfig or self.cluster.kubeconfig)}
-        return self.launch("--secure-port=0", *flags, config={"clientConnection": connection, **config})
+        access = {"kubeconfig": str(kubeconfig or self.cluster.kubeconfig)}
+        connection = {**connection, **access, **config.get("clientConnection", {})}
+        return self.launch("--secure-port=0", *flags, config={**config, "clientConnection": connection})
 
     def launch(self, *flags: str, config: Mapping[str, Any] | None) -> SchedulerProcess:
         """As `start_scheduler`, with nothing added to flags and configuration."""

@@ -28,6 +28,7 @@ from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.api.placeholders import placeholder_for
 from berth.api.pod import Pod
 from berth.cli.main import main
+from berth.core.config.releases import numbers_of
 from berth.tools.mover.move_requests import HOLDER
 from berth.tools.repairs.moves.move_plan import PACKING
 
@@ -190,7 +191,9 @@ def test_the_upgrade_of_the_guide_brings_the_new_image_and_a_rollback_the_old_on
 
 
 @pytest.mark.parametrize("chart", [FIRST_CHART, OLD_CHART], ids=lambda path: path.parent.name)
-def test_reused_values_get_the_new_image_and_the_new_defaults_and_keep_the_users_own(chart, release):
+def test_reused_values_get_the_new_image_and_the_new_defaults_and_keep_the_users_own(chart, release, real_minor):
+    if chart == FIRST_CHART and numbers_of(real_minor) < (1, 36):
+        pytest.skip(f"the first chart refuses Kubernetes {real_minor}")
     release.upgrade("--set=config.clientConnection.qps=20", chart=chart)
     release.upgrade("--reuse-values")
     release.upgrade("--reuse-values", MOVES_ON)

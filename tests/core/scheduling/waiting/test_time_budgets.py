@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.config import a_document, decoded
-from testkit.builders.groups import a_group, members_of
+from testkit.builders.groups import a_group, a_member
 from testkit.drivers.group_search import GROUPS_ON
 from testkit.drivers.with_extenders import ClusterWithExtenders
 
@@ -43,9 +43,10 @@ class TimedWorld(ClusterWithExtenders):
         labels = {"takes": str(takes_s), **dict(labels)}
         self.add(*(a_pod(f"{namespace}-{i}", namespace=namespace, labels=labels) for i in range(count)))
 
-    def add_gang(self, name: str, takes_s: float, cpu: str = "0") -> None:
+    def add_gang(self, name: str, takes_s: float, cpus: tuple[str, str] = ("0", "0")) -> None:
         self.put(POD_GROUP, a_group(name, 2))
-        self.add(*members_of(name, 2, cpu=cpu, labels={"takes": str(takes_s / 2)}))
+        labels = {"takes": str(takes_s / 2)}
+        self.add(*(a_member(f"{name}-{i}", name, cpu=cpu, labels=labels) for i, cpu in enumerate(cpus)))
 
     def work(self, seconds: float) -> None:
         """Schedule until the time is over, or nothing is left."""
@@ -99,7 +100,7 @@ def test_long_work_does_not_wait_if_no_one_else_does() -> None:
 def test_failing_gangs_take_a_tenth_of_the_time_and_start_when_room_appears(gangs: int) -> None:
     world = TimedWorld()
     for i in range(gangs):
-        world.add_gang(f"g{i}", 0.2, cpu="600m")
+        world.add_gang(f"g{i}", 0.2, cpus=("600m", "500m"))  # each fits alone, so only a search can refuse them
     start_s = world.now_s
     while world.now_s < start_s + 100:
         pod = a_pod(on="n1", cpu="1m")
