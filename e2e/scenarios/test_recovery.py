@@ -94,11 +94,12 @@ def test_the_pods_of_a_lost_node_run_elsewhere(
     work.controller("Deployment", "web", 2 * len(names), tolerations=[{**impatient, "tolerationSeconds": 0}])
     assert lost in map(node_of, work.running("web", 2 * len(names)))
 
-    cut = "POSTROUTING --table mangle --out-interface eth0 --jump DROP"
-    on_node(lost, f"iptables --insert {cut}")
+    # The nodes of kind reach each other by IPv6, too.
+    cut = "for tables in iptables ip6tables; do $tables {} POSTROUTING -t mangle --out-interface eth0 --jump DROP; done"
+    on_node(lost, cut.format("--insert"))
     try:
         until("all pods run on other nodes", lambda: lost not in map(node_of, work.running("web", 2 * len(names))))
     finally:
-        on_node(lost, f"iptables --delete {cut}")
+        on_node(lost, cut.format("--delete"))
     until("the node is back", lambda: lost in map(name_of, workers()))
     until("all replicas are ready", lambda: all(map(is_ready, berth.pods())))
