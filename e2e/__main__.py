@@ -11,7 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from e2e import gobuild, helm
+from e2e import earlier, gobuild, helm
 from e2e.controlplane import build as controlplane
 from e2e.nodes import build as nodes
 from release import image
@@ -62,8 +62,13 @@ def run(options: argparse.Namespace, for_pytest: list[str], state: Path) -> int:
     logs.mkdir(parents=True)
     environment = build_nodes(options.k8s) if isolated else {}
     environment |= {"STATE": str(state), "LOGS": str(logs), "IMAGE": options.image, "IMAGE_ARCHIVE": str(archive)}
+    base = image.DEBIAN if isolated else ""
     if scripts:
-        image.build(options.image, "", image.DEBIAN if isolated else "", archive, ["--quiet"])
+        image.build(options.image, "", base, archive, ["--quiet"])
+    if scripts and not options.shell and earlier.is_in_history():
+        earlier_archive = archive.with_stem("berth-earlier")
+        earlier.build_image(base, earlier_archive)
+        environment["EARLIER_ARCHIVE"] = str(earlier_archive)
 
     scenarios = [sys.executable, "-m", "pytest", "e2e/scenarios", "--verbose", "--timeout=900", *for_pytest]
     command = [*(str(nodes.HERE / script) for script in scripts), *(["bash"] if options.shell else scenarios)]

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+from e2e import earlier
 from release.build import notes
 from release.image import ROOT, version
 
@@ -65,10 +66,7 @@ def advisories() -> str:
 
 def upgrade() -> str:
     """An upgrade from the last release loses no pod."""
-    earlier = git("tag", "--list", "v*", "--merged=HEAD^", "--sort=-version:refname").split()
-    if not earlier:
-        raise SkippedError("there is no earlier release")
-    raise SkippedError(f"test it by hand, from {earlier[0]}, as docs/release.md says")
+    raise SkippedError(f"this needs a cluster: `make e2e` upgrades from {earlier.COMMIT}")
 
 
 CHECKS: tuple[Callable[[], str], ...] = (changes, tag, changelog, versions, advisories, upgrade)

@@ -107,8 +107,13 @@ def debian_bases(engine: str, architecture: str) -> dict[str, str]:
     return images
 
 
-def build(image: str, platform: str, base: str, archive: Path | None, more: Sequence[str] = ()) -> None:
-    """Build *image*, and write it to *archive*, if that is given. Empty strings stand for the defaults."""
+def build(
+    image: str, platform: str, base: str, archive: Path | None, more: Sequence[str] = (), source: Path = ROOT
+) -> None:
+    """Build *image* from the checkout *source*, and write it to *archive*, if that is given.
+
+    Empty strings stand for the defaults.
+    """
     engine = working_engine()
     arguments = {"VERSION": version()}
     if base == DEBIAN:
@@ -119,7 +124,7 @@ def build(image: str, platform: str, base: str, archive: Path | None, more: Sequ
     command += [f"--build-arg={name}={value}" for name, value in arguments.items()]
     if platform:
         command.append(f"--platform={platform}")
-    subprocess.run([*command, str(ROOT)], check=True)
+    subprocess.run([*command, str(source)], check=True)
     if archive:
         archive.parent.mkdir(parents=True, exist_ok=True)
         archive.unlink(missing_ok=True)

@@ -8,6 +8,7 @@ import shlex
 import subprocess
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, TypeVar
 
 import pytest
@@ -52,6 +53,23 @@ def on_node(node: str, script: str, stdin: str = "") -> str:
     """Run a shell command as root on *node*."""
     require_node_access()
     return _run(*shlex.split(os.environ["ON_NODE"]), node, "sh", "-ec", script, stdin=stdin)
+
+
+def load_image(archive: Path) -> None:
+    """Give all nodes the image in *archive*."""
+    require_node_access()
+    for node in get("nodes"):
+        command = [
+            *shlex.split(os.environ["ON_NODE"]),
+            name_of(node),
+            "ctr",
+            "--namespace=k8s.io",
+            "images",
+            "import",
+            "-",
+        ]
+        with archive.open("rb") as file:
+            subprocess.run(command, stdin=file, check=True)
 
 
 def until(what: str, check: Callable[[], T | None]) -> T:
