@@ -75,7 +75,7 @@ def _combined(args: Namespace, named: Named, told: Explanation, copied: Explanat
         return replace(copied, queue=told.queue)
     if not agrees(copied, told):
         return _with_own_repairs(args, named, told, "it gives another result than the leader")
-    source = f"{told.source}; repairs were tried on a copy from the API server"
+    source = f"{told.source}; remedies were tried on a copy from the API server"
     quota = told.quota if told.quota and told.quota.place else copied.quota  # a busy leader sorts no pods
     copied = replace(copied, queue=told.queue, quota=quota, nomination=told.nomination, group=told.group)
     return replace(copied, message=told.message, source=source)
@@ -135,7 +135,7 @@ def _with_own_repairs(args: Namespace, named: Named, told: Explanation, no_copy:
     try:
         told = asyncio.run(_ask(args, named, "?repairs"))
     except NoLeaderError as error:
-        limits.append(f"The leader searched for no repairs: {error}.")
+        limits.append(f"The leader searched for no remedies: {error}.")
     return _with_quotes(args, named, replace(told, limits=(*told.limits, *limits)))
 
 

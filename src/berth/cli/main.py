@@ -23,7 +23,7 @@ COMMANDS = {
     "queues": "show what the queues of teams are guaranteed, use and borrow, and whose turn it is",
     "simulate": "play other pods, nodes or configurations on a copy of a cluster",
     "size": "count the nodes of a given size that manifests need, without a cluster",
-    "move": "carry out a plan that makes room for a pod: hold nodes, and evict other pods",
+    "move": "carry out a plan that makes room for a pod: taint nodes, and evict other pods",
     "release-holds": "remove the placeholders and taints that a killed scheduler or move has left",
     "ui": "show waiting pods, nodes and decisions in a browser",
     "config": "check, show or compare configuration files",

@@ -64,8 +64,8 @@ def move_parser() -> ArgumentParser:
         metavar="TIME",
         help="the limit of each wait and retry; default: 10m",
     )
-    add("--release", action="store_true", help="only take off the holds that a killed run has left: all, or PLAN's")
-    add("--held-for", default="", metavar="VALUE", help="with --release: only the holds whose taint has this value")
+    add("--release", action="store_true", help="only remove the taints that a killed run has left: all, or PLAN's")
+    add("--held-for", default="", metavar="VALUE", help="with --release: only the taints that have this value")
     add_world_options(parser)
     return parser
 

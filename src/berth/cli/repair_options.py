@@ -15,9 +15,9 @@ def add_repair_options(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NAME=NUMBER",
-        help=f"change the order of repairs; defaults: {prices}",
+        help=f"change the order of remedies; defaults: {prices}",
     )
-    add("--all", action="store_true", help="show the cheapest repair of every kind, not only five")
+    add("--all", action="store_true", help="show the cheapest remedy of every kind, not only five")
     add("--deep", action="store_true", help="also try three changes together")
     add(
         "--time",

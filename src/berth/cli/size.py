@@ -42,7 +42,7 @@ def size(arguments: Sequence[str]) -> int:
 def size_parser() -> ArgumentParser:
     description = (
         "Count the equal nodes that workloads need, also if a node or a zone fails. No cluster is needed. "
-        f"Exits with {_NO_NUMBER} if no number holds all pods."
+        f"Exits with {_NO_NUMBER} if no number of nodes is enough."
     )
     parser = ArgumentParser(
         prog=called("size"), usage="%(prog)s SOURCE... --node SIZE [flags]", description=description

@@ -37,7 +37,7 @@ def own_repairs(
     The cluster may change at each yield. Members of groups and huge pods are not searched, because they cost too much.
     """
     if questions.cluster.group_of(pod) or questions.info(pod).is_large:
-        return (), "Repairs for this pod are searched only on a copy of the cluster."
+        return (), "Remedies for this pod are searched only on a copy of the cluster."
     kinds = (*_KINDS, "toleration") if sees_nodes else _KINDS
     offers = list(offers_before_filters(questions, pod))
     offers += (each for rejection in nearest_rejections(questions, [pod])[0] for each in offers_of_pod(rejection))

@@ -57,7 +57,7 @@ function aboutPod(view) {
 function sameCause({ run, state, chosen, answer }) {
   const pods = state.causes.find((cause) => cause.pods.includes(chosen.pod))?.pods ?? [];
   const other = !answer?.explanation.searched && pods.find((key) => run?.answers[key]?.explanation.searched);
-  return other && make("p", {}, "See ", podLink(other), ": it has the same cause, and repairs were searched for it.");
+  return other && make("p", {}, "See ", podLink(other), ": it has the same cause, and Berth has searched for remedies for it.");
 }
 
 function repairItem(repair, index, view) {

@@ -97,7 +97,7 @@ async function choose() {
     return { answer, resource, ...(await withPodsOn(nearest)) };
   };
   if ((await load("Asking…", about("pod"))) && !saved && view.answer.explanation.state === "waiting") {
-    await load("Searching for repairs…", about("repairs"));
+    await load("Searching for remedies…", about("repairs"));
   }
 }
 
