@@ -1,4 +1,10 @@
-"""LowRiskOverCommitment. Source of the formula: scheduler-plugins pkg/trimaran/lowriskovercommitment."""
+"""LowRiskOverCommitment. Source of the formula: scheduler-plugins pkg/trimaran/lowriskovercommitment.
+
+Unlike the original, it also counts sidecars and pod-level resources.
+
+The score is 100 * (1 - risk), for the riskier of CPU and memory. The limit risk is (limits - allocatable) / (limits -
+requests), with the new pod. The load risk is the chance that the load exceeds the requests, by a beta distribution.
+"""
 
 from functools import partial
 from typing import Final

@@ -1,4 +1,7 @@
-"""NodeResourcesAllocatable. Source of the formula: scheduler-plugins pkg/noderesources."""
+"""NodeResourcesAllocatable. Source of the formula: scheduler-plugins pkg/noderesources.
+
+Invalid arguments are reported in other words than the original's.
+"""
 
 from typing import Annotated, Final, Literal
 

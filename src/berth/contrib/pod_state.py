@@ -1,4 +1,7 @@
-"""PodState. Source of the formula: scheduler-plugins pkg/podstate."""
+"""PodState. Source of the formula: scheduler-plugins pkg/podstate.
+
+Unlike the original, it also counts the pods that other schedulers have nominated.
+"""
 
 from berth.contrib.score_math import stretched
 from berth.v1 import Nodes, Plugin, Pod, Scores

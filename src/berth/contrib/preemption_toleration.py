@@ -1,4 +1,8 @@
-"""PreemptionToleration. Source of the rules: scheduler-plugins kep/205."""
+"""PreemptionToleration. Source of the rules: scheduler-plugins kep/205.
+
+It evicts like DefaultPreemption, and has the same messages. If a pod's PriorityClass is gone, that pod is spared, while
+the original gives up the whole node.
+"""
 
 import logging
 import math

@@ -1,4 +1,7 @@
-"""TargetLoadPacking. Source of the formula: scheduler-plugins kep/61."""
+"""TargetLoadPacking. Source of the formula: scheduler-plugins kep/61.
+
+Unlike the original, it counts a pod as soon as its node is chosen.
+"""
 
 import math
 from typing import Final

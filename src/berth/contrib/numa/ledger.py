@@ -1,4 +1,8 @@
-"""`Ledger`: which pods of a node its report covers, and what the pods that are gone since have freed."""
+"""`Ledger`: which pods of a node its report covers, and what the pods that are gone since have freed.
+
+A pod that has left frees its zone at once, in each way that the reports allow. If Berth waited for the next report, a
+preemptor would meanwhile evict further pods.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache

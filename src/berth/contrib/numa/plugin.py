@@ -1,4 +1,8 @@
-"""NodeResourceTopologyMatch: its arguments, and its extension points."""
+"""NodeResourceTopologyMatch: its arguments, and its extension points.
+
+Unlike the original, it follows the kubelet in three rules: fractions of a CPU are not aligned, a sidecar keeps its
+resources, and an init container ties the later containers to its zone. The scores use a node's last report as it is.
+"""
 
 import logging
 from collections.abc import Callable, Iterable, Mapping

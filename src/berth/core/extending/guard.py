@@ -1,6 +1,8 @@
 """`Guard`: calls a plugin, and turns its faults into errors of the pod at hand.
 
 Repeated faults suspend an extension point, but only for pods that the plugin cannot tell from the failed ones.
+
+If a plugin were suspended for all pods, any user could stop the scheduler with one odd pod.
 """
 
 import logging

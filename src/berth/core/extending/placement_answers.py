@@ -1,4 +1,7 @@
-"""Asks a user's plugin to generate and to score placements."""
+"""Asks a user's plugin to generate and to score placements.
+
+For a composite group, both methods are called for the parent, and then for each child within the parent's placement.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

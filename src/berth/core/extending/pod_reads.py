@@ -1,6 +1,8 @@
 """`ByReads`: values that hold for all pods that a plugin cannot tell apart.
 
 If a plugin has read some fields of a pod, it takes the same path for each pod that has the same values there.
+
+Berth notes the fields as they are read, because a list that the plugin declares could miss one.
 """
 
 from collections import Counter, OrderedDict

@@ -1,4 +1,8 @@
-"""The point `protect`: a plugin preempts as DefaultPreemption does, but spares some pods."""
+"""The point `protect`: a plugin preempts as DefaultPreemption does, but spares some pods.
+
+If a group preempts, `protect` gets its member with the lowest priority. A group with the disruption mode ``all`` is
+protected or evicted as a whole.
+"""
 
 import math
 from collections.abc import Callable, Hashable, Sequence

@@ -1,5 +1,8 @@
 """Coscheduling: pods with the label ``scheduling.x-k8s.io/pod-group`` form a gang, like those of a built-in PodGroup.
 
+Unlike in scheduler-plugins, `minResources` is not checked again for members that come later, and may name up to 100
+resources. Pods of a group with the same name in another namespace do not count.
+
 Source: kubernetes-sigs/scheduler-plugins pkg/coscheduling, for the arguments and the messages.
 """
 

@@ -2,6 +2,8 @@
 
 It never skips, and each failure is an error. `berth.kube.post_binding` sends and retries the request.
 
+Upstream repeats a failed binding only from 1.37 on. Berth does so in all versions.
+
 Source: k8s pkg/scheduler/framework/plugins/defaultbinder/default_binder.go.
 """
 

@@ -1,6 +1,11 @@
 """NetworkTopology: keeps a gang within its hard limits, and lets single pods with devices fill up racks.
 
 The plugin knows the tree of the network. The search for a group's nodes asks for it, and then takes the fewest racks.
+
+The search proposes nodes instead of scoring them. A score sees one member at a time, so it can neither count a gang's
+racks nor order its ranks.
+
+With the default weights, the score for single pods only breaks the ties of DevicePacking.
 """
 
 from collections.abc import Sequence

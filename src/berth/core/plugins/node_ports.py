@@ -2,6 +2,8 @@
 
 The address ``0.0.0.0`` conflicts with every other. ``::`` is an ordinary address.
 
+If two pods on a node use the same port, it is free once both are gone. Upstream frees it with the first.
+
 Source: k8s pkg/scheduler/framework/plugins/nodeports/node_ports.go.
 """
 

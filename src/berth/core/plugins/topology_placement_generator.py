@@ -1,5 +1,8 @@
 """TopologyPlacementGenerator: makes one placement for each value of a group's topology key.
 
+Unlike upstream, terminating members do not tie a group to their domain, and the plugin runs without its feature gate if
+a profile names it.
+
 Source: k8s pkg/scheduler/framework/plugins/topologyaware/topology_placement.go.
 """
 

@@ -4,6 +4,8 @@ Spark's driver comes alone, and its group's `minResources` include the executors
 that fits were started, the drivers could fill the room and all wait for executors. So the part of `minResources` that
 a running group does not use yet counts as taken when the next such group is checked. A tenant can raise that field at
 any time, so it counts only up to the limit of its queue.
+
+What a group could take back from other teams, within its guarantee, counts as free.
 """
 
 from collections import Counter

@@ -6,6 +6,8 @@
 
 The cluster, nominations, preemptions, and the entries' attempts and backoff stay. A binding under way ends with its old
 plugins.
+
+The old code of a changed plugin may stay in memory until a restart.
 """
 
 from collections.abc import Generator

@@ -1,4 +1,10 @@
-"""Wakes pods: passes cluster events to the queue, and finds the only nodes on which freed room can help a pod."""
+"""Wakes pods: passes cluster events to the queue, and finds the only nodes on which freed room can help a pod.
+
+Upstream lets a pod wait for its backoff, or for five minutes, in some cases where Berth wakes it at once: the cluster
+gets its first node; the pod's nominated node is deleted, or a more important pod takes its place there; a volume or
+device that was assumed for another pod becomes free; or a watch has lost its history. Unlike upstream, Berth does not
+wake a pod for room on a node that it cannot use, nor if only the ``timeAdded`` of a taint changes.
+"""
 
 from collections.abc import Callable
 from collections.abc import Set as AbstractSet

@@ -1,4 +1,8 @@
-"""`Survey`: orders the nodes by how close the pod comes to fitting, and chooses the main cause of its waiting."""
+"""`Survey`: orders the nodes by how close the pod comes to fitting, and chooses the main cause of its waiting.
+
+If another filter already rejects a node, the search for its devices may be skipped, which shows as "not asked". In a
+group that does not fit, only the leader knows which member fails first.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple

@@ -2,6 +2,8 @@
 
 Words are numbered in their order, because names break ties. Separators stay, because some names are made of others, as
 that of an ephemeral volume's claim.
+
+The names of the network's levels are not hidden.
 """
 
 import re

@@ -2,6 +2,9 @@
 
 The world gets the changes that users and controllers made. It does not get the effects of the recorded decisions:
 bindings, nominations, the deletion of victims and their replacements, and the volumes and devices of claims.
+
+A pod that was really preempted keeps running. Later changes to existing disruption budgets, volumes and claims are
+left out too.
 """
 
 from collections import defaultdict, deque

@@ -1,4 +1,8 @@
-"""Offers to shrink running pods, to ask for fewer devices, or to raise the priority of the waiting pod."""
+"""Offers to shrink running pods, to ask for fewer devices, or to raise the priority of the waiting pod.
+
+A built-in PodGroup must be recreated to change its priority. So that is offered only if no member has a node or a
+controller.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence

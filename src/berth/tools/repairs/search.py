@@ -10,6 +10,10 @@ cause. If the replacement of a victim finds no node, larger amounts are tried, a
 
 At last the whole workload is simulated. If three replicas wait and one new node takes only two, the amount grows to two
 nodes.
+
+No repair changes one resource twice, or combines a move with a new priority or a resize. Beside kube-scheduler, none
+preempts that scheduler's pods. None tolerates ``not-ready``, changes a node's zone or architecture, or uses a
+``system-`` PriorityClass. The rollout of a gang or of a large workload is not simulated.
 """
 
 import logging

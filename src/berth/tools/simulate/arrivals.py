@@ -1,4 +1,8 @@
-"""Checks the annotations of time in the sources, and holds back the objects that arrive later."""
+"""Checks the annotations of time in the sources, and holds back the objects that arrive later.
+
+Only `berth simulate` honours arrivals and run times. If pods ended in the world of a repair, every repair would seem to
+help.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator

@@ -1,4 +1,7 @@
-"""``--until-full``: adds copies of a pod, or of its gang, until the scheduler finds no node."""
+"""``--until-full``: adds copies of a pod, or of its gang, until the scheduler finds no node.
+
+Dividing the free resources instead would ignore spreading, affinity, volumes and gangs.
+"""
 
 from collections import Counter
 from collections.abc import Callable

@@ -1,4 +1,8 @@
-"""`Play`: simulates one scenario with one configuration and one seed."""
+"""`Play`: simulates one scenario with one configuration and one seed.
+
+``--set``, ``--remove`` and ``--add-nodes`` are applied first. Then the pending pods are scheduled, and only then do
+``--drain`` and ``--until-full`` follow.
+"""
 
 import math
 from collections.abc import Callable, Sequence

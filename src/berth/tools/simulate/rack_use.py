@@ -2,6 +2,8 @@
 
 The fewest lie within the gang's hard limit, and go by requests, taints, node affinity and host ports. If some members
 have devices, only these members count.
+
+The fewest are unknown if the members differ in their requests, or get their devices from claims.
 """
 
 from collections.abc import Sequence

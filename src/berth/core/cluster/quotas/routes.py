@@ -2,6 +2,8 @@
 
 A placed pod stays in the queue that admitted it. Otherwise a tenant could escape limit and reclaim by editing or
 deleting its PodGroup. The binding notes that queue in an annotation, from which a new leader learns it.
+
+A user who edits the annotation can move the pod only to a queue that its namespace may use.
 """
 
 from collections.abc import Hashable, Mapping

@@ -11,6 +11,8 @@ Each of these criteria decides only if the earlier ones tie. By default, the ran
 
 So a node whose victims have the ranks 5, 5 and 5 wins over a node with one victim of rank 6.
 
+If all criteria tie, the first node wins.
+
 Source: k8s pkg/scheduler/framework/preemption/preemption.go, ``DryRunPreemption`` and ``pickOneNodeForPreemption``.
 """
 

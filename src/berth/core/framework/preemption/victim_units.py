@@ -4,6 +4,8 @@ A unit is evicted or reprieved as a whole. All pods below the highest group with
 unit, on whatever nodes. So is a gang without spare members, if the policy takes gangs whole. Any other pod is a unit of
 its own. A member has the priority of its root group.
 
+On Kubernetes 1.36, a member in the disruption mode ``Pod`` keeps its own priority.
+
 Source: k8s pkg/scheduler/framework/preemption/types.go and util.go.
 """
 

@@ -5,6 +5,9 @@ A unit over the limit goes on to PostFilter if evictions may get it below the li
 
 The plugin registers no event for a fall in use: the scheduling queue wakes the refused pods, and only as many as fit.
 
+The use in a message includes terminating and nominated pods, so it may exceed the limit during a preemption. If the CRD
+is installed while Berth runs, pods have no limits for the few seconds until Berth finds it.
+
 Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for the name and the extension points.
 """
 

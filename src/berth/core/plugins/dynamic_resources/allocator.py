@@ -3,6 +3,9 @@
 Results are cached for equal claims at two levels. Arrays by row answer for all nodes at once. Behind them, the result
 of a search stays with its `NodePools`, which many nodes may share.
 
+On 1.35 with DRAPartitionableDevices, upstream fails a request for ``All`` devices if another node has an incomplete
+pool. Berth places the pod.
+
 Source: k8s dynamic-resource-allocation/structured/internal/incubating/allocator_incubating.go, ``Allocate``.
 """
 

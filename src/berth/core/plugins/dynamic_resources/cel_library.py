@@ -3,6 +3,9 @@
 The evaluator has no custom types. So quantities and versions are bytes at run time: a letter for the type, then a
 canonical form. A check with abstract types comes first, and keeps other bytes away from these functions.
 
+Unlike upstream, ``type()`` gives ``bytes`` for a quantity or a version. Errors about regular expressions have other
+words.
+
 Source: k8s apiserver/pkg/cel/library/quantity.go, semverlib.go, lists.go, regex.go and cel-go ext/sets.go.
 """
 

@@ -1,5 +1,9 @@
 """The writes of DynamicResources: allocating and reserving claims in PreBind, and releasing them again.
 
+Berth binds a pod as soon as its devices are ready, while upstream polls every five seconds. Devices and unused
+claims are released in the background, so a pod's condition may report the release a moment early. An existing
+allocation without a time stamp gets none.
+
 Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``bindClaim``.
 """
 

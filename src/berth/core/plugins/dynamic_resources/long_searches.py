@@ -3,6 +3,9 @@
 For example, the searches on 100 nodes take 1 ms each. The cycle ends after 15 nodes, and the other 85 are searched
 between other pods. If these pods take devices on 3 nodes, a second round searches those 3 again. Then the cycle runs
 again and finds all results in the cache. So a node is accepted only by a result that is still valid.
+
+During a long search, other pods are scheduled, and may take the devices. If that keeps happening, the attempt fails
+with "devices change faster than they can be searched", and is repeated.
 """
 
 from collections.abc import Iterator

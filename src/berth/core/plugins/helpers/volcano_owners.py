@@ -3,6 +3,9 @@
 The controller sees a new pod when the scheduler does. It then creates a PodGroup with the minimum that the pod's owner
 asks for, and adds the group's name to the pod. A pod that is bound before that has no gang.
 
+The controller is optional, so only the pods of such owners wait for it. The price is that Jobs and DaemonSets are
+watched.
+
 Source: volcano-sh/volcano pkg/controllers/podgroup/pg_controller_handler.go, for the kinds of owners.
 """
 

@@ -4,6 +4,8 @@ The terms of placed pods that select the pod count too. Unmet affinity is unreso
 anti-affinity. The plugin runs in every cycle. It reads the counts in `berth.core.cluster.pod_counts` and
 `berth.core.cluster.carried_terms`.
 
+An invalid selector is reported in other words than upstream's.
+
 Source: k8s pkg/scheduler/framework/plugins/interpodaffinity/plugin.go.
 """
 

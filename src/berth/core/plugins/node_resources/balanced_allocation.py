@@ -3,6 +3,8 @@
 Scores range from 50 to 100, and 75 means no change. Older versions score only the balance with the pod. Pods that
 request none of the scored resources are skipped.
 
+Unlike upstream, for an extended resource that a DeviceClass provides, only the devices that the class selects count.
+
 Source: k8s pkg/scheduler/framework/plugins/noderesources/balanced_allocation.go.
 """
 

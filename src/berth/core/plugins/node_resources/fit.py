@@ -3,6 +3,8 @@
 A rejection has one reason per missing resource. It is unresolvable if a request exceeds the node's allocatable amount.
 The rule is `berth.core.plugins.node_resources.shortages.shortages`.
 
+Unlike upstream, the reasons list extended resources in alphabetical order.
+
 Source: k8s pkg/scheduler/framework/plugins/noderesources/fit.go.
 """
 

@@ -3,6 +3,8 @@
 If a pod has no constraints of its own, the configured defaults apply. Their selector comes from the pod's services and
 its owner. A pod with neither has no constraints.
 
+An invalid selector is reported in other words than upstream's.
+
 Source: k8s pkg/scheduler/framework/plugins/podtopologyspread/common.go.
 """
 

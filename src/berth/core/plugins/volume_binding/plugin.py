@@ -4,6 +4,11 @@ PreFilter rejects unbound claims, unless their class has the mode ``WaitForFirst
 Score needs the gate StorageCapacityScoring. Reserve assumes the volumes. PreBind writes them and waits until the claims
 are bound. All rejections are unresolvable.
 
+Upstream checks the claims once a second, while Berth binds the pod as soon as they are bound. If two volumes of a pod
+name the same claim, Berth needs one PersistentVolume, and upstream two. The score leaves out a CSIStorageCapacity
+without ``capacity``, where upstream's attempt fails. Of equally large volumes or capacities, Berth takes the one that
+it saw first.
+
 Source: k8s pkg/scheduler/framework/plugins/volumebinding/volume_binding.go; KEP-490, KEP-1472 and KEP-4049.
 """
 

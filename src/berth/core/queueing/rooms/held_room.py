@@ -4,6 +4,9 @@ Each of the teams' queues has one hold at most, and so have all pods without a q
 
 The room is lent to pods that end before the pods that the hold waits for. A cycle reads no clock, so the stand-ins say
 for how long they lend. That time is counted down in steps, each of which is taken in advance.
+
+A gang of the same priority may use held room if it has lost members, or has waited longer. But it may not use room that
+is held within another team's guarantee.
 """
 
 import math

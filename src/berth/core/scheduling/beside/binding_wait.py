@@ -3,6 +3,8 @@
 A pod ends, and both schedulers see the free slot at the same moment. Berth assumes its pod there, and gives way for a
 moment. If the other one binds, Berth's pod is tried again. If it does not, Berth nominates the pod and a placeholder,
 and waits for bindings that were on their way. Then it runs the filters again, and binds.
+
+That second check does not ask the extenders again.
 """
 
 import zlib

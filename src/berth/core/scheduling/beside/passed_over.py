@@ -5,6 +5,8 @@ waiting pod. The first slot goes to the other side. Berth then chooses the node 
 and a placeholder keeps the next slot there. Berth's pod gets that slot, and the following one goes to the other side.
 
 A gang or a large pod needs the room of several pods. Held room gathers that, and gets placeholders after a first loss.
+
+The placeholder for the next slot lasts for a limited time, and gives way to the pods of DaemonSets.
 """
 
 import zlib

@@ -3,6 +3,9 @@
 It compares the placeholders that have a reason with those that exist, and writes the difference. So a failed write is
 repeated, and a new leader removes what a killed one has left. Only timers and attempts start a write, and a standby has
 neither.
+
+A refused placeholder turns placeholders off for only one namespace, because a tenant can cause a refusal, for example
+with a PriorityClass that needs a quota.
 """
 
 import enum

@@ -5,6 +5,8 @@ remembers the nodes of its first run, so no question is asked twice. An answer c
 
 Pods that need an extender use upstream's sample of nodes, because extenders are built for requests of that size.
 
+If the pod has a nominated node, an extender is first asked about that node alone.
+
 Source: k8s pkg/scheduler/extender.go; schedule_one.go, ``findNodesThatPassExtenders``, ``prioritizeNodes`` and
 ``extendersBinding``; framework/preemption/preemption.go, ``callExtenders``.
 """

@@ -1,6 +1,11 @@
 """The one sentence that says what a group lacks.
 
 A sentence names no node and no time, so that it stays the same while the shortage does.
+
+Unlike upstream, a member's message ends with the sentence, and the members of an incomplete gang get a message too.
+All members of a large group that cannot fit get the group's message. If the members differ in size, or an extender
+refuses nodes, the sentence replaces ``N scheduled, M remaining``. A failed preemption among more than 500 possible
+victims has Berth's own words.
 """
 
 from typing import Final

@@ -1,4 +1,8 @@
-"""Decides how the network concerns a group: whether its limits can be honoured, and whether it is placed close."""
+"""Decides how the network concerns a group: whether its limits can be honoured, and whether it is placed close.
+
+Members with a preferred anti-affinity or a ``ScheduleAnyway`` constraint prefer to spread. They are placed close only
+if the gang asks for that.
+"""
 
 from collections.abc import Callable, Sequence
 from itertools import chain

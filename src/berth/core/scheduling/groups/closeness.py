@@ -6,6 +6,9 @@ the feasible node that is closest to them.
 
 Proposals come from slots, which are estimates. The filters decide: a member that does not fit on its node gets the
 closest node where it does. So no hard limit depends on this module.
+
+A replacement goes as close as it can to its segment, or else to its gang. A gang that preempts gets the victims with
+the least loss within its hard limit, so it may take more racks than it needs.
 """
 
 import sys

@@ -5,6 +5,13 @@ nodes and pass Permit, but do not enter PreBind. Other pods get a turn. The seco
 the rest. Only then are all bound. If a later cycle finds too few nodes, all members are released.
 
 A cycle cannot take back the parts before it. So it pauses only if all members seem to fit, and the hardest go first.
+
+Each part has a cycle of its own, because a paused cycle would need a snapshot. The price is that each part reads all
+members again.
+
+A placed member gives up its node if that is deleted or full. A cordon or a new taint does not affect it, as upstream.
+Some searches cannot be divided into parts, and end at their time limit: those for victims and for held room, the
+look-ahead, and the search for one very large segment.
 """
 
 from collections.abc import Sequence

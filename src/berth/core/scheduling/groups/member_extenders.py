@@ -9,6 +9,8 @@ So the extender is asked about this member again, with n2 alone, and the search 
 
 If the search ends with victims, the extenders are also asked about the full nodes, and about these victims. Their
 refusals join the answers, and the search runs again.
+
+If an extender fails and is not ignorable, no pod is evicted.
 """
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence

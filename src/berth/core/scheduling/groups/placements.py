@@ -6,6 +6,9 @@ the better estimate, because the gang would fill it. The gang fits there, so the
 Upstream tries every placement, and then scores them. Here bounds rule placements out, and the others are scored in
 advance. With the default plugins, the first placement that takes all members is therefore the best one.
 
+The placement to which the group is nominated is tried first, and those with equal scores go by name. If none fits, the
+message describes the best one, where upstream's describes a random one.
+
 Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingPlacementAlgorithm``.
 """
 

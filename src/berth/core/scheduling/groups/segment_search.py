@@ -3,6 +3,9 @@
 For example, three segments of 4 members each need one rack, and the racks have 9, 5 and 3 slots. The first two segments
 share the first rack, and the third gets the second. With 7, 5 and 3 slots, the third segment finds no rack. The group
 then starts only if its minimum is at most 8.
+
+Segments that the gang does not need for its minimum or for ``minSubGroups`` start when they fit. Preemption may evict a
+single member of such a segment.
 """
 
 from collections import Counter, defaultdict

@@ -1,4 +1,7 @@
-"""`Recorder`: turns the events and decisions of a scheduler into lines for a `Journal`. It encodes nothing."""
+"""`Recorder`: turns the events and decisions of a scheduler into lines for a `Journal`. It encodes nothing.
+
+Nothing is recorded for a group that is invalid or incomplete.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -1,6 +1,9 @@
 """`RoomHolding`: lets room on nodes gather for a gang or a pod that smaller ones keep waiting.
 
 Each failed attempt advances the claim of its entry. The entry gets such an attempt when the next step is to be taken.
+
+No room is held for a single pod if the end of one other pod would free all that it asks for, nor for a gang that an
+extender has rejected.
 """
 
 from collections.abc import Collection, Hashable

@@ -5,6 +5,8 @@ those with 1 and 2 pods, holds both, and moves their pods. If a replacement find
 left out, and the next draft adds the other node with 2 pods.
 
 The largest pods of all nodes move first. The scheduler chooses where they go, and small pods then fill the gaps.
+
+Moving the largest pods first has a price: an interrupted run may empty no node.
 """
 
 from collections import Counter

@@ -5,6 +5,8 @@ from it. The draft is simulated: the replacement goes to node-2 and the waiting 
 the replacement found no node, the next draft would be tried.
 
 The first drafts are greedy. In a small cluster, all shorter plans are tried after them.
+
+A plan never swaps two pods, and never moves a pod to make room for another moved pod.
 """
 
 from collections import defaultdict

@@ -1,4 +1,7 @@
-"""`Attempt`: simulates the workloads on a given number of nodes, also after the failure of a node or a zone."""
+"""`Attempt`: simulates the workloads on a given number of nodes, also after the failure of a node or a zone.
+
+A volume stays in the zone where it was created.
+"""
 
 import re
 from collections import Counter
