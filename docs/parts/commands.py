@@ -40,8 +40,12 @@ PARSERS = {
     "demo": demo_parser,
     "sandbox": sandbox._parser,
 }
+OTHER_TEXTS = {"--price": "change the [price](formats.md#prices-of-remedies) of a remedy, and so the order of remedies"}
+"""Flags whose help repeats a table of the manual."""
 NO_DEFAULTS = ("", "[]")
 """Values of flags that are not set."""
+DESCRIBED_GROUPS = ("Misc", "Feature gates and versions", "Berth")
+"""The groups of the scheduler's flags that the guides use. The others are only named."""
 NO_EFFECT = re.compile(r"no effect|without effect")
 
 
@@ -59,7 +63,8 @@ def _added_by(add: Callable[[ArgumentParser], object]) -> dict[str, Action]:
 def _line(action: Action) -> str:
     value = action.metavar or "|".join(action.choices or ()) or action.dest.upper()
     value = {0: "", "?": f" [{value}]"}.get(action.nargs, f" {value}")
-    return f"- `{'/'.join(action.option_strings)}{value}`: {(action.help or '') % vars(action)}"
+    text = OTHER_TEXTS.get(action.option_strings[0]) or (action.help or "") % vars(action)
+    return f"- `{'/'.join(action.option_strings)}{value}`: {text}"
 
 
 def _shared() -> dict[str, dict[str, Action]]:
@@ -70,7 +75,7 @@ def _shared() -> dict[str, dict[str, Action]]:
     }
     known = {line for group in groups.values() for line in group}
     groups["source"] = {line: it for line, it in _added_by(add_world_options).items() if line not in known}
-    return {**groups, "repair": _added_by(add_repair_options)}
+    return {**groups, "remedy": _added_by(add_repair_options)}
 
 
 def _usage(parser: ArgumentParser) -> str:
@@ -123,20 +128,25 @@ def shared_flags() -> str:
 
 
 def run_flags() -> str:
-    """The scheduler's flags by group. Those without an effect are only named."""
+    """The scheduler's flags by group, each with its default or its type."""
     defaults = parse_flags(()).shown
-    parts = []
+    described = []
+    named = []
     for title, group in GROUPS.items():
-        lines = (_run_line(flag, defaults[flag.name]) for flag in group if not NO_EFFECT.search(flag.help))
-        parts.append(f"### {title}\n\n" + "\n".join(lines))
+        flags = {_with_value(it, defaults[it.name]): it.help for it in group if not NO_EFFECT.search(it.help)}
+        if title in DESCRIBED_GROUPS:
+            described.append(f"### {title}\n\n" + "\n".join(f"- {flag}: {text}" for flag, text in flags.items()))
+        else:
+            named.append(f"- **{title}:** {', '.join(flags)}")
     idle = (f"`--{flag.name}`" for flag in FLAGS.values() if NO_EFFECT.search(flag.help))
-    return "\n\n".join((*parts, f"### Accepted without effect\n\n{', '.join(idle)}"))
+    upstream = "### As in kube-scheduler\n\n" + "\n".join(named)
+    return "\n\n".join((*described, upstream, f"### Accepted without effect\n\n{', '.join(idle)}"))
 
 
-def _run_line(flag: Flag, default: str) -> str:
+def _with_value(flag: Flag, default: str) -> str:
     short = f"-{flag.short}/" if flag.short else ""
     value = f"<{flag.kind.word}>" if default in NO_DEFAULTS else default.strip("[]")
-    return f"- `{short}--{flag.name}={value}`: {flag.help}"
+    return f"`{short}--{flag.name}={value}`"
 
 
 PARTS = (commands, shared_flags, run_flags)

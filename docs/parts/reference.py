@@ -213,10 +213,10 @@ def _tested_with(minor: str) -> str:
 
 
 def gates() -> str:
-    """The feature gates that Berth's code asks for, with their defaults."""
+    """The feature gates that Berth's code asks for."""
     asked = set(re.findall(r'"([A-Z]\w+)"', "".join(_sources())))
     names = sorted({name for row in ROWS for name in row.gates if name in asked} - set(LACKING_GATES))
-    return table(("feature gate", "default"), *((f"`{name}`", _changes(_states(name))) for name in names))
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _sources() -> Iterator[str]:
@@ -225,40 +225,43 @@ def _sources() -> Iterator[str]:
             yield path.read_text("utf-8")
 
 
-def _states(gate: str) -> list[str]:
-    """The default of a gate in each served version. Nothing before the gate exists."""
-    states: list[str] = []
-    for row in ROWS:
-        if spec := row.gates.get(gate):
-            states.append("fixed" if spec.locked else "on" if spec.default else "off")
-        elif any(states):
-            states.append("fixed" if states[-1] == "fixed" else "gone")
-        else:
-            states.append("")
-    return states
-
-
 # -- metrics -----------------------------------------------------------------------------------------------------------
 
 
 def metrics() -> str:
-    """The families at ``/metrics``, by what they are about."""
-    known: dict[str, dict[str, tuple[str, str]]] = {}
+    """The families at ``/metrics``: a table of Berth's own, one of the stable ones, and the names of the others."""
+    known: dict[str, dict[str, Family[Any]]] = {}
     for row in (*ROWS, DEFAULT):  # the last one gives labels and stability
         for title, registry in _registries(row).items():
-            known.setdefault(title, {}).update({name: _series(name, each) for name, each in registry.families.items()})
+            known.setdefault(title, {}).update(registry.families)
+    own = []
+    stable = []
+    others: dict[str, list[str]] = {}
+    for title, families in known.items():
+        for name, family in sorted(families.items()):
+            series, meaning = _series(name, family)
+            if name.startswith("berth_"):
+                own.append((series, meaning))
+            elif family.about.help.startswith("[STABLE]"):
+                stable.append((series, meaning))
+            else:
+                others.setdefault(title, []).append(series)
     return "\n\n".join(
-        f"### {title}\n\n{table(('series', 'meaning'), *sorted(series.values()))}" for title, series in known.items()
+        (
+            f"### Berth's own\n\n{table(('series', 'meaning'), *own)}",
+            f"### Stable in kube-scheduler\n\n{table(('series', 'meaning'), *stable)}",
+            "### Others of kube-scheduler",
+            "\n".join(f"- **{title}:** {', '.join(names)}" for title, names in others.items()),
+        )
     )
 
 
 def _series(name: str, family: Family[Any]) -> tuple[str, str]:
-    """The name of a family with its labels, and its text with its type and stability."""
-    stability, text = family.about.help.removeprefix("[").split("] ", 1)
+    """The name of a family with its labels, and its text with its type."""
+    text = family.about.help.split("] ", 1)[1]
     kind = family[("",) * len(family.about.labels)].kind.capitalize()
     labels = "{" + ",".join(family.about.labels) + "}" if family.about.labels else ""
-    level = "" if stability == "ALPHA" else f", {stability.lower()}"
-    return f"`{name}{labels}`", f"{text}<br>{kind}{level}"
+    return f"`{name}{labels}`", f"{text}<br>{kind}"
 
 
 def _registries(row: VersionRow) -> dict[str, MetricRegistry]:
