@@ -8,7 +8,6 @@ each is timed from its creation until it is bound. The exit code is 1 if the gan
 
 import argparse
 import asyncio
-import itertools
 import sys
 import time
 from collections.abc import Sequence
@@ -52,9 +51,9 @@ async def play(plane: ControlPlane, scene: Scene, timeout_s: float) -> Waits:
     api.patch(object_path(group), {"spec": {"minMember": scene.members + 1}})
     others_s = list[float]()
 
-    async def create_others() -> None:
-        for number in itertools.count():
-            others_s.append(await wait_of_a_pod_s(api, f"other-{number}"))
+    async def create_others(drain: Drain) -> None:
+        while not drain.is_complete():
+            others_s.append(await wait_of_a_pod_s(api, f"other-{len(others_s)}"))
             await asyncio.sleep(_GAP_S)
 
     target = Target.of(plane)
@@ -65,9 +64,9 @@ async def play(plane: ControlPlane, scene: Scene, timeout_s: float) -> Waits:
         has_started.set()
         await asyncio.wait_for(LastWrite(plane, process.pid).follow(has_started), timeout_s)
         version = await version_now(session, ALL_PODS)
-        creating = asyncio.create_task(create_others())
+        drain = Drain(session, scene.workload(), process, ())
+        creating = asyncio.create_task(create_others(drain))
         try:
-            drain = Drain(session, scene.workload(), process, ())
             api.patch(object_path(group), {"spec": {"minMember": scene.members}})
             drained = await drain.run(version, timeout_s)
         finally:

@@ -156,21 +156,22 @@ class Drain:
 
     async def _watch(self, version: str) -> None:
         """Watch until all pods are done. If the watch ends early, a list fills the gap."""
-        while not self._is_complete():
+        while not self.is_complete():
             async for event in watch(self._session, ALL_PODS, {"resourceVersion": version} | self._selector):
                 if not self._has_written:
                     self._has_written = True
                     self._first = self._mark()
                 if event["type"] in ("ADDED", "MODIFIED"):
                     self._note(event["object"])
-                if self._is_complete():
+                if self.is_complete():
                     return
             listed = await request(self._session, "GET", ALL_PODS, params=self._selector)
             for pod in listed["items"]:
                 self._note(pod)
             version = listed["metadata"]["resourceVersion"]
 
-    def _is_complete(self) -> bool:
+    def is_complete(self) -> bool:
+        """Say whether all measured pods are done. Their events may still follow."""
         return len(self._seen) >= self._workload.pods
 
     def _note(self, pod: dict[str, Any]) -> None:
@@ -178,7 +179,7 @@ class Drain:
         if name in self._seen or not self._workload.is_measured(name) or not self._workload.is_done(pod):
             return
         self._seen.add(name)
-        if self._is_complete():
+        if self.is_complete():
             self._last = self._mark()
 
     def _mark(self) -> Mark:
