@@ -45,6 +45,7 @@ from berth.core.framework.interface import (
     ScorePlugin,
     SignPlugin,
 )
+from berth.core.framework.protocols import implements
 from berth.core.framework.traits import Checks, Traits, traits_of
 
 PluginFactory = Callable[[Any, Handle], Plugin]
@@ -142,12 +143,12 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
         """Return the plugins whose results are cached by a pod's signature, or None if one of them cannot sign."""
         plugins = {p.name: p for p in (*self.pre_filter, *self.filter, *self.pre_score, *self.score)}
         cached = [plugin for plugin in plugins.values() if not _reads_cluster(plugin)]
-        signers = tuple(plugin for plugin in cached if isinstance(plugin, SignPlugin))
+        signers = tuple(plugin for plugin in cached if implements(plugin, SignPlugin))
         return signers if len(signers) == len(cached) else None
 
 
 def _reads_cluster(plugin: Plugin) -> bool:
-    return isinstance(plugin, FilterPlugin | ScorePlugin) and plugin.scope is Scope.CLUSTER
+    return (implements(plugin, FilterPlugin) or implements(plugin, ScorePlugin)) and plugin.scope is Scope.CLUSTER
 
 
 def build_profile(
@@ -174,10 +175,10 @@ def build_profile(
     if quota_plugin in at["postFilter"] and quota_plugin not in at["podGroupPostFilter"]:
         at["podGroupPostFilter"] += (quota_plugin,)  # profiles written for scheduler-plugins do not list this point
     keeping = [p for name, p in plugins.items() if traits[name].keeps_topology_key]
-    if topology_plugin := next((p for p in keeping if isinstance(p, TopologyPlugin)), None):
+    if topology_plugin := next((p for p in keeping if implements(p, TopologyPlugin)), None):
         at["placementGenerate"] = (topology_plugin, *(p for p in at["placementGenerate"] if p not in keeping))
     # The quota plugin goes first, because quota is held only for a gang that it has refused.
-    pre_place = (p for p in plugins.values() if isinstance(p, PrePlacePlugin))
+    pre_place = (p for p in plugins.values() if implements(p, PrePlacePlugin))
     return Profile(
         scheduler_name=config.scheduler_name,
         percentage_of_nodes_to_score=config.percentage_of_nodes_to_score,
@@ -186,7 +187,7 @@ def build_profile(
         traits=traits,
         weights=_weights("score", sets, plugins, traits, at["score"]),
         placement_weights=_weights("placementScore", sets, plugins, traits, at["placementScore"]),
-        normalizers={p.name: p for p in at["score"] if isinstance(p, ScoreNormalizer)},
+        normalizers={p.name: p for p in at["score"] if implements(p, ScoreNormalizer)},
         absent=absent,
         queue_sort=at["queueSort"][0],
         pre_enqueue=at["preEnqueue"],
@@ -205,10 +206,10 @@ def build_profile(
         placement_score=at["placementScore"],
         pod_group_post_filter=at["podGroupPostFilter"],
         pre_place=tuple(sorted(pre_place, key=lambda p: p is not quota_plugin)),
-        slot_counters=tuple(p for p in at["filter"] if isinstance(p, SlotCountingPlugin)),
-        background=tuple(p for p in plugins.values() if isinstance(p, BackgroundPlugin)),
+        slot_counters=tuple(p for p in at["filter"] if implements(p, SlotCountingPlugin)),
+        background=tuple(p for p in plugins.values() if implements(p, BackgroundPlugin)),
         filter_for={traits[p.name].checks: p.name for p in at["filter"]},
-        gang_plugins={form: p for p in plugins.values() if isinstance(p, GangPlugin) for form in p.traits.gang_forms},
+        gang_plugins={form: p for p in plugins.values() if implements(p, GangPlugin) for form in p.traits.gang_forms},
         quota_plugin=quota_plugin,
         topology_plugin=topology_plugin,
     )
@@ -266,7 +267,7 @@ def _expand(
 def _extends(plugin: Plugin, traits: Traits, point: str) -> bool:
     if traits.points is not None:
         return point in traits.points
-    return isinstance(plugin, POINTS.get(point) or GROUP_POINTS[point])
+    return implements(plugin, POINTS.get(point) or GROUP_POINTS[point])
 
 
 def _existing(entry: PluginEntry, plugins: Mapping[str, Plugin], point: str) -> Plugin:

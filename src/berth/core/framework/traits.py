@@ -11,6 +11,7 @@ import msgspec
 from berth.core.cluster.groups import Form
 from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.framework.interface import Plugin
+from berth.core.framework.protocols import implements
 
 
 class Checks(enum.Enum):
@@ -83,4 +84,4 @@ class PluginWithTraits(Plugin, Protocol):
 
 def traits_of(plugin: Plugin) -> Traits:
     """Return the traits that *plugin* declares, or the defaults. This is slow; a cycle reads `Profile.traits`."""
-    return plugin.traits if isinstance(plugin, PluginWithTraits) else Traits()
+    return plugin.traits if implements(plugin, PluginWithTraits) else Traits()

@@ -15,6 +15,7 @@ from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Lookups, Plugin
 from berth.core.framework.profile import PluginFactory, PluginRegistry, Profile, ProfileError, build_profile
+from berth.core.framework.protocols import implements
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.observer import Observer
 
@@ -110,7 +111,7 @@ class Profiles:
 
     def kinds(self) -> tuple[Kind[Any], ...]:
         plugins = self.plugins_in_use()
-        return tuple(dict.fromkeys(kind for each in plugins if isinstance(each, Lookups) for kind in each.kinds()))
+        return tuple(dict.fromkeys(kind for each in plugins if implements(each, Lookups) for kind in each.kinds()))
 
     def _kept(self, new: KubeSchedulerProfile, registry: PluginRegistry) -> PluginRegistry:
         old = next((each for each in self.config.profiles if each.scheduler_name == new.scheduler_name), None)
@@ -222,14 +223,14 @@ class Subscriptions:
     def add_in_steps(self, plugins: Iterable[object]) -> Iterator[None]:
         """Subscribe the new ones among *plugins*. Yields after each object."""
         for plugin in plugins:
-            if not isinstance(plugin, FollowingPlugin) or plugin in self._by_plugin:
+            if not implements(plugin, FollowingPlugin) or plugin in self._by_plugin:
                 continue
             subscribed = self._by_plugin[plugin] = []
             for source, changed in plugin.follows():
                 feed = source if isinstance(source, Feed) else self._cluster.objects.feed(source)
                 yield from feed.follow_in_steps(changed)
                 subscribed.append((feed, changed))
-            if isinstance(plugin, WarmingPlugin):
+            if implements(plugin, WarmingPlugin):
                 yield from plugin.warm_up()
 
     def keep_only(self, plugins: Iterable[object]) -> None:

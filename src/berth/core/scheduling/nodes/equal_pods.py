@@ -14,6 +14,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import Epochal, Plugin, Scope
 from berth.core.framework.profile import Profile
+from berth.core.framework.protocols import implements
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.scheduling.nodes.filter_cache import FilterCache
 from berth.core.scheduling.nodes.filters import CycleError, NumberedFilters, numbered_filters
@@ -63,7 +64,7 @@ class EqualPods:
         self._filters = [each for each in numbered_filters(profile) if each[1].scope is not Scope.CLUSTER]
         self._scorers = [each for each in scorers if each.plugin.scope is not Scope.CLUSTER and not each.has_own_cache]
         plugins: list[Plugin] = [*profile.filter, *profile.score]
-        self._epochal = {plugin.name: plugin for plugin in plugins if isinstance(plugin, Epochal)}
+        self._epochal = {plugin.name: plugin for plugin in plugins if implements(plugin, Epochal)}
         self._table = table
         self._dtype = narrowest_type(scorers)
         self.clear()
