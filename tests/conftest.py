@@ -1,4 +1,4 @@
-"""Settings of Hypothesis, and the fixtures of the real control plane.
+"""Settings of Hypothesis and of the garbage collector, and the fixtures of the real control plane.
 
 A test that uses one of these fixtures is marked ``real`` automatically, and one with ``browser`` likewise.
 If the binaries are not built, it is skipped. If ``CI`` is set, it fails instead. ``K8S`` selects the minor version.
@@ -10,7 +10,7 @@ import gc
 import logging
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -27,6 +27,31 @@ settings.load_profile("ci" if os.environ.get("CI") else "everywhere")
 
 # Every fixture of the real control plane uses the first. It also builds kubectl.
 BUILT = frozenset({"envtest_assets", "kubectl"})
+
+COLLECT_AFTER = 50_000  # new objects; most tests make fewer, so their garbage is collected once, when they have ended
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Hide the modules and tests from the garbage collector. It would need half a second for each visit."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.set_threshold(COLLECT_AFTER)
+        gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol() -> Generator[None, object, object]:
+    """Collect a test's garbage, and hide what stays."""
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects
@@ -87,7 +112,6 @@ def _interpreter_as_before() -> Iterator[None]:
     depth = sys.getrecursionlimit()
     level = logging.getLogger().level
     yield
-    gc.unfreeze()
     gc.set_threshold(*thresholds)
     sys.setrecursionlimit(depth)
     logging.getLogger().setLevel(level)
