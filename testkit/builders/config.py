@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cache
 from typing import Any
 
 from berth.core.config.faults import ConfigError, Fault
@@ -33,7 +34,7 @@ def decoded(
     document: Any, *, minor: str = "1.37", gates: Mapping[str, bool] | None = None
 ) -> KubeSchedulerConfiguration:
     row = row_of(minor)
-    resolved, _ = resolve_gates(row, gates or {})
+    resolved = features_of(row, gates).gates
     faults: list[Fault] = []
     return validated(decode_config(document, row, resolved, faults), row, resolved, faults)
 
@@ -70,7 +71,13 @@ def row_of(minor: str) -> VersionRow:
 
 
 def features_of(row: VersionRow, settings: Mapping[str, bool] | None = None) -> Features:
-    return Features(gates=resolve_gates(row, settings or {})[0], behaviours=row.behaviours, patch=row.patch)
+    gates = _resolved_gates(row.minor, row.patch, tuple((settings or {}).items()))
+    return Features(gates=gates, behaviours=row.behaviours, patch=row.patch)
+
+
+@cache
+def _resolved_gates(minor: str, patch: int, settings: tuple[tuple[str, bool], ...]) -> FeatureGates:
+    return resolve_gates(row_of(f"{minor}.{patch}"), dict(settings))[0]
 
 
 def default_gates(row: VersionRow) -> FeatureGates:
