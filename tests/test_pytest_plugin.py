@@ -29,6 +29,7 @@ def test_the_fixture_imports_the_scheduler_only_when_it_is_used(tmp_path: Path) 
         "-m",
         "pytest",
         "--strict-markers",
+        "--assert=plain",  # or pytest would compile all of Berth again
         "--disable-plugin-autoload",
         "-p",
         "berth",
