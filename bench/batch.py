@@ -23,7 +23,8 @@ from typing import Final, NamedTuple
 
 from bench.batch_scene import NODE_CPUS, SCHEDULER_NAME, Scene, encoded, set_up
 from bench.drain import ALL_PODS, Drain, MeasurementError, Target, open_session, running, version_now
-from bench.run import REQUESTS_PER_S, built_assets, scheduler_configuration
+from bench.results import REQUESTS_PER_S
+from bench.run import built_assets, scheduler_configuration
 from e2e.controlplane import build
 from e2e.gobuild import AssetsError
 from e2e.volcano.build import SCHEDULER

@@ -3,8 +3,8 @@
     python -m bench figures --scale 0.1 --minutes 0 --results trial.json --plot trial.svg
 
 Each measurement has a new control plane, so that no scheduler inherits the other's history in etcd. Every scene gets
-one round. Further rounds follow while they fit into the time. The results file and the plot are written after each
-round, and ``make reference`` puts them into the manual.
+one round, and up to three while they fit into the time. The results file and the plot are written after each round,
+and ``make reference`` puts them into the manual.
 """
 
 import argparse
@@ -38,6 +38,7 @@ import berth
 PLOT = Path(__file__).parents[1] / "docs" / "assets" / "figures.svg"
 COMMANDS = {BERTH: BERTH_COMMAND, UPSTREAM: UPSTREAM_COMMAND}
 TIMEOUT_S = 150.0  # of one scheduler in one scene, which takes less than a minute on two idle cores
+ROUNDS = 3  # the fewest whose median ignores one disturbed round
 SMALLEST_SCALE = 0.02  # below it, the realistic cluster has no room for all of its pods
 
 
@@ -78,14 +79,14 @@ def play(
     budget_s: float,
     now_s: Callable[[], float] = time.monotonic,
 ) -> None:
-    """Plays each scene once, and again while its last duration fits into the budget. A scene that fails is dropped."""
+    """Plays each scene once, and up to `ROUNDS` times while they fit into the budget. A scene that fails is dropped."""
     end_s = now_s() + budget_s
     waiting = [(name, 0.0) for name in rounds]
     while waiting:
         name, took_s = waiting.pop(0)
         scene = results.scenes[name]
         began_s = now_s()
-        if scene.rounds and began_s + took_s > end_s:
+        if len(scene.rounds) == ROUNDS or (scene.rounds and began_s + took_s > end_s):
             continue
         try:
             scene.rounds.append(rounds[name](len(scene.rounds)))
@@ -107,7 +108,14 @@ def hardware() -> str:
 
 def versions(assets: Path) -> str:
     printed = subprocess.run([assets / UPSTREAM, "--version"], check=True, capture_output=True, text=True).stdout
-    return f"Berth {berth.__version__} on Python {platform.python_version()}, and {printed.strip()}"
+    return f"Berth {berth.__version__} ({commit()}) on Python {platform.python_version()}, and {printed.strip()}"
+
+
+def commit() -> str:
+    """Names the code that is measured, and says if it has uncommitted changes."""
+    command = ["git", "describe", "--always", "--exclude=*", "--dirty= with changes"]
+    found = subprocess.run(command, cwd=Path(berth.__file__).parent, check=False, capture_output=True, text=True)
+    return "not from a git checkout" if found.returncode else f"commit {found.stdout.strip()}"
 
 
 def arguments() -> argparse.Namespace:

@@ -8,6 +8,7 @@ import msgspec
 FILE = Path(__file__).with_name("results.json")
 BERTH = "Berth"
 UPSTREAM = "kube-scheduler"
+REQUESTS_PER_S = 5000  # more than either can use, so that neither waits for its own limit
 
 Round = dict[str, dict[str, float]]  # by scheduler, the fields of a `bench.drain.Measurement`
 

@@ -22,6 +22,7 @@ from pathlib import Path
 import yaml
 from bench import workload as workloads
 from bench.drain import Measurement, MeasurementError, Target, measure
+from bench.results import REQUESTS_PER_S
 from e2e.controlplane import build
 from e2e.gobuild import AssetsError
 from testkit.servers.controlplane import ControlPlane, ControlPlaneError, free_ports
@@ -35,7 +36,6 @@ COLUMNS = {
     "cpu_ms_per_pod": "CPU ms/pod",
     "rss_mib": "RSS MiB",
 }
-REQUESTS_PER_S = 5000  # more than either can use, so that neither waits for its own limit
 
 
 def arguments() -> argparse.Namespace:

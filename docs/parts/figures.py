@@ -1,7 +1,7 @@
 """The parts that state measured figures. They are made from the results file of ``make bench``."""
 
 from bench import results
-from bench.results import BERTH, UPSTREAM, Scene
+from bench.results import BERTH, REQUESTS_PER_S, UPSTREAM, Scene
 from docs.parts.markdown import table
 
 RATE = "pods_per_s_with_events"
@@ -27,7 +27,9 @@ def headline() -> str:
             f"it has {mixed.ratio(RATE):.1f} times the rate, and needs {mixed.median(BERTH, 'rss_mib'):.0f} MiB of "
             f"memory against {mixed.median(UPSTREAM, 'rss_mib'):.0f} MiB."
         )
-    sentences.append(f"Each scheduler shared {run.hardware} with the API server and etcd.")
+    sentences.append(
+        f"Each scheduler had `qps: {REQUESTS_PER_S}`, and shared {run.hardware} with the API server and etcd."
+    )
     return "\n".join(sentences)
 
 
@@ -86,20 +88,15 @@ def bench_variation() -> str:
 
 
 def bench_ceiling() -> str:
-    """The rates against a server that answers at once, and the parts of Berth's CPU time. A column for each scene."""
+    """The rates against a server that answers at once. A column for each scene."""
     scenes = list(results.read().ceilings.values())
     if not scenes:
         return "`python -m bench ceiling` has not been run."
-    parts = [
-        (f"of that, {part}", *(f"{scene.shares[part]:.0%}" for scene in scenes))
-        for part in sorted(scenes[0].shares, key=lambda part: -sum(scene.shares[part] for scene in scenes))
-    ]
     return table(
         ("", *(f"{scene.title}, {_count(scene.nodes)} nodes" for scene in scenes)),
         ("Running pods", *(_count(scene.running_pods) for scene in scenes)),
         ("**Pods/s, last event**", *(f"**{scene.pods_per_s}**" for scene in scenes)),
         ("CPU ms/pod", *(f"{scene.cpu_ms_per_pod:.2f}" for scene in scenes)),
-        *parts,
         ("Start, s", *(f"{scene.start_s:.1f}" for scene in scenes)),
         ("Memory, MiB", *(_count(scene.rss_mib) for scene in scenes)),
     )

@@ -29,7 +29,7 @@ def test_scenes_are_repeated_while_they_fit_and_each_is_played_once():
     def taking(seconds):
         return lambda _: spent_s.append(seconds) or a_round()
 
-    figures.play(run, {"long": taking(60), "short": taking(15)}, lambda: None, 110, lambda: sum(spent_s))
+    figures.play(run, {"long": taking(60), "short": taking(15)}, lambda: None, 125, lambda: sum(spent_s))
     assert spent_s == [60, 15, 15, 15]
     spent_s.clear()
     figures.play(
@@ -60,6 +60,7 @@ def test_the_text_counts_the_events_and_names_losses_and_variation(monkeypatch):
     run.scenes["basic"].rounds = [a_round(150.0), a_round(400.0), a_round(190.0)]
     monkeypatch.setattr(results, "read", lambda: run)
     assert "10 000 plain pods on 5000 nodes at 1.9 times kube-scheduler's rate and with 25%" in parts.headline()
+    assert "`qps: 5000`" in parts.headline()
     assert parts.bench_losses().splitlines()[0] == "- Berth takes longer to start in every scene."
     assert "from 1.50 to 4.00 in *basic*." in parts.bench_variation()
 
