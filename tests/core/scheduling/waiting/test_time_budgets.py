@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.config import a_document, decoded
-from testkit.builders.groups import a_group, a_member
+from testkit.builders.groups import a_group, a_member, members_of
 from testkit.drivers.group_search import GROUPS_ON
 from testkit.drivers.with_extenders import ClusterWithExtenders
 
@@ -119,7 +119,7 @@ def test_the_debts_of_a_namespace_do_not_delay_a_gang_that_has_evicted():
     world.add(*(a_pod(f"victim-{i}", cpu="500m", on="n1") for i in range(2)))
     world.put(POD_GROUP, a_group("urgent", 2, priority=9))
     world.add(*members_of("urgent", 2, cpu="500m", priority=9, labels={"takes": "0.02"})).settle(1)
-    world.add_gang("hopeless", 6, cpu="2")
+    world.add_gang("hopeless", 6, cpus=("2", "2"))
     world.settle(1)
     for name in world.evicted():
         world.delete(world.pod(name)).settle(2)
