@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
+.PHONY: help env runtime demo sandbox test test-all alone check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
@@ -75,15 +75,20 @@ PARALLEL := --numprocesses=$(WORKERS) --dist=loadfile --no-loadscope-reorder
 # Without bytecode, every worker and every child process would compile its imports again.
 PYTEST := PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest
 
-QUICK := not real and not browser
+QUICK := not slow and not real and not browser
 
-test: check ## style, types, import contracts, and all tests that need no Go and no browser
+# The tests marked `alone` need one core, so mypy gets the other. Their run also compiles all tests, once for both workers.
+test: lint ## style, types, import contracts, and the quick tests, which need no Go and no browser
+	@$(MAKE) --no-print-directory --jobs=2 alone imports types
 	@$(MAKE) --no-print-directory unit ARGS='$(PARALLEL) --quiet -m "$(QUICK) and not alone"'
-	@$(MAKE) --no-print-directory unit ARGS='--quiet -m alone'
-	@echo "Left out: the tests that need the real control plane (built with Go) or chromium. To run them too: make test-all"
+	@echo "Left out: the tests marked slow, and those that need the real control plane (built with Go) or chromium."
+	@echo "To run them too: make test-all"
+
+alone: env
+	$(PYTEST) --quiet -m alone
 
 # Compiling the control plane takes long the first time, so the other tests run meanwhile.
-test-all: env ## `make test`, and the tests with the real control plane and with chromium
+test-all: env ## `make test`, the slow tests, and those with the real control plane and with chromium
 	@nice $(BIN)/python -m e2e.controlplane.build $(K8S) >/dev/null & build=$$!; \
 	trap 'kill $$build 2>/dev/null || true' EXIT; \
 	$(MAKE) --no-print-directory test && wait $$build && \
@@ -113,7 +118,7 @@ envtest: env ## build the real control plane once; prints its folder
 
 compat: env ## the whole scheduler on the oldest real control plane; `make compat K8S=1.35` on any other
 	@$(BIN)/python -m e2e.controlplane.build $(COMPAT_K8S) >/dev/null
-	K8S=$(COMPAT_K8S) $(PYTEST) $(PARALLEL) -m real tests/integration tests/testkit $(ARGS)
+	K8S=$(COMPAT_K8S) $(PYTEST) $(PARALLEL) -m "real and not any_version" tests/integration tests/testkit $(ARGS)
 COMPAT_K8S := $(if $(filter file,$(origin K8S)),$(OLDEST_K8S),$(K8S))
 
 record: env ## record kube-scheduler's decisions of K8S, and print what differs from the version before; needs Go

@@ -16,18 +16,22 @@ from pathlib import Path
 import pytest
 from e2e.controlplane import build
 from hypothesis import HealthCheck, settings
+from testkit.effort import cases
 from testkit.live.pod_groups import BuiltInGroups
 from testkit.servers.client import ApiClient
 from testkit.servers.controlplane import ControlPlane
 
 # CI tries the same examples each time, so that its failures can be reproduced.
-settings.register_profile("everywhere", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile(
+    "everywhere", max_examples=cases(100), deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
 settings.register_profile("ci", settings.get_profile("everywhere"), derandomize=True)
 settings.load_profile("ci" if os.environ.get("CI") else "everywhere")
 
 # Every fixture of the real control plane uses the first. It also builds kubectl.
 BUILT = frozenset({"envtest_assets", "kubectl"})
 
+SLOWEST = ("tests/suites/", "tests/integration/", "tests/process/", "tests/property/", "tests/tools/repairs/")
 COLLECT_AFTER = 50_000  # new objects; most tests make fewer, so their garbage is collected once, when they have ended
 
 
@@ -62,7 +66,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if "browser" in getattr(item, "fixturenames", ()):
             item.add_marker(pytest.mark.browser)
     # The slowest files go first, so that parallel workers finish at about the same time.
-    items.sort(key=lambda item: not item.nodeid.startswith("tests/suites/"))
+    items.sort(key=lambda item: not item.nodeid.startswith(SLOWEST))
 
 
 @pytest.fixture(scope="session")

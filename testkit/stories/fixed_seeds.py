@@ -7,7 +7,7 @@ from testkit.stories.drawing import a_story
 from testkit.stories.player import played
 from testkit.stories.racks import on_racks
 
-FIXED_SEEDS: Final = range(1, 1 + int(os.environ.get("STORY_SEEDS", "24")))
+FIXED_SEEDS: Final = range(1, 1 + int(os.environ.get("STORY_SEEDS", "6")))
 
 
 def check_seed(seed: int, *, has_racks: bool = False) -> None:

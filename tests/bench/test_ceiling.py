@@ -5,6 +5,7 @@ from bench import ceiling
 from bench.realistic import realistic
 
 
+@pytest.mark.slow
 async def test_each_pod_gets_its_binding_and_its_event(tmp_path):
     workload = realistic(nodes=40, initial_pods=600, pods=30)  # two pages of pods
     figures, _ = await ceiling.measure("Real mix", workload, tmp_path)

@@ -12,11 +12,13 @@ from berth.core.scheduling.core_events import CoreEvent
 from berth.core.scheduling.instructions import Instruction, RecordEvent
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", hostile.KINDS)
 def test_each_step_in_the_life_of_a_pod_is_timed(kind: str) -> None:
     assert len(hostile.measure(kind, nodes=10, size=1000, crowded=False)) == len(hostile.STEPS) + 2
 
 
+@pytest.mark.slow
 def test_the_report_has_a_line_for_each_kind_and_situation(capsys: pytest.CaptureFixture[str]) -> None:
     hostile.main(["--nodes", "10", "--bytes", "1000", "--kinds", "plain", "tolerations", "--memory"])
     lines = capsys.readouterr().out.splitlines()
@@ -24,6 +26,7 @@ def test_the_report_has_a_line_for_each_kind_and_situation(capsys: pytest.Captur
     assert [line.split()[0] for line in lines if line.startswith(tuple(kinds))] == kinds * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("crowded", [False, True], ids=["room", "no room"])
 @pytest.mark.parametrize("kind", hostile.KINDS)
 def test_pods_that_count_as_large_are_scheduled_like_others(

@@ -59,6 +59,7 @@ def test_figures(runs_for_s, placed, expected):
     assert figures(case, placed) == expected
 
 
+@pytest.mark.slow
 def test_the_score_places_more_large_pods_of_the_generated_mix():
     case = a_case(gpu_nodes(18), gpu_pods(), load=85, shared=True, pods_end=True, seed=1)
     default, packing = (figures(case, simulate(case, config)[0]) for config in ("default", PACKING))

@@ -7,6 +7,7 @@ from collections import Counter
 import pytest
 from bench.racks import small_pods
 from testkit.drivers.rack_cluster import RackCluster
+from testkit.effort import cases
 from testkit.generators.rack_jobs import (
     Job,
     Rack,
@@ -27,7 +28,7 @@ def test_the_uneven_tree_has_the_proportions_of_the_real_one():
     assert (racks.total(), spread_of(racks), max(racks.values())) == (847, (3, 119), 8)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(cases(20)))
 def test_the_least_spread_is_that_of_an_exhaustive_search(seed):
     chance = random.Random(seed)
     free = Counter({Rack(block, name): chance.randint(0, 5) for block in "abc" for name in "xyz"})

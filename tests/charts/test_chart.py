@@ -76,7 +76,8 @@ def render(tmp_path: Path) -> Any:
 
 def objects(text: str) -> dict[tuple[str, str], Any]:
     """All manifests by kind and name."""
-    return {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(text) if each}
+    documents = yaml.load_all(text, yaml.CSafeLoader)  # ten times as fast as safe_load_all
+    return {(each["kind"], each["metadata"]["name"]): each for each in documents if each}
 
 
 def places(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -111,6 +112,7 @@ def other_than(value: Any) -> Any:
     return {"other": "yes"} if isinstance(value, dict) else "other"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", list(places(VALUES)), ids=".".join)
 def test_every_value_has_an_effect(path: tuple[str, ...], render: Any) -> None:
     assert render(with_another(path)) != render(ALL_ON)

@@ -119,6 +119,7 @@ def mover(
     assert (held, mover.before, mover.after) == ([], {}, {})
 
 
+@pytest.mark.slow
 def test_a_plan_is_carried_out_despite_lost_answers_conflicts_and_a_429(mover: Mover) -> None:
     taint = a_taint("theirs", "x", "PreferNoSchedule")
     lost = _failing(TransportError("reset", may_be_applied=True))
@@ -311,6 +312,7 @@ def test_a_pod_that_tolerates_the_earlier_key_gets_the_new_one_too(mover: Mover)
     assert taints == [a_taint("status-taint.cluster-autoscaler.kubernetes.io/berth-held-for", "big")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["try evict", "hold", "read deployments", "read pods", "evict"])
 def test_the_timeout_ends_retries_but_not_those_of_the_release(mover: Mover, name: str) -> None:
     attempts = []
@@ -329,6 +331,7 @@ def test_the_timeout_ends_retries_but_not_those_of_the_release(mover: Mover, nam
     assert attempts == [name]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
 def test_a_release_can_be_limited_to_the_holds_of_packing(mover: Mover, key: str) -> None:
     for number, value in enumerate(("berth-packing", "big")):

@@ -63,6 +63,7 @@ def test_the_search_finds_the_least_number_from_any_guess() -> None:
         assert found == {wanted if wanted <= 12 else None}
 
 
+@pytest.mark.slow
 def test_the_page_on_capacity_shows_real_output() -> None:
     ((arguments, shown),) = re.findall(r"^\$ berth size ([^\n]*)\n(.*?)```", PAGE, re.DOTALL | re.MULTILINE)
     assert shown.removesuffix("…\n") in printed(arguments)

@@ -11,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from docs.parts.markdown import CHART, DOCS
 from e2e import helm
 
@@ -22,6 +23,7 @@ IN_ITS_FOLDER = "import os\ndef pytest_runtest_setup(item): os.chdir(item.path.p
 EXAMPLES = DOCS.parent / "examples" / "plugins"
 
 
+@pytest.mark.slow
 def test_the_tests_of_the_examples_pass(tmp_path: Path) -> None:
     copy = shutil.copytree(EXAMPLES, tmp_path / "plugins")
     (copy / "conftest.py").write_text(IN_ITS_FOLDER, "utf-8")

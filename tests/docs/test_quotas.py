@@ -43,6 +43,7 @@ def start(words, stack):
     return process
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_the_example_runs_as_the_page_shows(tmp_path, monkeypatch, capsys):
     if not shutil.which("kubectl"):

@@ -67,6 +67,7 @@ FLAGS: dict[str, tuple[list[str], list[str]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("arguments", "said"), FLAGS.values(), ids=FLAGS)
 def test_a_wrong_command_line_is_named(arguments: list[str], said: list[str]) -> None:
     assert complaint(*arguments) == said
@@ -140,6 +141,7 @@ CONFIGURATIONS: dict[str, tuple[Any, list[str]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("content", "said"), CONFIGURATIONS.values(), ids=CONFIGURATIONS)
 def test_a_wrong_configuration_is_named_with_the_place_and_the_value(
     content: str | dict[str, Any], said: list[str], embedded_cluster: EmbeddedCluster, tmp_path: Path

@@ -13,6 +13,8 @@ from testkit.live.manifests import a_node, a_pod
 from testkit.live.priorities import CLASSES
 from testkit.live.scene import ALONE, Scene
 
+pytestmark = pytest.mark.any_version
+
 
 @pytest.fixture
 def watcher_port(tmp_path: Path) -> Iterator[int]:

@@ -15,7 +15,7 @@ from testkit.servers.scheduler import LEADING, SchedulerProcess
 
 from berth.api.json_objects import JsonObject
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 QUICK = {"leaseDuration": "6s", "renewDeadline": "4s", "retryPeriod": "1s"}
 PATIENT = {"leaseDuration": "600s", "renewDeadline": "500s", "retryPeriod": "1s"}

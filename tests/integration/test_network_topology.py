@@ -17,7 +17,7 @@ from testkit.servers.controlplane import ControlPlane
 
 from berth.cli.main import main
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 FORM = VolcanoGroups()
 HYPER_NODES = "/apis/topology.volcano.sh/v1alpha1/hypernodes"

@@ -15,6 +15,8 @@ from testkit.servers.controlplane import ControlPlane
 
 from berth.cli.main import main
 
+pytestmark = pytest.mark.any_version
+
 MAPS = "/api/v1/namespaces/kube-system/configmaps"
 
 

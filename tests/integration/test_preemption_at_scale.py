@@ -17,7 +17,7 @@ from testkit.live.priorities import Replicas, held, is_terminating, let_go, nomi
 from testkit.live.scene import ALONE, FAST, Scene
 from testkit.servers.scheduler import COMMAND, SchedulerProcess
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.any_version, pytest.mark.timeout(600)]
 
 CROWDED = int(os.environ.get("PREEMPTION_NODES", "20"))
 IN_TIME_S = max(60.0, 0.5 * CROWDED)

@@ -8,7 +8,7 @@ import pytest
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.scene import ALONE, Scene
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 RESOURCES = [{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]
 PACKING = {"scoringStrategy": {"type": "MostAllocated", "resources": RESOURCES}}

@@ -9,6 +9,8 @@ from testkit.live.quotas import GPU, QUOTA_API_VERSION, a_gpu_node, a_quota, quo
 from testkit.live.scene import ALONE, Scene, condition_of
 from testkit.servers.client import object_path
 
+pytestmark = [pytest.mark.slow, pytest.mark.any_version]
+
 DEFINITION = yaml.safe_load((CHART.parents[1] / "deploy" / "elasticquotas-crd.yaml").read_text("utf-8"))
 QUOTAS = f"/apis/{QUOTA_API_VERSION}/namespaces/default/elasticquotas"
 CONFIG = {**ALONE, "profiles": [quota_profile()]}

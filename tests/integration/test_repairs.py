@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
 from suites.applied_repairs import Applier
 from testkit.live.repair_cases import CASES
 from testkit.live.scene import Scene
+
+pytestmark = pytest.mark.any_version
 
 
 def test_the_printed_commands_get_the_pod_bound_and_one_unit_less_does_not(

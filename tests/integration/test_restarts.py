@@ -8,11 +8,12 @@ from testkit.live.pod_stream import Creation, misplaced, names, varied_pods, zon
 from testkit.live.scene import Scene, condition_of
 from testkit.servers.client import NODES, PODS
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 SLOW = {"qps": 5, "burst": 30}  # slow enough to be caught in the middle
 
 
+@pytest.mark.slow
 def test_many_pods_are_bound_without_overcommitting_a_node(scene: Scene) -> None:
     since = scene.cluster.revision()
     scene.create(*zoned_nodes(60))
@@ -26,6 +27,7 @@ def test_many_pods_are_bound_without_overcommitting_a_node(scene: Scene) -> None
     assert misplaced(scene) == []
 
 
+@pytest.mark.slow
 def test_too_many_pods_fill_the_cluster_and_the_rest_are_unschedulable(scene: Scene) -> None:
     scene.create(*(a_node(f"node-{i}", cpu="1") for i in range(5)))
     scene.start_scheduler().wait_synced()
@@ -44,6 +46,7 @@ def test_too_many_pods_fill_the_cluster_and_the_rest_are_unschedulable(scene: Sc
     assert scene.overcommitted() == []
 
 
+@pytest.mark.slow
 def test_a_killed_scheduler_leaves_nothing_that_the_next_one_cannot_finish(scene: Scene) -> None:
     since = scene.cluster.revision()
     scene.create(*zoned_nodes(24))
@@ -60,6 +63,7 @@ def test_a_killed_scheduler_leaves_nothing_that_the_next_one_cannot_finish(scene
     assert misplaced(scene) == []
 
 
+@pytest.mark.slow
 def test_a_terminating_scheduler_first_writes_its_events(scene: Scene) -> None:
     scene.create(*zoned_nodes(24))
     pods = scene.create(*varied_pods(60))
@@ -77,6 +81,7 @@ def test_a_terminating_scheduler_first_writes_its_events(scene: Scene) -> None:
     assert scene.overcommitted() == []
 
 
+@pytest.mark.slow
 def test_no_pod_is_lost_if_the_api_server_dies_under_load(scene: Scene) -> None:
     since = scene.cluster.revision()
     scene.create(*zoned_nodes(30))

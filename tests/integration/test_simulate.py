@@ -5,6 +5,8 @@ from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene
 from testkit.simulations import run_of
 
+pytestmark = pytest.mark.any_version
+
 
 @pytest.mark.real
 def test_the_scheduler_does_as_predicted(real_scene: Scene) -> None:

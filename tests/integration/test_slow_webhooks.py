@@ -11,7 +11,7 @@ from testkit.servers.webhook import CONFIGURATIONS, HoldingWebhook, names
 
 from berth.api.json_objects import JsonObject
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.any_version, pytest.mark.real, pytest.mark.timeout(300)]
 
 SLOW = 150
 OTHERS = 20

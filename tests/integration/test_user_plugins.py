@@ -12,7 +12,7 @@ from testkit.live.scene import ALONE, Scene
 from testkit.servers.controlplane import free_ports
 from testkit.servers.scheduler import SchedulerProcess
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 

@@ -14,7 +14,7 @@ from testkit.servers.audit_log import Audit
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
 FORM = VolcanoGroups()
 QUEUES = f"/apis/{FORM.api_version}/queues"

@@ -38,6 +38,7 @@ def storage(served: Scene) -> Iterator[Scene]:
     volume_rounds.remove_classes(served.api)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120 + 20 * ROUNDS)
 def test_whenever_claims_are_bound_their_pods_follow_and_no_volume_is_assigned_twice(storage: Scene) -> None:
     with volume_rounds.a_controller(storage.api, latest_s=0.3):
@@ -81,6 +82,7 @@ def test_a_pod_waits_for_a_claim_that_others_bind_first(storage: Scene) -> None:
     assert storage.bound("web") == {"web": "node-b"}
 
 
+@pytest.mark.slow
 def test_if_provisioning_fails_a_node_is_selected_again(storage: Scene) -> None:
     storage.create(a_claim("claim", MADE))
     with VolumeController(storage.api) as controller:
@@ -94,6 +96,7 @@ def test_if_provisioning_fails_a_node_is_selected_again(storage: Scene) -> None:
     assert all('provisioning failed for PVC "claim"' in event["note"] or "reset" in event["note"] for event in failed)
 
 
+@pytest.mark.slow
 def test_pods_that_wait_for_their_volumes_do_not_keep_others_from_being_placed(storage: Scene) -> None:
     many = [f"web-{i}" for i in range(40)]
     with VolumeController(storage.api) as controller:

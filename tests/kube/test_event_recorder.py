@@ -278,6 +278,7 @@ async def test_events_that_pile_up_do_not_wait() -> None:
         assert api.most_in_flight == 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stall_s", [0, 1])
 @in_virtual_time
 async def test_a_long_run_of_bindings_loses_no_event(stall_s: float) -> None:

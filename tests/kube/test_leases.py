@@ -14,6 +14,7 @@ import msgspec
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from testkit.effort import cases
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock, run_in_virtual_time
 
 from berth.kube.errors import AlreadyExistsError, ConflictError, KubeError, NotFoundError, TransportError
@@ -189,7 +190,7 @@ async def test_a_killed_leader_is_succeeded_a_lease_duration_after_it_was_last_s
     await two.stop()
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(cases(20)))
 def test_a_killed_leader_costs_at_most_the_leases_duration_and_a_second(seed: int) -> None:
     async def main() -> None:
         loop = asyncio.get_running_loop()
@@ -391,7 +392,7 @@ outages = st.lists(
 )
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=cases(60), deadline=None)
 @given(script=outages, seed=st.integers(0, 1000), leaves=st.floats(1, 60))
 def test_two_candidates_never_work_at_the_same_time(script: list[tuple[str, float]], seed: int, leaves: float) -> None:
     async def play() -> None:

@@ -12,6 +12,7 @@ from urllib.parse import parse_qs
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.kube import Thing, a_bookmark, a_line, a_list, a_thing, in_chunks
+from testkit.effort import cases
 from testkit.fakes.http_api import status_body
 from testkit.fakes.virtual_time import loop_clock, run_in_virtual_time
 
@@ -210,7 +211,7 @@ SCRIPTS = st.lists(
 )
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=cases(150), deadline=None)
 @given(script=SCRIPTS, page_limit=st.sampled_from([1, 2, 500]))
 def test_a_reflector_converges_to_the_server(script: list[tuple[str, str, float]], page_limit: int) -> None:
     async def play() -> None:

@@ -19,7 +19,7 @@ from testkit.live.pod_stream import names
 from berth.core.cluster.stand_ins import Purpose
 from berth.core.scheduling.core_events import WriteResult
 
-each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("GROUP_SEEDS", "4"))))
+each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("GROUP_SEEDS", "1"))))
 
 SOON_S = 0.55  # after a failure, a group rests a quarter of a second, and may yield once to a resting one
 STEPS = 30
@@ -219,6 +219,7 @@ def test_after_any_failures_no_pod_is_lost_and_no_group_stays_in_memory(seed: in
     assert not list(cluster.groups)
 
 
+@pytest.mark.slow
 def test_the_same_events_give_the_same_instructions_whatever_the_order_of_sets() -> None:
     program = """
 import re, zlib

@@ -11,6 +11,7 @@ from typing import Final
 import pytest
 from testkit.drivers.random_walk import RandomWalk
 from testkit.drivers.scheduler_core import DEFAULT, DrivenCluster, a_world
+from testkit.effort import cases
 
 from berth.core.framework.cycle_state import CycleState
 from berth.core.scheduling.assembly import SchedulerSettings
@@ -40,7 +41,7 @@ def in_vain(world: DrivenCluster) -> list[str]:
 
 
 @pytest.mark.parametrize("minor", ["1.36", "1.37"])
-@pytest.mark.parametrize("seed", range(16))
+@pytest.mark.parametrize("seed", range(cases(16)))
 def test_no_pod_waits_in_vain(seed: int, minor: str) -> None:
     settings = SchedulerSettings(max_in_unschedulable_s=math.inf)
     walk = RandomWalk(seed, a_world(*PLUGINS, nodes=(), minor=minor, pre_bind=False, settings=settings))

@@ -347,5 +347,5 @@ class Kept(RuleBasedStateMachine):
 
 TestKept = Kept.TestCase
 TestKept.settings = settings(
-    max_examples=int(os.environ.get("INCREMENTAL_EXAMPLES", "30")), stateful_step_count=25, deadline=None
+    max_examples=int(os.environ.get("INCREMENTAL_EXAMPLES", "10")), stateful_step_count=25, deadline=None
 )

@@ -80,7 +80,7 @@ def a_cluster(chance):
     return world.snapshot().objects
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("CAUSE_SEEDS", "5"))))
+@pytest.mark.parametrize("seed", range(int(os.environ.get("CAUSE_SEEDS", "2"))))
 def test_each_pod_has_one_cause(seed, monkeypatch):
     clock = count(0, LOOK_S)
     monkeypatch.setattr(copy_answers, "time", SimpleNamespace(monotonic=lambda: next(clock)))

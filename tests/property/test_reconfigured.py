@@ -9,6 +9,7 @@ from testkit.builders.config import a_document, decoded, names, row_of
 from testkit.drivers.core_driver import parts_of
 from testkit.drivers.random_walk import LONGEST_BACKOFF_S, RandomWalk
 from testkit.drivers.scheduler_core import DEFAULT, DrivenCluster
+from testkit.effort import cases
 
 from berth.api.pod import Pod
 from berth.core.cluster import kinds
@@ -127,7 +128,7 @@ class ComparedWalk(RandomWalk):
         self.world.fresh.cluster.device_claims.forget_allocation(uid)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(cases(12)))
 def test_later_decisions_equal_those_of_a_scheduler_that_started_with_the_new_profiles(seed: int) -> None:
     chance = random.Random(seed)
     walk = ComparedWalk(seed, TwoSchedulers(some_config(chance)))

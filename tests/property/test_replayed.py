@@ -15,7 +15,7 @@ from testkit.drivers.scheduler_core import DrivenCluster
 
 from berth.core.scheduling.assembly import SchedulerSettings
 
-each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("REPLAY_SEEDS", "3"))))
+each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("REPLAY_SEEDS", "1"))))
 
 
 def recorded_gangs(seed: int) -> tuple[GangWalk, list[Tape]]:

@@ -11,6 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from msgspec.structs import replace
 from testkit.builders.objects import a_handle
 from testkit.drivers.scheduler_core import DrivenCluster, a_world
+from testkit.effort import cases
 from testkit.fakes.lagging_api import Api
 from testkit.generators.conflicting_pods import (
     FEW_NODES,
@@ -333,4 +334,4 @@ def clash(port: HostPort, other: HostPort) -> bool:
 
 
 TestScheduling = Scheduling.TestCase
-TestScheduling.settings = settings(max_examples=80, stateful_step_count=40, deadline=None)
+TestScheduling.settings = settings(max_examples=cases(80), stateful_step_count=40, deadline=None)

@@ -14,6 +14,8 @@ from berth.cli.size import size
 from berth.testing import an_object
 from berth.tools.simulate.sizing.new_cluster import USUAL_SIZE, NodeShape
 
+pytestmark = pytest.mark.slow
+
 ZONE = "topology.kubernetes.io/zone"
 HOST = "kubernetes.io/hostname"
 SHAPE = NodeShape({"cpu": 4000, "memory": 16 << 30, **USUAL_SIZE}, {}, {}, ["zone-a", "zone-b", "zone-c"])
@@ -56,7 +58,7 @@ def answer(command, file, objects, *flags):
     return json.loads(output.getvalue())
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("SIZE_SEEDS", "3"))))
+@pytest.mark.parametrize("seed", range(int(os.environ.get("SIZE_SEEDS", "1"))))
 def test_the_number_holds_all_pods_and_one_fewer_does_not(seed, tmp_path):
     objects = list(random_objects(random.Random(seed)))
     file = tmp_path / "objects.json"

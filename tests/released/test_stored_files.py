@@ -186,7 +186,8 @@ def commands_for(folder, name):
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("folder", "kind"),
-    [(STORED, kind) for kind in ("plan", "replay", "simulate", "explain")]
+    [(STORED, kind) for kind in ("plan", "replay", "simulate")]
+    + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")],
     ids=lambda each: getattr(each, "name", each),
 )

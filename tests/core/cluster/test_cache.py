@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_cluster
+from testkit.effort import cases
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -364,7 +365,7 @@ steps = st.builds(
 
 
 @given(st.lists(steps, max_size=25))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=cases(150), deadline=None)
 def test_counts_are_right_whatever_happens_in_whatever_order(story: list[Step]) -> None:
     cluster = a_cluster()
     model = Model()

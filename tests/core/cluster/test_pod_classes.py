@@ -10,6 +10,7 @@ from testkit.builders.config import a_document, decoded
 from testkit.builders.objects import a_cluster
 from testkit.builders.storage import a_pod_with, claim, iscsi
 from testkit.drivers.with_extenders import ClusterWithExtenders
+from testkit.effort import cases
 
 from berth.api.pod import Pod
 from berth.api.policy import PodDisruptionBudget
@@ -63,7 +64,7 @@ def outcome(seed: int) -> tuple[str, list[str]]:
     return attempt.nominated, [each.key for each in attempt.victims]
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(cases(40)))
 def test_the_victims_are_those_without_families(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     found = outcome(seed)
     monkeypatch.setattr(PodInfo, "family_key", lambda pod: pod.class_key)

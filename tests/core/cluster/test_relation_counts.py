@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_cluster
+from testkit.effort import cases
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm, WeightedPodAffinityTerm
 from berth.api.pod import Pod
@@ -232,7 +233,7 @@ class Story:
 
 
 @given(story=st.lists(steps, max_size=40), few=st.booleans())
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=cases(150), deadline=None)
 def test_counts_equal_a_recount(story: list[Step], few: bool) -> None:
     with pytest.MonkeyPatch.context() as patch:
         if few:  # so that columns are dropped and made again all the time

@@ -6,6 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_cluster
 from testkit.builders.storage import a_pod_with, claim, ephemeral, gce
+from testkit.effort import cases
 
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
@@ -31,7 +32,7 @@ steps = st.lists(
 
 
 @given(steps=steps, volumes=st.lists(st.integers(0, len(SETS) - 1), min_size=4, max_size=4))
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=cases(80), deadline=None)
 def test_the_index_always_matches_the_pods(steps: list[tuple[int, str, str]], volumes: list[int]) -> None:
     cluster = a_cluster([a_node(name) for name in NODES])
     placed: dict[int, Pod] = {}

@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import inspect
 from testkit.builders.config import a_document, decoded, faults_of, names, with_args, with_profile
+from testkit.effort import cases
 
 from berth.api.durations import Duration
 from berth.api.pod import TopologySpreadConstraint
@@ -30,7 +31,7 @@ from berth.core.config.types import ClientConnection, KubeSchedulerConfiguration
 from berth.core.config.versions import NEWEST, ROWS
 
 ARGS = "profiles[0].pluginConfig[0].args"
-unhurried = settings(deadline=None, max_examples=100)  # machines differ; nothing here is timed
+unhurried = settings(deadline=None, max_examples=cases(100))  # machines differ; nothing here is timed
 
 # Where each struct with bounds stands in a document: how to put one there, and its path.
 PLACES: dict[type[msgspec.Struct], tuple[Callable[[dict[str, Any]], dict[str, Any]], str]] = {
@@ -139,7 +140,7 @@ def _is_duration(text: str) -> bool:
     return True
 
 
-@settings(deadline=None, max_examples=300)
+@settings(deadline=None, max_examples=cases(300))
 @given(leaf=st.sampled_from(LEAVES), value=JSON_SCALARS)
 def test_a_scalar_of_the_wrong_type_is_refused_with_its_path(
     leaf: tuple[type[msgspec.Struct], str, inspect.Type], value: Any
@@ -210,7 +211,7 @@ def documents(draw: st.DrawFn) -> dict[str, Any]:
     )
 
 
-@settings(deadline=None, max_examples=15)
+@settings(deadline=None, max_examples=cases(15))
 @given(minor=st.sampled_from(MINORS), document=documents())
 def test_a_written_configuration_reads_back_as_the_same(minor: str, document: dict[str, Any]) -> None:
     config = decoded(document, minor=minor)

@@ -76,6 +76,7 @@ def decisions(seed: int, **members: object) -> Iterator[str]:
                 yield report.message.partition("preemption")[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("looks_at", ["node", "pods"])
 def test_cached_answers_decide_like_fresh_ones(looks_at: str, seed: int) -> None:

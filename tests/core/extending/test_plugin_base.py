@@ -39,6 +39,7 @@ def test_each_method_is_declared_but_none_is_inherited():
     assert not METHODS.keys() & dir(Plugin)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_mypy_finds_exactly_the_wrong_methods(tmp_path):
     (file := tmp_path / "mine.py").write_text(CODE)

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_handle, started
 from testkit.drivers.single_plugin import judged, pre_filtered, raw_scores, scored
+from testkit.effort import cases
 from testkit.generators import node_clusters as worlds
 from testkit.generators.node_clusters import DONGLE, GPU, NodeCase
 from testkit.twins import node_twins as twins
@@ -28,7 +29,7 @@ from berth.core.framework.status import SKIP
 from berth.core.plugins.registry import IN_TREE
 from berth.testing.builders import a_node_affinity
 
-EXAMPLES = settings(max_examples=60, deadline=None)
+EXAMPLES = settings(max_examples=cases(60), deadline=None)
 resource_lists = st.lists(
     st.tuples(st.sampled_from(["cpu", "memory", "ephemeral-storage", GPU, DONGLE]), st.integers(1, 100)),
     min_size=1,
@@ -114,7 +115,7 @@ def test_node_ports_filters_as_its_twin(world: NodeCase) -> None:
 
 
 @given(world=worlds.worlds(), ignored=st.sampled_from([(), (GPU,)]), groups=st.sampled_from([(), ("vendor.io",)]))
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=cases(150), deadline=None)
 def test_fit_filters_as_its_twin(world: NodeCase, ignored: tuple[str, ...], groups: tuple[str, ...]) -> None:
     args = NodeResourcesFitArgs(ignored_resources=ignored, ignored_resource_groups=groups)
     info = world.cluster.info(world.pod)
@@ -171,7 +172,7 @@ def test_fit_scores_by_a_shape_as_its_twin(
 
 
 @given(world=worlds.worlds(), resources=resource_lists)
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=cases(150), deadline=None)
 def test_balanced_allocation_scores_as_its_twin(world: NodeCase, resources: list[tuple[str, int]]) -> None:
     info = world.cluster.info(world.pod)
     args = NodeResourcesBalancedAllocationArgs(resources=specs(resources))

@@ -10,6 +10,7 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from testkit.builders.objects import a_handle, rows_of, started
 from testkit.drivers.single_plugin import judged, scored, what_if_view
+from testkit.effort import cases
 from testkit.generators.relation_clusters import (
     NAMES,
     PLAIN,
@@ -30,7 +31,7 @@ from berth.core.framework.interface import FilterPlugin, Plugin, PreFilterPlugin
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.plugins.registry import IN_TREE
 
-EXAMPLES = settings(max_examples=120, deadline=None)
+EXAMPLES = settings(max_examples=cases(120), deadline=None)
 MINORS = ("1.36.5", "1.37")
 
 

@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given, settings
 from testkit.builders.objects import a_handle, rows_of, started
 from testkit.drivers.single_plugin import judged, pre_filtered
+from testkit.effort import cases
 from testkit.generators import storage_clusters as storage_worlds
 from testkit.generators.storage_clusters import Maker
 from testkit.twins import storage_twins
@@ -25,7 +26,7 @@ from berth.core.framework.status import PluginError, Status
 from berth.core.plugins.registry import IN_TREE
 from berth.core.plugins.volume_binding.plugin import VolumeBinding
 
-EXAMPLES = settings(max_examples=100, deadline=None)
+EXAMPLES = settings(max_examples=cases(100), deadline=None)
 
 
 def views(cluster: Cluster) -> list[View]:
@@ -102,7 +103,7 @@ def test_node_volume_limits(minor: str, seed: int) -> None:
 
 @pytest.mark.parametrize("minor", ["1.36", "1.37"])
 @given(seed=storage_worlds.seeds)
-@settings(max_examples=120, deadline=None)
+@settings(max_examples=cases(120), deadline=None)
 def test_volume_binding(minor: str, seed: int) -> None:
     maker = Maker(seed)
     cluster = maker.world_of_waiting_claims()

@@ -25,6 +25,7 @@ from testkit.builders.queueing import (
     make_world,
     waiter,
 )
+from testkit.effort import cases
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -298,4 +299,4 @@ class Twins(RuleBasedStateMachine):
 
 
 TestTwins = Twins.TestCase
-TestTwins.settings = settings(max_examples=40, stateful_step_count=50, deadline=None)
+TestTwins.settings = settings(max_examples=cases(40), stateful_step_count=50, deadline=None)

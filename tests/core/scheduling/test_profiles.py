@@ -70,6 +70,7 @@ def answers(plugins: list[object], cluster: Cluster, pod: Pod) -> list[object]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", ["spread", "pod-affinity", "volumes", "dra", "mixed"])
 def test_every_plugin_answers_the_same_if_it_starts_late(group: str) -> None:
     for scenario in islice(read_vectors(VECTORS / "1.37" / f"{group}.jsonl.gz"), 0, None, 3):

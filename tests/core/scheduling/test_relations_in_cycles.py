@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.builders.config import features_of, row_of
 from testkit.builders.objects import a_cluster
+from testkit.effort import cases
 from testkit.generators.relation_clusters import NODES, PLAIN, PODS, SPREADING, placed
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
@@ -90,7 +91,7 @@ class Tale:
 
 
 @given(st.integers(0, 2**32))
-@settings(max_examples=8, deadline=None)
+@settings(max_examples=cases(8), deadline=None)
 def test_decisions_are_the_same_whatever_was_decided_before(seed: int) -> None:
     tale = Tale(seed)
     experienced = an_algorithm(tale.cluster)

@@ -11,6 +11,7 @@ from testkit.builders.devices import a_pod_with as a_pod_with_devices
 from testkit.builders.storage import a_claim, a_class, a_pod_with, a_volume, claim
 from testkit.drivers.core_driver import parts_of
 from testkit.drivers.scheduler_core import DrivenCluster, a_world
+from testkit.effort import cases
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
 from berth.api.node import Taint
@@ -166,7 +167,7 @@ def num_decisions(world):
     return sum(isinstance(each, BindPod | DeletePod) for each in world.requests)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(cases(8)))
 def test_an_attempt_that_was_spared_would_have_failed(seed):
     chance = random.Random(seed)
     world = DrivenCluster(parts_of())

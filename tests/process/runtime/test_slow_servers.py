@@ -46,6 +46,7 @@ def a_large_node() -> ClusterApi:
     return api
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rate", RATES.values(), ids=RATES)
 @pytest.mark.parametrize(("hangs", "pod", "many"), HANGING.values(), ids=HANGING)
 def test_ordinary_pods_are_bound_at_once_beside_hundreds_whose_requests_hang(

@@ -73,6 +73,7 @@ async def test_the_rules_follow_the_oldest_api_server(running, releases, followe
         assert starts == followed
 
 
+@pytest.mark.slow
 async def test_the_old_scheduler_is_freed(running):
     gc.unfreeze()  # the schedulers of earlier tests
     gc.collect()

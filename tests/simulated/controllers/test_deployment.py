@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from testkit.drivers.workload_controllers import IMAGE, ControlledObjects, image, workload
+from testkit.effort import cases
 
 from berth.api.json_objects import JsonObject
 
@@ -98,7 +99,7 @@ def test_after_a_rollback_the_old_revision_is_the_latest(world: ControlledObject
     assert images(world) == ["one"] * 3
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=cases(60), deadline=None)
 @given(
     wanted=st.integers(0, 12),
     surge=st.one_of(st.integers(0, 5), st.sampled_from(["25%", "100%"])),

@@ -120,6 +120,7 @@ def use_the_client_library(config: Path) -> list[str]:
     return seen
 
 
+@pytest.mark.slow
 async def test_the_python_client_library_works(config: Path) -> None:
     labels = {"app": "web", "tier": "front"}
     seen = await asyncio.to_thread(use_the_client_library, config)

@@ -60,6 +60,7 @@ def test_irrelevant_events_cause_no_writes_for_pending_pods(scene: Scene) -> Non
         assert [asked for _, asked in proxy.forwarded[before:]] == []
 
 
+@pytest.mark.slow
 def test_a_pod_whose_binding_keeps_failing_backs_off(scene: Scene) -> None:
     scene.create(a_node("node"))
     plan = FaultPlan(1, special={("create", "pods/binding"): Rates(refuse=1.0)})

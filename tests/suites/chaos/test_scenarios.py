@@ -22,6 +22,7 @@ ON_THE_REAL_ONE_ONLY = (
 ON_BOTH = tuple(name for name in SUITES if name not in (*ON_THE_REAL_ONE_ONLY, *GANG_SUITES, *QUOTA_SUITES))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suite", ON_BOTH)
 def test_nothing_is_lost_and_nothing_done_twice(suite: str, cluster: Cluster, tmp_path: Path) -> None:
     found = run_suite(suite, cluster, tmp_path, SEED)

@@ -76,6 +76,7 @@ def test_manifests_that_a_version_stores_otherwise_are_kept_with_its_answer(tmp_
     assert next(read_documents(folder / "small.jsonl"))["pods"] == pods
 
 
+@pytest.mark.slow
 def test_questions_without_a_sure_answer_are_named_with_the_reason(tmp_path: Path) -> None:
     odd = [{"name": "a/random"}, {"name": "a/newer"}, {"name": "a/gated", "gates": {"Unknown": True}}]
     questions = asked(tmp_path, scenario(), *(scenario() | each for each in odd))
@@ -91,6 +92,7 @@ def test_questions_without_a_sure_answer_are_named_with_the_reason(tmp_path: Pat
     ]
 
 
+@pytest.mark.slow
 def test_a_feature_that_berth_lacks_is_left_out_of_that_version_only(tmp_path: Path) -> None:
     questions = asked(tmp_path, scenario() | {"name": "a/alpha", "gates": {"DRANodeAllocatableResources": True}})
 
@@ -107,6 +109,7 @@ def test_a_question_that_vanishes_without_a_reason_is_an_error(tmp_path: Path) -
         record(an_oracle(tmp_path, "1.37"), questions, tmp_path / "vectors" / "1.37")
 
 
+@pytest.mark.slow
 def test_the_changes_are_those_from_the_version_before(tmp_path: Path) -> None:
     questions = asked(tmp_path, scenario())
     expect = scenario()["expect"]

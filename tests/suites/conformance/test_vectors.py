@@ -4,6 +4,7 @@ import sys
 from typing import Final
 
 import pytest
+from e2e.controlplane.build import DEFAULT_MINOR
 from suites.conformance.record import LEFT_OUT
 from suites.conformance.records import QUESTIONS, VECTORS, read_documents, read_vectors, vector_files
 from suites.conformance.runner import run
@@ -12,6 +13,7 @@ from testkit.builders.config import row_of
 from berth.core.config.releases import MINORS
 
 FILES: Final = [str(path.relative_to(QUESTIONS)) for path in vector_files([QUESTIONS])]
+VERSIONS: Final = [pytest.param(each, marks=() if each == DEFAULT_MINOR else pytest.mark.slow) for each in MINORS]
 # An old version lacks the fields of some questions. If it lacks more than this share, the recording went wrong.
 MOST_LEFT_OUT: Final = 0.25
 
@@ -21,7 +23,7 @@ def left_out(version: str) -> list[str]:
     return [line.partition(": ")[0] for line in lines]
 
 
-@pytest.mark.parametrize("version", MINORS)
+@pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("file", FILES)
 def test_every_part_of_every_answer_is_that_of_kube_scheduler(file: str, version: str) -> None:
     report = run([VECTORS / version / file], show=sys.maxsize)

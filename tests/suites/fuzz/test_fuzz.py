@@ -13,6 +13,7 @@ from testkit.live.pod_groups import BuiltInGroups
 SECONDS = 4  # make fuzz runs longer
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(180)
 def test_a_short_run_prints_what_ordinary_pods_waited(capsys: pytest.CaptureFixture[str]) -> None:
     """Does not check the figures; `make fuzz` does, on an idle machine."""

@@ -5,6 +5,7 @@ from suites.reload.__main__ import main
 from suites.reload.generations import COLOURS, colour_of, coloured_nodes
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(240)
 def test_a_few_reloads_lose_no_pod_and_mix_no_configurations(capsys: pytest.CaptureFixture[str]) -> None:
     code = main(["--reloads=16", "--server=embedded", "--volumes=20", "--waiting=5", "--pause-ms=inf"])

@@ -41,6 +41,7 @@ def real(envtest_assets: Path, tmp_path_factory: pytest.TempPathFactory) -> Iter
         stand.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES[::EVERY])
 def test_requeueing_on_the_embedded_server(name: str, embedded: ScenarioRunner) -> None:
     embedded.run(TABLE[name])
@@ -56,12 +57,14 @@ def test_there_are_enough_scenarios_and_each_has_something_that_must_not_wake_it
     assert [name for name, each in TABLE.items() if not each.wakes or not (each.must_not or each.retried)] == []
 
 
+@pytest.mark.slow
 def test_a_pod_that_is_woken_in_vain_is_noticed(embedded: ScenarioRunner) -> None:
     wrong = replace(TOO_LARGE, must_not=[allocatable(SMALL, cpu="2")])
     with pytest.raises(AssertionError, match=r"cpu.*: woke the pod 1 times"):
         embedded.run(wrong)
 
 
+@pytest.mark.slow
 def test_a_missed_requeue_is_noticed(embedded: ScenarioRunner, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runner, "WAKES_WITHIN_S", 3.0)
     with pytest.raises(AssertionError, match=r"create Node second: the pod is bound\nthe pod was told"):

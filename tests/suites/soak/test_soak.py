@@ -12,6 +12,7 @@ from suites.soak.growth import ALLOWED, Sample, faults, growth, look
 MINUTES = 0.5  # make soak runs longer
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(180)
 def test_half_a_minute_of_churn_leaves_nothing_behind(capsys: pytest.CaptureFixture[str]) -> None:
     code = main([f"--minutes={MINUTES}", "--server=embedded"])

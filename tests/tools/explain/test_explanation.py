@@ -38,6 +38,7 @@ def about(run: GroupSimulation, name: str = "stuck", **options: Any) -> Explanat
     return explain(questions, pod, **options)
 
 
+@pytest.mark.slow
 def test_verdicts_events_and_scores_equal_recorded_decisions() -> None:
     pods = list(explained(every=16))
 

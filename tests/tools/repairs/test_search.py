@@ -52,6 +52,7 @@ def test_a_repair_places_the_whole_gang(form: BuiltInGroups | CustomGroups, name
     assert _texts(world_of(*case.objects, config=config, gates={"GenericWorkload": not is_custom})) == case.texts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("depth", [1, 2])
 def test_brute_force_finds_nothing_cheaper(depth: int) -> None:
     kinds, faults = zip(*(compare(seed, depth) for seed in range(6)), strict=True)
@@ -59,6 +60,7 @@ def test_brute_force_finds_nothing_cheaper(depth: int) -> None:
     assert len(set(kinds)) > 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("feature", "seed"),
     [

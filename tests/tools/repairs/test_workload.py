@@ -144,6 +144,7 @@ def counted_calls(monkeypatch, name):
     return calls
 
 
+@pytest.mark.slow
 def test_changes_that_leave_too_many_pods_waiting_are_not_bisected(monkeypatch):
     others = [owned(a_pod(f"web-{each}", cpu="2100m", nodeName=each), each) for each in "ab"]
     world = ended(*map(a_node, "ab"), *others, a_workload("Job", "p", cpu="2", parallelism=6))

@@ -17,7 +17,7 @@ from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM
 from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.cluster.quotas.summary import summarize
 
-STORIES = int(os.environ.get("QUOTA_STORIES", "20"))
+STORIES = int(os.environ.get("QUOTA_STORIES", "5"))
 QUEUES = "abcd"
 
 

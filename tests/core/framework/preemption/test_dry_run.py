@@ -9,6 +9,7 @@ import numpy as np
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from testkit.builders.scheduling import with_metadata
+from testkit.effort import cases
 from testkit.generators.preemption_clusters import PreemptionCase, preemption_world
 from testkit.generators.relation_clusters import adding_up
 from testkit.twins.relation_twins import selects_all
@@ -28,7 +29,7 @@ from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.filters import CycleError, numbered_filters, run_filters, status_of
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 
-EXAMPLES = settings(max_examples=80, deadline=None)
+EXAMPLES = settings(max_examples=cases(80), deadline=None)
 seeds = st.integers(0, 2**32 - 1)
 
 
@@ -58,7 +59,7 @@ def test_the_dry_run_equals_moving_real_pods(seed: int, many: bool) -> None:
 
 
 @given(seed=seeds)
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=cases(25), deadline=None)
 def test_a_second_finder_and_its_dry_runs_leave_no_trace(seed: int) -> None:
     def decisions(*, with_questions: bool) -> Iterator[object]:
         world = preemption_world(seed)

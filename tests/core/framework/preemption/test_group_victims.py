@@ -5,6 +5,7 @@ import random
 import pytest
 from testkit.builders.groups import a_composite, a_group, members_of
 from testkit.drivers.group_preemption import HIGH, GangAndVictims, avoiding, loose, nodes_of
+from testkit.effort import cases
 
 from berth.core.cluster.group_kinds import COMPOSITE_POD_GROUP, POD_GROUP
 from berth.core.framework.preemption import group_reprieve, group_victims
@@ -100,7 +101,7 @@ def test_a_composite_group_preempts_for_all_its_groups() -> None:
     assert world.notes("Preempted")[0] == "Preempted by compositepodgroup uid-top on node cluster"
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", range(cases(20)))
 def test_each_victim_is_needed_and_no_lower_priority_would_do(seed: int) -> None:
     draw = random.Random(seed)
     specs = [(f"n{i // 3}", draw.choice((0, 1, 2, HIGH)), draw.randint(1, 2)) for i in range(15)]

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 from testkit.builders.objects import a_cluster, rows_of
+from testkit.effort import cases
 
 from berth.core.cluster.preemption_policy import Preemptor, PriorityPolicy
 from berth.core.framework.preemption.ranking import NOT_STARTED, Ranking, started_us
@@ -60,7 +61,7 @@ def test_start_times_are_microseconds_and_unstarted_pods_come_last() -> None:
 
 
 @given(seed=st.integers(0, 2**32 - 1))
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=cases(60), deadline=None)
 def test_an_updated_ranking_equals_a_new_one(seed: int) -> None:
     chance = random.Random(seed)
     cluster = a_cluster([a_node(name) for name in NAMES])

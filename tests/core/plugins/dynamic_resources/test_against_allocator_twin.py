@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from hypothesis import example, given, settings
 from testkit.builders.objects import a_cluster, a_handle, started
+from testkit.effort import cases
 from testkit.generators.device_clusters import SELECTORS, Maker, seeds
 from testkit.twins.allocator_twin import FaultError, NodeFaultError, Twin
 
@@ -92,7 +93,7 @@ def plainly(result: AllocationResult) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("minor", ["1.37", "1.38"])
 @given(seed=seeds)
 @example(seed=5529192)  # a selector fails in one pool, and a later pool is invalid
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=cases(100), deadline=None)
 def test_the_first_solution_is_found_wherever_there_is_one(minor: str, seed: int) -> None:
     maker = Maker(seed, has_lists=minor == "1.38")
     cluster = a_cluster()

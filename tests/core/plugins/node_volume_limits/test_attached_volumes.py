@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 from testkit.builders.objects import a_cluster, a_handle, started
 from testkit.builders.storage import a_claim, a_csi_node, a_pod_with, a_volume, an_attachment, claim, with_objects
+from testkit.effort import cases
 
 from berth.api.pod import Pod
 from berth.core.cluster.node_view import MovablePods, NodeView, WhatIf
@@ -25,7 +26,7 @@ def some_pod(chance: Random, name: str, node: str) -> Pod:
     return a_pod_with(*map(claim, claims), name=name, on=node, priority=chance.randrange(4))
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(cases(40)))
 def test_counts_follow_the_moves(seed: int) -> None:
     chance = Random(seed)
     cluster = a_cluster(list(map(a_node, NODES)))

@@ -57,6 +57,7 @@ def test_the_sides_take_turns_on_one_node(backlog):
     assert share_of_slots(SharedNodes(1).add(theirs("old", on="n1")), ["n1"] * 40, backlog) == 20
 
 
+@pytest.mark.slow
 def test_with_backlogs_both_sides_get_about_half_of_the_slots_that_open_anywhere():
     assert 40 <= share_of_slots(full(), random.Random(1).choices(NODES, k=100), 30) <= 50
 
@@ -167,6 +168,7 @@ def test_no_room_is_kept_for_a_pod_whose_binding_is_refused():
     assert world.run(0.5).they_bind("new-1", "n1").run(15).kept() == []
 
 
+@pytest.mark.slow
 def test_one_namespace_gets_a_limited_number_of_placeholders():
     world = SharedNodes(*[1] * 50).add(*(theirs(f"old-{i}", on=f"n{i}") for i in range(1, 51)))
     world.add(*(a_pod(f"own-{i}", cpu="1") for i in range(50)), *(theirs(f"new-{i}") for i in range(200))).run(1)

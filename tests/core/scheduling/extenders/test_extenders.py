@@ -5,6 +5,7 @@ import random
 import pytest
 from testkit.builders.config import a_document, decoded
 from testkit.drivers.with_extenders import ClusterWithExtenders, a_gpu_pod, with_extender
+from testkit.effort import cases
 
 from berth.core.scheduling.core_events import Delayed
 from berth.core.scheduling.extenders.extender_calls import FilterReply
@@ -101,7 +102,7 @@ def test_extenders_come_and_go() -> None:
     assert (world.reply(FilterReply(["n1"])), world.placements(), world.scheduler.needs_raw_json) == ([], {}, False)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(cases(8)))
 def test_no_pod_is_lost_in_any_order_of_events(seed: int, caplog: pytest.LogCaptureFixture) -> None:  # noqa: C901 - one case per event
     chance = random.Random(seed)
     configs = [with_extender(), with_extender(prioritizeVerb="score", ignorable=True), decoded(a_document())]

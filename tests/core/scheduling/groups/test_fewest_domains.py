@@ -5,6 +5,7 @@ from itertools import combinations, groupby
 
 import numpy as np
 import pytest
+from testkit.effort import cases
 
 from berth.core.cluster.topology.tree import LevelValues, nested
 from berth.core.scheduling.groups.fewest_domains import choose_slots
@@ -14,7 +15,7 @@ def domains_used(paths):
     return tuple(len({path[:depth] for path in paths}) for depth in (1, 2, 3))
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(cases(4)))
 def test_a_tree_of_three_levels_gets_the_fewest_domains_from_the_top(seed):
     draw = random.Random(seed)
     for _ in range(50):

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 from testkit.builders.groups import a_member, members_of
 from testkit.drivers.group_search import GangSearch, apart, nodes_of, nodes_with
+from testkit.effort import cases
 
 from berth.api.pod import Pod
 
@@ -35,7 +36,7 @@ def is_valid(cpus: Sequence[int], wishes: Sequence[Wish], nodes: Sequence[int]) 
     return True
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(cases(4)))
 def test_a_small_group_is_placed_if_any_placement_exists(seed: int) -> None:
     rng = random.Random(seed)
     world = GangSearch(())

@@ -8,6 +8,7 @@ from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with,
 from testkit.builders.groups import a_group
 from testkit.builders.racks import GATES, condition_of, gang, racks, racks_of
 from testkit.drivers.group_search import GangSearch
+from testkit.effort import cases
 
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
@@ -43,7 +44,7 @@ def test_only_the_fullest_rack_with_room_is_tried() -> None:
     assert (racks_of(world, job), world.plugin(Watchful).reserved) == ({"c": 3}, 3)
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(cases(12)))
 def test_scores_in_advance_choose_like_a_try_of_every_placement(seed: int) -> None:
     random = Random(seed)
     nodes = racks("z", **{name: random.randint(1, 6) for name in ("a", "b", "broken", "c", "d")})

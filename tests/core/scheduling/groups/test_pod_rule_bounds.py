@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace
 from testkit.builders.groups import a_member, members_of
 from testkit.drivers.group_search import GangSearch, apart, near, nodes_with, spread
+from testkit.effort import cases
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.scheduling.groups.decision import Assignment
@@ -56,7 +57,7 @@ def num_placed(search: GroupSearch, members: Sequence[PodInfo], rows: list[int],
     return sum(isinstance(each, Assignment) for each in outcomes)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(cases(4)))
 def test_no_order_places_more_than_the_bound(seed: int) -> None:
     rng = random.Random(seed)
     world = GangSearch([a_node("without-labels", cpu="1")])

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from testkit.builders.racks import GATES, composite, condition_of, gang, racks, racks_of
+from testkit.effort import cases
 
 from berth.testing import World, a_node, a_pod, a_world
 
@@ -140,7 +141,7 @@ def random_tree(random: Random, name: str, objects: list[Any]) -> Callable[[Worl
     return check
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(cases(12)))
 def test_any_tree_keeps_its_minimums_and_domains_while_racks_grow(seed: int, caplog: pytest.LogCaptureFixture) -> None:
     random = Random(seed)
     objects = list[Any]()

@@ -8,6 +8,7 @@ import pytest
 from testkit.builders.config import a_document
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.recordings import Tape
+from testkit.effort import slow
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_team_pod, in_namespace, quota_profile
 
@@ -103,9 +104,11 @@ EQUAL = FORM.queue("a"), FORM.queue("b")
 
 
 @pytest.mark.parametrize(
-    ("queues", "half_life_s"), [(FLAT, 4 * 3600), (TREE, 24 * RUN_S)], ids=["flat, with a young history", "in a tree"]
+    ("queues", "half_life_s"),
+    [pytest.param(FLAT, 4 * 3600, marks=pytest.mark.slow), (TREE, 24 * RUN_S)],
+    ids=["flat, with a young history", "in a tree"],
 )
-@pytest.mark.parametrize("gpus", [1, 8, 16])
+@pytest.mark.parametrize("gpus", [*slow(1, 8), 16])
 @pytest.mark.timeout(300)
 def test_weights_of_three_to_one_give_three_quarters_of_the_gpu_time(queues, half_life_s, gpus):
     cluster = Jobs(*queues, half_life_s=half_life_s).keep_busy(100, a=gpus, b=gpus)
@@ -113,6 +116,7 @@ def test_weights_of_three_to_one_give_three_quarters_of_the_gpu_time(queues, hal
     assert (cluster.evicted, cluster.audit()) == ([], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("a", "b", "jobs"), [(4, 16, 120), (16, 4, 100), (8, 16, 60)])
 def test_weights_count_between_teams_whose_jobs_differ_in_size(a, b, jobs):
     cluster = Jobs(*FLAT).keep_busy(jobs, a=a, b=b)
@@ -136,7 +140,7 @@ SECOND_COMERS = {
 }
 
 
-@pytest.mark.parametrize("half_life_s", [RUN_S // 2, 4 * RUN_S, 4 * 3600])
+@pytest.mark.parametrize("half_life_s", [*slow(RUN_S // 2, 4 * RUN_S), 4 * 3600])
 @pytest.mark.parametrize("case", SECOND_COMERS.values(), ids=SECOND_COMERS)
 def test_a_team_that_comes_second_alternates_with_the_first(case, half_life_s):
     cluster = second_comer(*case, half_life_s=half_life_s)

@@ -20,7 +20,7 @@ from testkit.stories.judge.units import is_covered
 from testkit.stories.player import played
 from testkit.stories.story import CPU, GPU, NO_QUEUE, End, Job, Queue, Story, Wait
 
-each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("QUOTA_SEEDS", "2"))))
+each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("QUOTA_SEEDS", "1"))))
 each_shape = pytest.mark.parametrize("is_tree", [False, True], ids=["flat", "tree"])
 
 _TEAMS = ("team-a", "team-b", "team-c", "team-d")

@@ -131,6 +131,7 @@ async def test_a_client_that_does_not_wait_for_answers_gets_them_in_turn(
     assert not [record for record in caplog.records if record.name == "asyncio"]
 
 
+@pytest.mark.slow
 async def test_clients_that_hang_up_before_their_answers_leave_no_line(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -195,6 +196,7 @@ async def test_credentials_that_do_not_hold_do_not_fill_the_log(
     assert len([record for record in caplog.records if "credentials" in record.getMessage()]) == 1
 
 
+@pytest.mark.slow
 async def test_failed_connections_leave_nothing_behind(tmp_path: Path) -> None:
     """Each connection takes some 300 KiB, and the scheduler rarely runs the garbage collector."""
     gc.collect()

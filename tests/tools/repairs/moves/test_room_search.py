@@ -253,6 +253,7 @@ def test_a_search_that_runs_out_of_time_says_so() -> None:
     assert (search.plan_for(world.waiting()[0]), search.is_cut_short) == (None, True)
 
 
+@pytest.mark.slow
 def test_the_fewest_moves_are_found() -> None:
     """Node a is full, and only b can take its pods. So sums tell which sets work."""
     found = set()
