@@ -1,27 +1,23 @@
-"""`implements`: whether a plugin has the members of a protocol.
+"""`implements`: whether a plugin is an instance of a protocol.
 
-Building a profile asks this hundreds of times. With `isinstance`, that would take most of its time.
+Building a profile asks this hundreds of times. `isinstance` is slow for protocols, and most answers are no.
 """
 
 from collections.abc import Callable
 from functools import cache
-from typing import TypeGuard, TypeVar, get_type_hints
+from typing import TypeGuard, TypeVar, cast
 
 _P = TypeVar("_P")
 
 
 def implements(plugin: object, protocol: Callable[..., _P]) -> TypeGuard[_P]:
-    """Return whether *plugin* has all members of *protocol*. A method that is set to None counts as missing."""
-    methods, attributes = _members(protocol)
-    for name in methods:
+    """Return `isinstance(plugin, protocol)`, but at once if one of the protocol's methods is missing."""
+    for name in _methods(protocol):
         if getattr(plugin, name, None) is None:
             return False
-    return all(hasattr(plugin, name) for name in attributes)
+    return isinstance(plugin, cast("type", protocol))
 
 
 @cache
-def _members(protocol: Callable[..., object]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the names of the protocol's methods, and those of its attributes and properties."""
-    names = [name for name in (*dir(protocol), *get_type_hints(protocol)) if not name.startswith("_")]
-    methods = tuple(name for name in names if callable(getattr(protocol, name, None)))
-    return methods, tuple(name for name in names if name not in methods)
+def _methods(protocol: Callable[..., object]) -> tuple[str, ...]:
+    return tuple(name for name in dir(protocol) if not name.startswith("_") and callable(getattr(protocol, name)))
