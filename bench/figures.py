@@ -1,4 +1,4 @@
-"""The manual's figures: Berth beside kube-scheduler in six scenes, on a real API server. Takes ten minutes.
+"""The manual's figures: Berth beside kube-scheduler in six scenes, on a real API server. Takes 15 minutes.
 
     python -m bench figures --scale 0.1 --minutes 0 --results trial.json --plot trial.svg
 

@@ -7,8 +7,8 @@ A quarter of the Deployments spread over the zones, and a quarter keep their pod
 
 import argparse
 import json
+import os
 import random
-import resource
 import subprocess
 import sys
 import tempfile
@@ -46,10 +46,10 @@ def main() -> int:
         path = Path(folder, "workloads.json")
         path.write_text(json.dumps(list(workloads(options.pods))))
         command = [sys.executable, "-m", "berth", "size", str(path), "--node=cpu=8,memory=32Gi", *flags]
-        code = subprocess.run(command, check=False).returncode
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+        with subprocess.Popen(command) as child:
+            _, status, usage = os.wait4(child.pid, 0)
     print(f"\n{usage.ru_utime + usage.ru_stime:.1f} s CPU, {usage.ru_maxrss // 1024} MiB")
-    return code
+    return os.waitstatus_to_exitcode(status)
 
 
 if __name__ == "__main__":
