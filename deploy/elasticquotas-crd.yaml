@@ -3,9 +3,9 @@ kind: CustomResourceDefinition
 metadata:
   name: elasticquotas.scheduling.x-k8s.io
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: scheduling.x-k8s.io
   scope: Namespaced

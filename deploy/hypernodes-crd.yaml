@@ -3,9 +3,9 @@ kind: CustomResourceDefinition
 metadata:
   name: hypernodes.topology.volcano.sh
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: topology.volcano.sh
   scope: Cluster

@@ -3,9 +3,9 @@ kind: CustomResourceDefinition
 metadata:
   name: podgroups.scheduling.volcano.sh
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: scheduling.volcano.sh
   scope: Namespaced
@@ -58,9 +58,9 @@ kind: CustomResourceDefinition
 metadata:
   name: queues.scheduling.volcano.sh
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   group: scheduling.volcano.sh
   scope: Cluster

@@ -4,9 +4,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -20,9 +20,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -30,9 +30,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 data:
   config.yaml: |
     apiVersion: kubescheduler.config.k8s.io/v1
@@ -52,9 +52,9 @@ kind: ClusterRole
 metadata:
   name: kube-system:berth
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 rules:
   # The state of the cluster. If the answer to a binding is lost, the pod is read by its name.
   - apiGroups: [""]
@@ -117,9 +117,9 @@ kind: ClusterRoleBinding
 metadata:
   name: kube-system:berth
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -135,9 +135,9 @@ metadata:
   name: berth-leader-election
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 rules:
   # Leader election. The right to create cannot be limited to one name.
   - apiGroups: [coordination.k8s.io]
@@ -158,9 +158,9 @@ metadata:
   name: berth-leader-election
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -177,9 +177,9 @@ metadata:
   name: kube-system:berth:authentication-reader
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -195,9 +195,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   # Metrics differ from replica to replica, so there is no address that stands for all of them.
   clusterIP: None
@@ -215,9 +215,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   replicas: 2
   strategy:
@@ -232,8 +232,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: berth
         app.kubernetes.io/instance: berth
+        app.kubernetes.io/name: berth
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: 3e57d088cb729ed8f721e71591d76eaf8c3d408f9101fb13d093e832ab30f6fc

@@ -14,9 +14,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -30,9 +30,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -40,9 +40,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 data:
   config.yaml: |
     apiVersion: kubescheduler.config.k8s.io/v1
@@ -62,9 +62,9 @@ kind: ClusterRole
 metadata:
   name: kube-system:berth
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 rules:
   # The state of the cluster. If the answer to a binding is lost, the pod is read by its name.
   - apiGroups: [""]
@@ -127,9 +127,9 @@ kind: ClusterRoleBinding
 metadata:
   name: kube-system:berth
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -145,9 +145,9 @@ metadata:
   name: berth-placeholders
   namespace: "berth-placeholders"
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 rules:
   # Beside another scheduler: placeholders, in their namespace only.
   - apiGroups: [""]
@@ -160,9 +160,9 @@ metadata:
   name: berth-leader-election
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 rules:
   # Leader election. The right to create cannot be limited to one name.
   - apiGroups: [coordination.k8s.io]
@@ -183,9 +183,9 @@ metadata:
   name: berth-placeholders
   namespace: "berth-placeholders"
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -201,9 +201,9 @@ metadata:
   name: berth-leader-election
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -220,9 +220,9 @@ metadata:
   name: kube-system:berth:authentication-reader
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -238,9 +238,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   # Metrics differ from replica to replica, so there is no address that stands for all of them.
   clusterIP: None
@@ -258,9 +258,9 @@ metadata:
   name: berth
   namespace: kube-system
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   replicas: 2
   strategy:
@@ -275,8 +275,8 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: berth
         app.kubernetes.io/instance: berth
+        app.kubernetes.io/name: berth
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: 17c798cde65993c64c41bda1f55b92b577a8d9f79470968f9e6cdf8cd875bc28
@@ -366,9 +366,9 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: kube-system.berth.placeholders
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -392,9 +392,9 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: kube-system.berth.placeholders
   labels:
-    app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/version: 0.2.0
 spec:
   policyName: kube-system.berth.placeholders
   validationActions: [Deny]

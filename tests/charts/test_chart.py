@@ -16,6 +16,7 @@ from deploy.render import CHART, HERE, RELEASES, rendered
 from e2e import helm
 from testkit.builders.config import decoded, faults_of
 
+from berth import __version__
 from berth.api.holds import HOLD_KEY
 from berth.api.move_taints import MOVE_TAINT_KEYS
 from berth.cli.flags import parse_flags
@@ -364,6 +365,7 @@ REFUSED = {
     "placeholders among other pods": ({"placeholders": {"namespace": "default"}}, "placeholders.namespace is default"),
     "an invalid namespace": ({"placeholders": {"namespace": "a.b"}}, "'a.b' does not match pattern"),
     "a level that is no label": ({"topology": {"levels": ["a rack"]}}, "'a rack' does not match pattern"),
+    "a rate that --set has made a text": ({"config": {"clientConnection": {"qps": "0.5"}}}, "clientConnection/qps"),
     "an unknown mode": ({"mode": "third"}, "value must be one of 'second', 'replacement'"),
     "quotas from two APIs": (
         {"quotas": {"from": "ElasticQuota"}, "config": {"profiles": [{"pluginConfig": [FROM_VOLCANO]}]}},
@@ -385,6 +387,16 @@ def test_values_that_cannot_work_are_refused(values: dict[str, Any], reason: str
     with pytest.raises(subprocess.CalledProcessError) as refusal:
         render(values)
     assert reason in refusal.value.stderr
+
+
+@pytest.mark.parametrize("value", ["commonLabels", "podLabels"])
+def test_a_users_label_is_written_once_and_leaves_the_selector_alone(value, render):
+    text = render({value: {"app.kubernetes.io/name": "platform", "app.kubernetes.io/version": "v1"}})
+    deployment = objects(text)["Deployment", "berth"]["spec"]
+    wanted = {**deployment["selector"]["matchLabels"], "app.kubernetes.io/version": "v1"}
+    assert deployment["template"]["metadata"]["labels"] == wanted
+    assert "name: platform" not in text.partition("helm.sh/hook")[0]
+    assert value == "podLabels" or f"app.kubernetes.io/version: {__version__}" not in text.replace('"', "")
 
 
 RELEASES_SIDE_BY_SIDE = {

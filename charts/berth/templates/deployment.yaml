@@ -22,10 +22,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "berth.selectorLabels" . | nindent 8 }}
-        {{- with mustMerge (deepCopy .Values.podLabels) .Values.commonLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- mustMerge (include "berth.selectorLabels" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: {{ include "berth.restartFields" . | sha256sum }}
