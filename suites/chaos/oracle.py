@@ -137,6 +137,8 @@ class Judge:
         worlds = [
             (self.world.with_changes([*extra, node], pods), node) for node in nodes for extra, pods in self._pasts(pod)
         ]
+        if now is not None:
+            worlds = [(self._without(each), now) for each in self._returned_nodes() if each is not now] + worlds
         found = {}
         for name, rule in RULES.items():
             texts = []
@@ -156,6 +158,17 @@ class Judge:
         for extra in [nodes, []] if nodes else [[]]:
             for more in [pods, []] if pods else [[]]:
                 yield extra, more
+
+    def _returned_nodes(self) -> Iterator[JsonObject]:
+        """The nodes that were just deleted and created again. The scheduler's cache may still have lacked them."""
+        for old in (each.obj["metadata"] for each in self._nodes):
+            if (new := self.world.get("nodes", old["name"])) and new["metadata"]["uid"] != old["uid"]:
+                yield new
+
+    def _without(self, node: JsonObject) -> ClusterView:
+        world = self.world.with_changes((), ())
+        world.apply("nodes", node, deleted=True)
+        return world
 
     def _expire(self, now_s: float) -> None:
         for departed in (self._nodes, self._pods):

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from suites.chaos.cluster_view import ClusterView
+from suites.chaos.cluster_view import ClusterView, node_of
 from testkit.live.manifests import REQUIRED
 from testkit.live.matching import selects, term_matches, untolerated
 
@@ -21,7 +21,8 @@ def together(world: ClusterView, pod: JsonObject, node: JsonObject) -> str:
         return ""
     if any(_value(node, term["topologyKey"]) is None for term in terms):
         return "the node is in no domain of an affinity term"
-    anywhere = any(_term_selects(world, term, pod, other) for term in terms for other in _others(world, pod))
+    on_nodes = [other for other in _others(world, pod) if world.get("nodes", node_of(other))]
+    anywhere = any(_term_selects(world, term, pod, other) for term in terms for other in on_nodes)
     if not anywhere and all(_term_selects(world, term, pod, pod) for term in terms):
         return ""
     return f"no pod for the affinity term {unmet[0].get('labelSelector')}"

@@ -8,7 +8,7 @@ import pytest
 from suites.chaos.cluster_view import Change, ClusterView
 from suites.chaos.liveness import check_liveness, pending_but_fitting
 from suites.chaos.oracle import Judge, Oracle
-from testkit.live.manifests import a_node, a_pod, a_taint
+from testkit.live.manifests import a_node, a_pod, a_taint, near
 from testkit.servers.client import NODES, PODS
 from testkit.servers.clusters import Cluster
 
@@ -172,3 +172,31 @@ def test_pods_that_the_rules_do_not_cover_are_left_out(left_out: JsonObject) -> 
     for kind, obj in (("nodes", a_node("a")), ("pods", left_out)):
         world.apply(kind, versioned(kind, obj, 1).obj)
     assert pending_but_fitting(world) == []
+
+
+@pytest.mark.parametrize(
+    ("changes", "bound_at_s", "violations"),
+    [
+        pytest.param([], 1, 1, id="the first pod's node stays"),
+        pytest.param([True], 9, 0, id="it is gone"),
+        pytest.param([True, False], 1, 0, id="it has just come back"),
+        pytest.param([True, False], 9, 1, id="it came back long ago"),
+    ],
+)
+def test_a_pod_is_the_first_of_its_kind_while_the_node_of_the_other_is_gone(changes, bound_at_s, violations):
+    def stored(obj, uid):
+        return {**obj, "metadata": {**obj["metadata"], "uid": uid}}
+
+    def pod_on(node):
+        return stored(a_pod(f"on-{node}", labels={"app": "a"}, affinity=near("a"), nodeName=node), f"on-{node}")
+
+    nodes = {name: a_node(name, labels={"zone": name}) for name in "xy"}
+    judge = Judge(grace_s=2)
+    for name, node in nodes.items():
+        judge.take(Change("nodes", stored(node, name), False, 0, 0))
+    judge.take(Change("pods", pod_on("x"), False, 0, 0))
+    for is_deleted in changes:
+        judge.take(Change("nodes", stored(nodes["x"], "x" if is_deleted else "new"), is_deleted, 0, 0))
+    judge.take(Change("pods", pod_on("y"), False, 0, bound_at_s))
+    judge.wait_no_longer(99)
+    assert len(judge.violations) == violations
