@@ -22,7 +22,7 @@ TRANSIENT = re.compile(
     r"|FailedMount: .*: PVC is not bound"
     # The API server's node authorizer learns of a binding from a watch, as the kubelet does.
     r"|FailedMount: .*: no relationship found between node"
-    r"|will retry: .*storage is \(re\)initializing"  # the first request for the objects of a new CRD
+    r"|will retry: .*storage is \(re\)initializing"  # kopf's first request for the objects of a new CRD
 )
 """Warnings about a pod that starts or stops. They depend on timing, so they are only listed."""
 LISTED = pytest.StashKey[list[str]]()

@@ -320,6 +320,27 @@ async def test_retry_after_is_honoured() -> None:
         assert it.time.slept_s == [17.0]
 
 
+INITIALIZING = status_answer(429, "TooManyRequests", "storage is (re)initializing", Retry_After="20")
+BUSY = status_answer(429, "TooManyRequests", "please try again later", Retry_After="20")
+LISTED = Answer(body=a_list())
+WATCHED = Answer(chunks=[a_bookmark(7)])
+FILLED_CACHES = {
+    "a list waits in silence": ([INITIALIZING, INITIALIZING, LISTED], []),
+    "so does a watch": ([LISTED, INITIALIZING, INITIALIZING], []),
+    "a long wait is a problem": ([LISTED, *[INITIALIZING] * 3], ["watch"]),
+    "a list that works does not restart the time": ([INITIALIZING, LISTED, INITIALIZING, INITIALIZING], ["watch"]),
+    "a watch that works does": ([LISTED, INITIALIZING, INITIALIZING, WATCHED, INITIALIZING], []),
+    "any other 429 is a problem at once": ([BUSY, LISTED, BUSY], ["list", "watch"]),
+}
+
+
+@pytest.mark.parametrize(("answers", "want"), FILLED_CACHES.values(), ids=FILLED_CACHES.keys())
+async def test_a_server_that_fills_its_cache_is_a_problem_only_if_that_takes_long(answers, want):
+    async with scene(*answers, Answer(chunks=[a_line("ADDED", a_thing("a", version=9))], stay=True)) as it:
+        await until(it.names)
+        assert [what for what, _ in it.problems] == [f"{verb} {PATH}" for verb in want]
+
+
 async def test_a_server_that_ends_every_watch_at_once_is_not_hammered() -> None:
     ended = Answer(chunks=[])
     async with scene(Answer(body=a_list()), *[ended] * 6, STAY) as it:

@@ -57,6 +57,8 @@ _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the lo
 _SHORT_WATCH_S = 1.0  # a watch that ends sooner, without events, counts as a failure
 _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
 _BACKOFF_CAP_S = 10.0  # so that watches resume soon after a long outage
+_INITIALIZING = "storage is (re)initializing"  # the server fills its cache: for a new CRD, and after its start
+_INITIALIZING_S = 30.0  # that takes a moment, or seconds in a large cluster; after this time it is a problem
 
 
 class Metadata(Protocol):
@@ -171,6 +173,7 @@ class Reflector(Generic[T]):
             on_left_out: called for each object that could not be decoded or that made a handler raise. Gets the path
                 of the collection, the namespace and name if known, and the error. If not given, the object is logged.
             on_problem: called with the name and the error of each failed list or watch. If not given, it is logged.
+                A server that fills its cache is no problem, unless that takes long.
             on_recovery: called with the name of a list or watch that works again.
             page_limit: the most objects of a list's first page.
         """
@@ -183,6 +186,7 @@ class Reflector(Generic[T]):
         self._on_problem = on_problem or self._log_problem
         self._on_recovery = on_recovery
         self._failing: set[str] = set()  # the lists and watches that did not work when last tried
+        self._initializing_since_s: float | None = None  # None since a watch has worked
         self._page_limit = page_limit
         self._backoff = Backoff(initial_s=_BACKOFF_FIRST_S, cap_s=_BACKOFF_CAP_S, clock=clock)
         self._was_gone = False  # True if the last error was a 410
@@ -243,8 +247,19 @@ class Reflector(Generic[T]):
 
     def _report_problem(self, verb: str, error: KubeError) -> None:
         what = f"{verb} {self._resource.path}"
+        if isinstance(error, TooManyRequestsError) and _INITIALIZING in error.message:
+            if self._initializing_since_s is None:
+                self._initializing_since_s = self._clock.monotonic()
+                _LOG.info("%s: waiting for the API server to fill its cache", what)
+            if self._clock.monotonic() - self._initializing_since_s < _INITIALIZING_S:
+                return
         self._failing.add(what)
         self._on_problem(what, error)
+
+    def _watch_worked(self) -> None:
+        self._backoff.reset()
+        self._initializing_since_s = None
+        self._report_recovery("watch")
 
     def _report_recovery(self, verb: str) -> None:
         """Report that a list or watch works again, if a problem was reported."""
@@ -356,8 +371,7 @@ class Reflector(Generic[T]):
                         if lines % _YIELD_AFTER_LINES == 0:
                             await asyncio.sleep(0)
                     if self._resource_version != started_from:
-                        self._backoff.reset()
-                        self._report_recovery("watch")
+                        self._watch_worked()
         except TransportError as error:
             if not (is_open and isinstance(error.__cause__, TimeoutError)):
                 raise
@@ -366,8 +380,7 @@ class Reflector(Generic[T]):
         self._in_doubt = not lines or lasted_s < int(timeout_s)
         lasted = lasted_s >= _SHORT_WATCH_S
         if lasted:
-            self._backoff.reset()
-            self._report_recovery("watch")
+            self._watch_worked()
         return lasted or self._resource_version != started_from
 
     async def _check_server_version(self) -> None:
