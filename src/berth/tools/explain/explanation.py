@@ -385,7 +385,10 @@ def _with_kept_room(questions: Questions, pod: PodInfo, obstacle: Obstacle, view
             else f"room is held for it on {viewer.nodes(list(set(hold.node_names)))}"
         )
         return replace(obstacle, advice="wait until the pods in the held room have ended", more=(*obstacle.more, text))
-    if (room := questions.queue.groups.kept_out.in_the_way(questions.cluster.table, [pod])) is None:
+    groups = questions.queue.groups
+    entry = groups.entry_of(pod.pod)
+    pods = [each.info for each in groups.members_of(entry)] if entry else [pod]
+    if (room := groups.kept_out.in_the_way(questions.cluster, pods)) is None:
         return obstacle
     return replace(obstacle, more=(*obstacle.more, kept_room_text(room, pod.pod.metadata.namespace)))
 

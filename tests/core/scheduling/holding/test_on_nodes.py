@@ -380,6 +380,25 @@ def test_a_borrowing_gang_holds_no_room_against_a_guarantee_or_a_higher_priority
     assert (list(held(cluster)), bool(cluster.bound("small")), cluster.evicted) == (["large"], may_use, [])
 
 
+@pytest.mark.parametrize(
+    ("guarantee", "minimum", "free_cpu", "bound"),
+    [
+        pytest.param(3, 3, "0", 3, id="the guarantee covers the minimum"),
+        pytest.param(2, 3, "1", 0, id="it covers only the members that would go into held room"),
+        pytest.param(2, 2, "0", 2, id="it covers no member beyond the minimum"),
+    ],
+)
+def test_a_gang_uses_the_held_room_of_a_borrower_only_if_its_whole_minimum_is_due(guarantee, minimum, free_cpu, bound):
+    cluster = teams(2, a_quota("a", {"cpu": 1}), a_quota("b", {"cpu": guarantee}), halfLife="0s")
+    cluster.put(*of("a", gang("large", 2, cpu="2")))
+    cluster.run(6)
+    cluster.put(a_node("free", cpu=free_cpu))
+    cluster.put(*of("b", [BUILT_IN.group("small", minimum), *members(BUILT_IN, "small", 4, cpu="1")]))
+    cluster.run(3)
+    assert len(cluster.bound("small")) == bound
+    assert bound or "small-0" in events(cluster, "RoomKept")
+
+
 def test_a_gang_over_its_limit_gets_no_hold_and_loses_the_one_it_has():
     cluster = teams(2, a_quota("a", None, {"cpu": 4}))
     cluster.put(*of("a", gang("large", 2, cpu="2")))

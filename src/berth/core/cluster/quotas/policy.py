@@ -137,7 +137,7 @@ class QuotaPolicy(PriorityPolicy):
         """Serve only the members that the guarantee covers, if it covers the minimum. Over a limit, the minimum."""
 
         def due_at(count: int) -> tuple[QuotaQueue, ...]:
-            return self._due_at(self._quotas.unit_of(members[:count]))
+            return self._quotas.due_levels_of(members[:count])
 
         def is_over(count: int) -> bool:
             unit = self._quotas.unit_of(members[:count])
@@ -155,7 +155,7 @@ class QuotaPolicy(PriorityPolicy):
         unit = self._quotas.unit_of(preemptor.members)
         if unit is None:
             return Obstacle(reclaim_texts.WITHOUT_QUEUE)
-        if not self._due_at(unit):
+        if not self._quotas.due_levels(unit):
             return Obstacle(reclaim_texts.not_due(unit))
         lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
         helping = [(loans, mask) for loans, _ in self._lenders(unit) if (mask := loans.helping(lacks)).any()]
@@ -191,10 +191,7 @@ class QuotaPolicy(PriorityPolicy):
 
         A nominated unit goes on waiting for its victims, even if it is due no longer.
         """
-        return bool(self._due_at(unit)) or any(each.pod.status.nominated_node_name for each in unit.pods)
-
-    def _due_at(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
-        return () if unit is None else tuple(each for each in unit.queue.path if self._quotas.is_due(unit, each))
+        return bool(self._quotas.due_levels(unit)) or any(each.pod.status.nominated_node_name for each in unit.pods)
 
     def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it."""
@@ -289,7 +286,7 @@ class QuotaPolicy(PriorityPolicy):
         giver, taker = quotas.branches(own, other)
         if taker not in due_at or not (own.spec.is_reclaimable and giver.spec.is_reclaimable):
             return True
-        return giver in self._due_at(self._unit_of(nominated))
+        return giver in self._quotas.due_levels(self._unit_of(nominated))
 
     def cache_key(self, pod: Pod) -> Hashable | None:
         if self._quotas.goes_by_priority(pod):
@@ -299,10 +296,12 @@ class QuotaPolicy(PriorityPolicy):
         return pod.priority, self._quotas.queue_of(pod), due_at, self._tree_version, version
 
     def _due_levels(self, pod: Pod) -> tuple[QuotaQueue, ...]:
-        """Return the levels of the tree at which a waiting pod is due."""
+        """Return the levels of the tree at which a waiting pod is due, or the gang that needs it."""
         self._follow_changes()
+        if (gang := self._quotas.gang) and gang.has(pod):
+            return gang.due_levels
         if self._last_due is None or self._last_due[0] is not pod or pod.spec.resource_claims:
-            self._last_due = pod, self._due_at(self._unit_of(pod))
+            self._last_due = pod, self._quotas.due_levels(self._unit_of(pod))
         return self._last_due[1]
 
     def _unit_of(self, pod: Pod) -> Unit | None:

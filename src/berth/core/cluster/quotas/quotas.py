@@ -23,6 +23,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.accounts import Accounts, Cache
+from berth.core.cluster.quotas.gang_minimum import GangMinimum
 from berth.core.cluster.quotas.ledger import Charge
 from berth.core.cluster.quotas.ownership import PlacedUnit, fits, is_covered
 from berth.core.cluster.quotas.pasts import PAST_FACTOR, Means, Team
@@ -80,6 +81,7 @@ class Quotas(Accounts):
 
     Attributes:
         has_limits: False within `without_limits`.
+        gang: set within `together`.
     """
 
     def __init__(self, cache: Cache) -> None:
@@ -88,6 +90,7 @@ class Quotas(Accounts):
         self._allocatable: dict[str, int] | None = None
         self._allocatable_before: dict[str, int] = {}
         self.has_limits = True
+        self.gang: GangMinimum | None = None
 
     # -- queues -----------------------------------------------------------------------------------------------------
 
@@ -217,6 +220,17 @@ class Quotas(Accounts):
             if at is None or queue is at:
                 break
         return is_due
+
+    def due_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
+        """Return the levels of the tree at which a unit is due."""
+        return () if unit is None else tuple(each for each in unit.queue.path if self.is_due(unit, each))
+
+    def due_levels_of(self, pods: Sequence[PodInfo]) -> tuple[QuotaQueue, ...]:
+        return self.due_levels(self.unit_of(pods))
+
+    def together(self, members: Sequence[PodInfo]) -> GangMinimum:
+        """Return a block in which the waiting *members* of a gang pass nominations only if the whole gang is due."""
+        return GangMinimum(self, self._cache.groups, members)
 
     def share(self, unit: Unit, at: QuotaQueue | None = None) -> float:
         """Return the share that a queue would have with a unit."""

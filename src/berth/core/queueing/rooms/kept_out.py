@@ -8,6 +8,7 @@ import numpy as np
 
 from berth.api.quantity import QuantityError
 from berth.api.tolerations import NO_EXECUTE, NO_SCHEDULE
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
@@ -49,14 +50,19 @@ class KeptOut:
             self._noted = {}
             self.report_at_s = math.inf
 
-    def in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:
+    def in_the_way(self, cluster: Cluster, pods: Sequence[PodInfo]) -> Room | None:
         """Return a room of others that one of *pods* could use, judged by requests, node affinity and taints.
 
         Of several, the one that ends first is returned.
         """
+        table = cluster.table
         if self._index.key != (key := (self._kept.version, table.membership)):
             self._index = _index_of(key, self._kept, table)
-        for pod in {pod.spec_template: pod for pod in pods}.values():
+        with cluster.quotas.together(pods):
+            return self._first_in_the_way(table, {pod.spec_template: pod for pod in pods}.values())
+
+    def _first_in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:
+        for pod in pods:
             for index in map(int, _with_room(table, self._index.rows, pod)):
                 room, stand_in = self._index.stand_ins[index]
                 is_kept_out = not room.is_for(pod) and self._kept.counts(stand_in.pod, against=pod.pod)

@@ -205,7 +205,7 @@ class GroupReports:
         """
         cluster = self._parts.cluster
         pods = [each for each in entry.members if cluster.pending(each.pod) and not cluster.is_assumed(each.uid)]
-        room = self._admission.kept_out.in_the_way(cluster.table, pods)
+        room = self._admission.kept_out.in_the_way(cluster, pods)
         if room is None or entry.uid in room.told:
             return
         room.told.add(entry.uid)

@@ -42,7 +42,7 @@ FEW_STEPS: Final = 24  # a greedy run this short is made even without hope, beca
 class GroupSearch:
     """A context manager for one search. On exit, all placements are undone, unless `keep` was called.
 
-    Within the block, the nominations of the *members* take no room.
+    Within the block, the nominations of the *members* take no room, and quotas judge the members together.
 
     The number of the *attempt* breaks ties. Without *progress*, no filter raises `Unfinished`.
 
@@ -69,8 +69,10 @@ class GroupSearch:
         self.looked_ahead_steps = 0
         self.renew_budget()
         self._specs: dict[Leaf, list[list[PodInfo]]] = {}
+        self._together = cluster.quotas.together(members)
 
     def __enter__(self) -> Self:
+        self._together.__enter__()
         nominations = self.cluster.nominations
         for member in self.members if nominations else ():
             if node_name := nominations.node_of(member.uid):
@@ -79,6 +81,7 @@ class GroupSearch:
         return self
 
     def __exit__(self, *fault: object) -> None:
+        self._together.__exit__()
         self.trial.undo_to(0)
         for member in self.members if self.greedy.nominated else ():
             if not self.cluster.is_assumed(member.uid):

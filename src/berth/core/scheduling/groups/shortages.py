@@ -73,8 +73,10 @@ class _Shortage:
     def _count_fitting(self) -> int | None:
         """Return the most members that fit now, or None if evictions might make room for enough of them."""
         free = most = self._uncounted
+        together = self._parts.cluster.quotas.together(self._minimum)
         for slots, member, size in self._shapes:
-            without_evictions, with_evictions = slots.beside_nominations(member)
+            with together:
+                without_evictions, with_evictions = slots.beside_nominations(member)
             free += min(without_evictions, size)
             most += min(with_evictions, size)
         return free if most < self._needed else None

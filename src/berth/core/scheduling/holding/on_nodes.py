@@ -80,7 +80,7 @@ class RoomHolding:
         if hold := self._held.of(entry.key):
             hold.awaited = [each for each in hold.awaited if self._cluster.placed(each.uid)]
             return held_for_it_text(hold)
-        room = self._queue.groups.kept_out.in_the_way(self._cluster.table, entry.members)
+        room = self._queue.groups.kept_out.in_the_way(self._cluster, entry.members)
         return kept_out_remark(room, entry.pod.metadata.namespace) if isinstance(room, Hold) else ""
 
     # -- `HoldKind` -----------------------------------------------------------------------------------------------
