@@ -46,6 +46,5 @@ class AttemptListener:
         return decision
 
     def returned(self, entry: QueueEntry) -> None:
-        """Follow the return of a failed entry to the queue. It gets an attempt when its hold takes the next step."""
-        if entry.room_wait is not None:
-            self._queue.wake_at(entry, entry.room_wait.wake_at_s)
+        """Follow the return of a failed entry to the queue."""
+        self._holding.plan_attempt(entry)

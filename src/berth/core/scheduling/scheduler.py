@@ -132,7 +132,8 @@ class Scheduler:
         budgets = TimeBudgets(parts.tasks.clock)
         holds = LifeCycle(parts, budgets)
         self._quota_holding = QuotaHolding(parts, holds)
-        listener = AttemptListener(parts, RoomHolding(parts, holds), self._others)
+        self._room_holding = RoomHolding(parts, holds)
+        listener = AttemptListener(parts, self._room_holding, self._others)
         self._attempts = Attempts(parts, self._bindings, self._evictions, budgets, listener)
         self._commits = self._attempts.group_commits
         self._quota_status = QuotaStatus(parts)
@@ -369,6 +370,7 @@ class Scheduler:
         if now_s >= self._flush_at_s:
             self._flush_at_s = (now_s // _FLUSH_S + 1) * _FLUSH_S
             _guarded(self._parts.queue.each_second)
+            _guarded(self._room_holding.review)
             _guarded(self._quota_holding.review)
             _guarded(self._evictions.check_deadlines)
             _guarded(self._user_plugins.each_second)

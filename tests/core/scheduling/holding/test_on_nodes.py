@@ -93,6 +93,28 @@ def test_a_hold_searches_again_only_after_a_change(monkeypatch):
     assert held(cluster) == {"large": ["n1", "n2"]}
 
 
+CHANGES = {
+    "the awaited pod ends": (lambda cluster: cluster.delete(a_pod("job")), []),
+    "a pod comes": (lambda cluster: cluster.put(running("other", "n1")), ["job", "other"]),
+}
+
+
+@pytest.mark.parametrize("case", CHANGES)
+def test_a_hold_causes_no_attempts_until_the_cluster_changes(case):
+    change, awaited = CHANGES[case]
+    cluster = simulation()
+    cluster.put(running("job", "n0"), running("long", "n0"), *gang("large", 2, cpu="2"))
+    cluster.run(70)
+    (hold,) = cluster.queue.held_room
+    attempts = hold.entry.attempts
+    cluster.run(200)
+    assert hold.entry.attempts == attempts
+    change(cluster)
+    cluster.run(3)
+    assert hold.entry.attempts == attempts + 1
+    assert sorted(each.pod.metadata.name for each in hold.awaited) == sorted([*awaited, "long"])
+
+
 @pytest.fixture
 def costly_hold(monkeypatch):
     """A gang that awaits a pod on each of two nodes after a costly search, and a list of the further searches."""

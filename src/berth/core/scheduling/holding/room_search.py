@@ -6,11 +6,12 @@ That one never ends, so the gang gets n2 and n3, and awaits three pods.
 This is the search of preemption, with the pods that may end as its victims. So it follows all filters and topology
 domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
 
-A hold asks again at intervals. While nothing changes, the earlier plan is the answer. A costly search for a gang is
+A hold asks again and again. While nothing changes, the earlier plan is the answer. A costly search for a gang is
 followed by a pause, in which its plan is only checked. The pause ends early if the plan fails, or if a member could
 start on another node.
 """
 
+import math
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
@@ -78,6 +79,13 @@ class _Last(NamedTuple):
     is_searched: bool = True
     inputs: object = None
 
+    @property
+    def valid_until_s(self) -> float:
+        """Until then, a search with the same inputs returns this plan."""
+        if self.inputs is None:
+            return 0.0
+        return math.inf if self.is_searched or self.victims is None else self.victims.search_at_s
+
 
 class _NoBudgets(Budgets):
     """Covers no pod, because a pod that ends by itself is not disrupted."""
@@ -117,7 +125,7 @@ class RoomSearch:
         inputs = self._inputs(entry, stuck)
         if last is None or not may_keep:
             found = self._search(entry, stuck, preferred, None)
-        elif inputs is not None and inputs == last.inputs and (last.is_searched or not self._is_time(last.victims)):
+        elif self._parts.tasks.now_s < last.valid_until_s and inputs == last.inputs:
             found = last
         else:
             found = self._search(entry, stuck, preferred, last.victims)
@@ -125,6 +133,10 @@ class RoomSearch:
             return None
         self._last[entry.key] = found._replace(inputs=inputs)
         return found.plan
+
+    def valid_until_s(self, entry: QueueEntry) -> float:
+        """Return the time until which the plan that was just found stays the answer, if nothing changes."""
+        return self._last[entry.key].valid_until_s
 
     def _inputs(self, entry: QueueEntry, stuck: Collection[PodUid]) -> object:
         """Return all that a search reads, or None if time alone may change its result.
