@@ -3,6 +3,8 @@
 A placed pod stays in the queue that admitted it. Otherwise a tenant could escape limit and reclaim by editing or
 deleting its PodGroup. The binding notes that queue in an annotation, from which a new leader learns it.
 
+If several queues list a namespace, its pods join the one whose name sorts first.
+
 A user who edits the annotation can move the pod only to a queue that its namespace may use.
 """
 

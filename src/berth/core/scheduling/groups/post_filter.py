@@ -1,5 +1,7 @@
 """Runs PodGroupPostFilter for a group that does not fit, and answers the plugins' questions about this group.
 
+Disabling DefaultPreemption at PostFilter stops the preemption of custom groups too, but not that of built-in ones.
+
 Source: k8s pkg/scheduler/framework/runtime/framework.go, ``RunPodGroupPostFilterPlugins``.
 """
 
