@@ -3,6 +3,8 @@
 An image counts with its size times the share of nodes that have it. This keeps its pods from piling up on one node. The
 score grows from 0 to 100 between two fixed thresholds.
 
+The nodes that have an image are counted at the time of scoring. Upstream uses the count from the node's last change.
+
 Source: k8s pkg/scheduler/framework/plugins/imagelocality/image_locality.go.
 """
 

@@ -1,7 +1,7 @@
 """NodeDeclaredFeatures: a node must declare the kubelet features that the pod needs.
 
 The needed features follow from the pod's spec; each version knows more of them. If the gate NodeDeclaredFeatures is
-off, the plugin does nothing.
+off, the plugin does nothing. Unlike upstream, it does not look at ephemeral containers.
 
 Source: k8s pkg/scheduler/framework/plugins/nodedeclaredfeatures/nodedeclaredfeatures.go and
 component-helpers/nodedeclaredfeatures; KEP-5328.

@@ -50,7 +50,7 @@ def may_be_devices(resource: str) -> bool:
 
 
 def new_extended_claim(pod: Pod) -> ResourceClaim:
-    """The claim for *pod*, without requests."""
+    """The claim for *pod*, without requests. Unlike upstream's, it has no ``blockOwnerDeletion``."""
     owner = OwnerReference(api_version="v1", kind="Pod", name=pod.metadata.name, uid=pod.uid, controller=True)
     metadata = ClaimMeta(
         name=UNNAMED,

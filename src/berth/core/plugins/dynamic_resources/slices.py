@@ -2,6 +2,8 @@
 
 Nodes that see the same slices share one `NodePools`, and with it the results of searches.
 
+Pools of two drivers stay apart even if they have the same name. Some old releases of upstream mix them up.
+
 Source: k8s dynamic-resource-allocation/structured/internal/incubating/pools_incubating.go, ``GatherPools``.
 """
 
