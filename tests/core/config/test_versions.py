@@ -208,4 +208,4 @@ def test_each_version_has_its_extension_points_for_groups() -> None:
 
 
 def test_a_release_candidate_is_named_so_and_is_not_the_default() -> None:
-    assert (DEFAULT.reference, NEWEST.reference) == ("v1.37.2", "v1.38.0-rc.0")
+    assert (DEFAULT.reference, NEWEST.reference) == ("v1.37.3", "v1.38.0-rc.0")

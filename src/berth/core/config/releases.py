@@ -19,7 +19,7 @@ NEWEST_PATCHES: Final = {
     "1.34": 13,
     "1.35": 12,
     "1.36": 8,
-    "1.37": 2,
+    "1.37": 3,
     "1.38": 0,
 }
 """The served minor versions, oldest first, each with the newest patch release whose decisions are known."""
