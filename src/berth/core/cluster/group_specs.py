@@ -38,7 +38,7 @@ class Form(enum.StrEnum):
 
 
 def group_key(form: Form, namespace: str, name: str) -> GroupKey:
-    return GroupKey(f"{form}:{namespace}/{name}")
+    return GroupKey(form + f":{namespace}/{name}")  # formatting an enum takes several times as long
 
 
 class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -242,6 +242,8 @@ class Groups:
 
         If the ancestors form a cycle or are too many, the group is its own root.
         """
+        if group.spec.parent is None:
+            return group
         line = self.ancestry(group)
         return group if line[-1].spec.parent or len(line) > self.max_depth else line[-1]
 
@@ -260,7 +262,10 @@ class Groups:
 
     def tree(self, root: Group) -> list[Group]:
         """The group and all below it, each parent before its children."""
-        return [root, *(each for child in self.children(root) for each in self.tree(child))]
+        found = [root]
+        for child in self.children(root):
+            found += self.tree(child)
+        return found
 
     def has_more_below(self, group: Group, limit: int) -> bool:
         """Return True if more than *limit* groups are below a group. The count stops at the limit."""

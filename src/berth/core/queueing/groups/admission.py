@@ -245,7 +245,7 @@ class GroupAdmission:
             if group := groups.get(key):
                 changed[groups.root(group).key] = None
         for key in changed:
-            if (group := groups.get(key)) and groups.has_more_below(group, _LARGE_TREE):
+            if (group := groups.get(key)) and group.children and groups.has_more_below(group, _LARGE_TREE):
                 self._recount_at_s.setdefault(key, self._clock() + _RECOUNT_AFTER_S)
             else:
                 self._recount_at_s.pop(key, None)

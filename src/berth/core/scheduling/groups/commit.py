@@ -79,7 +79,8 @@ class GroupCommits:
         for _, member, failure in failures:
             parts.cluster.nominations.add(member, failure.nominated_node_name)
             observer.attempt_finished(failure.result, entry.profile, algorithm_s / len(entry.members))
-        parts.tasks.start(self._tell(failures))
+        if failures:
+            parts.tasks.start(self._tell(failures))
         parts.queue.group_attempts.finish(entry, _retry(decision), decision.rejecting_plugins)
         attempt_s = observer.stopwatch() - start_s
         observer.group_attempt_finished(_result(decision), entry.profile, algorithm_s, attempt_s, entry.root.entity)

@@ -53,6 +53,8 @@ class _Stage(enum.IntEnum):
     RELEASED = enum.auto()
 
 
+_STAGES: Final = tuple(_Stage)  # iterating over the class is slow
+_UNFINISHED: Final = tuple(each for each in _Stage if each < _Stage.BOUND)
 _PREPARED: Final = (_Stage.READY, _Stage.QUEUED, _Stage.BINDING, _Stage.REFUSED, _Stage.BOUND)
 
 
@@ -92,7 +94,7 @@ class GroupBinding:
         self._needed = entry.needed if self._plugins.placement_feasible else dict.fromkeys(entry.needed, 0)
         self._children = {group: groups.children(group) for group in groups.tree(entry.root)}  # parents first
         self._had_bound_members = any(group.bound for group in self._children)
-        self._at: dict[_Stage, dict[GroupKey, dict[PodUid, _Member]]] = {stage: {} for stage in _Stage}
+        self._at: dict[_Stage, dict[GroupKey, dict[PodUid, _Member]]] = {stage: {} for stage in _STAGES}
         self._unreported: dict[Group, bool] = {}  # True if the group lacked its minimum before
         self._changed: Future[None] = Future()
         self._faults: dict[str, Status] = {}  # by name; without the members that were only released with others
@@ -158,7 +160,7 @@ class GroupBinding:
                 self._report()
                 self._retry_or_release()
                 self._send()
-            if not any(self._at[stage] for stage in _Stage if stage < _Stage.BOUND):
+            if not any(map(self._at.get, _UNFINISHED)):
                 break
             await self._next_change()
         if not (self._had_bound_members or self._is_stopping):
@@ -263,7 +265,7 @@ class GroupBinding:
                 self._reports.scheduled(group, self._profile, sum(it.key in complete for it in children))
             elif children and self._faults:
                 self._report_fault(group, f"fewer than {group.spec.min_count} groups are bound")
-            elif self._count(group, *_Stage):
+            elif self._count(group, *_STAGES):
                 self._report_leaf(group)
 
     def _report_leaf(self, group: Group) -> None:
@@ -420,7 +422,7 @@ class GroupBinding:
         return next(member for at in self._at[stage].values() for member in at.values())
 
     def _count(self, group: Group, *stages: _Stage) -> int:
-        return sum(len(self._at[stage].get(group.key, ())) for stage in stages)
+        return sum([len(at[group.key]) for stage in stages if group.key in (at := self._at[stage])])
 
 
 def patience_s(parts: Parts, group: Group, profile: str) -> float:

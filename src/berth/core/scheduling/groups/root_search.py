@@ -77,6 +77,8 @@ class _Run:
             return tree.untried()
         profile = search.finder.profile
         segments = self._segments[tree]
+        if not (tree.is_composite or profile.topology_plugin or profile.placement_generate):
+            return self._place_members(tree, segments, None, rows)
         bounds = cache(partial(search.bounds, tree.whole, rows, with_devices=profile.topology_plugin is not None))
         closeness = closeness_for(search, tree.whole, segments, bounds, around)
         place = partial(self._place_children, tree, closeness)
