@@ -7,6 +7,7 @@ must contain the words that users search for. No API server is needed.
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import subprocess
 from collections.abc import Callable, Sequence
@@ -466,6 +467,7 @@ def all_fields() -> dict[str, bytes]:
     return {key: f"{HEAD}{key}: null".encode() for key in keys if key not in ROWS[0].unknown_fields}
 
 
+IN_BRACES = "{" + ", ".join(HEAD.splitlines()) + "}"
 VALID_FOR_BERTH = {
     **all_fields(),
     **{name: enabling(name) for name in IN_TREE.keys() - {it.name for it in ROWS[0].multi_point} - {"Coscheduling"}},
@@ -475,6 +477,9 @@ VALID_FOR_BERTH = {
     "UTF-32": HEAD.encode("utf-32"),
     "a comment before the document": f"# mine\n---\n{HEAD}".encode(),
     "an empty document first": f"---\n---\n{HEAD}".encode(),
+    "YAML in braces": IN_BRACES.encode(),
+    "YAML in braces after a comment": f"# mine\n{IN_BRACES}".encode(),
+    "JSON after an empty line": f"\n{json.dumps(yaml.safe_load(HEAD))}".encode(),
 }
 
 

@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
+import msgspec
+
 from berth.api.documents import DocumentReader, TextError, line_of, text_of
 from berth.core.config.faults import ConfigError, Fault, FaultKind, other
 
@@ -48,6 +50,8 @@ class Document:
         self.tolerated = ["an empty document before the configuration"] if skipped else []
         if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
             self.tolerated.append("the encoding UTF-32")
+        if _is_yaml_in_braces(data):
+            self.tolerated.append("a file that begins with { and is not JSON")
         self.lines: dict[str, int] = {}
         self.faults: list[Fault] = []
         self._visit(self.value, "")
@@ -72,6 +76,17 @@ class Document:
             self.lines[here[key]] = line
         for key, member_path in here.items():
             self._visit(value[key], member_path)
+
+
+def _is_yaml_in_braces(data: bytes) -> bool:
+    """Say whether Kubernetes would take the text for JSON, because of its first character, and fail to read it."""
+    if not data.lstrip().startswith(b"{"):
+        return False
+    try:
+        msgspec.json.decode(data, type=msgspec.Raw)
+    except msgspec.DecodeError:
+        return True
+    return False
 
 
 def _path_of(key: str | int, parent: str) -> str:
