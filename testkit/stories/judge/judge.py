@@ -59,6 +59,7 @@ class Judge:
         self._before_marks: Snapshot | None = None
         self._preemption: Preemption | None = None
         self._marked: set[str] = set()  # by the preemption under way
+        self._stale_marks: set[str] = set()  # by a leader that has died; Kubernetes' disruption controller clears these
         self._evictions = 0
         self._changed_s = -math.inf
         self._failed: list[str] = []  # the pods that have failed since anything else happened
@@ -102,6 +103,7 @@ class Judge:
         """A pod gets the condition DisruptionTarget."""
         self._before_marks = self._before_marks or self.snapshot()
         self._marked.add(uid)
+        self._stale_marks.discard(uid)
 
     def deletion(self, uid: str) -> None:
         snapshot = self.snapshot()
@@ -128,6 +130,7 @@ class Judge:
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
         self._holders.clear()
+        self._stale_marks |= self._marked
         self._segments.excuse()
         self._preemption = None
         self.writes_ended()
@@ -178,7 +181,7 @@ class Judge:
     def at_rest(self) -> Iterator[Violation]:
         """Yield what is wrong if nothing moves any more."""
         snapshot = self.snapshot()
-        if marked := [pod for pod in snapshot.bound if pod.is_leaving]:
+        if marked := [pod for pod in snapshot.bound if pod.is_leaving and pod.uid not in self._stale_marks]:
             yield Violation("eviction unfinished", f"{names(marked)} is marked as a victim, and stays")
         for group in snapshot.groups.values():
             if group.is_short and group.key not in self._hurt:
