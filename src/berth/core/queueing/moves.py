@@ -13,6 +13,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.groups import Groups
 from berth.core.framework.interface import ListingPlugin
 from berth.core.framework.profile import Profile
+from berth.core.framework.protocols import implements
 from berth.core.framework.run import guarded
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.admission import GroupAdmission
@@ -63,7 +64,7 @@ class Moves:
             (name, plugin.name): plugin
             for name, profile in profiles.items()
             for plugin in profile.pre_enqueue
-            if isinstance(plugin, ListingPlugin)
+            if implements(plugin, ListingPlugin)
         }
 
     def requeue(self, entry: QueueEntry, strategy: Strategy, label: str) -> str:

@@ -37,6 +37,7 @@ from berth.core.framework.interface import (
     PreFilterPlugin,
     ReservePlugin,
 )
+from berth.core.framework.protocols import implements
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.queue_observer import QueueObserver
@@ -90,13 +91,13 @@ def collect_hints(
     defaults = [Registration(ClusterEvent(resource, Action.ALL)) for resource in resources]
     hints: list[PluginHint] = [(EXTENDER, each) for each in defaults] if extenders else []
     for plugin in plugins:
-        if not isinstance(plugin, _REJECTING):
+        if not any(implements(plugin, each) for each in _REJECTING):
             continue
-        own = list(plugin.events_to_register() if isinstance(plugin, EnqueueExtensions) else defaults)
+        own = list(plugin.events_to_register() if implements(plugin, EnqueueExtensions) else defaults)
         of_nodes = {action for each in own if each.event.resource == Resource.NODE for action in each.event.action}
         if behaviours.implied_node_taint_event and Action.ADD in of_nodes and Action.UPDATE_NODE_TAINT not in of_nodes:
             own.append(Registration(ClusterEvent(Resource.NODE, Action.UPDATE_NODE_TAINT)))
-        if further and isinstance(plugin, FurtherEvents):
+        if further and implements(plugin, FurtherEvents):
             own.extend(plugin.further_events())
         hints.extend((plugin.name, registration) for registration in own)
     return hints
