@@ -12,12 +12,14 @@ from testkit.live.kueue import KUEUE_PROFILE, a_kueue_workload, admission, admit
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups, VolcanoGroups, members
 from testkit.live.quotas import a_quota, in_namespace, quota_profile
+from testkit.worlds import world_of
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.faults import ConfigError
 from berth.core.framework.preemption.group_victims import VictimSearch
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.scheduling.observer import Observer
+from berth.simulated.worlds.simulated_cluster import Timing
 
 BUILT_IN = BuiltInGroups()
 START = "1970-01-01T00:16:40Z"  # of the simulation
@@ -113,6 +115,19 @@ def test_a_hold_causes_no_attempts_until_the_cluster_changes(case):
     cluster.run(3)
     assert hold.entry.attempts == attempts + 1
     assert sorted(each.pod.metadata.name for each in hold.awaited) == sorted([*awaited, "long"])
+
+
+def test_a_hold_rests_beside_a_users_plugin_that_only_scores():
+    job = merge_patch(running("job", "n0"), {"metadata": {"uid": "job"}})
+    profile = {"plugins": {"multiPoint": {"enabled": [{"name": "DevicePacking"}]}}}
+    objects = [a_node("n0", cpu="2"), a_node("n1", cpu="2"), job, *gang("large", 2, cpu="2")]
+    gates = dict.fromkeys(BUILT_IN.gates(), True)
+    world = world_of(*objects, config=a_document(profiles=[profile]), gates=gates, timing=Timing(is_annotated=True))
+    world.run(200)
+    (hold,) = world.scheduler.questions().queue.held_room
+    attempts = hold.entry.attempts
+    world.run(100)
+    assert hold.entry.attempts == attempts
 
 
 @pytest.fixture

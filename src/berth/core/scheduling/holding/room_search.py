@@ -142,7 +142,7 @@ class RoomSearch:
         """Return all that a search reads, or None if time alone may change its result.
 
         A binding may time out, and so may a claim's devices. Held quota goes by past use, `minResources` by minimum run
-        times, and a user's plugin by anything.
+        times, and a user's plugin by anything. One that only scores cannot make a plan fail.
         """
         cluster = self._cluster
         profile = self._parts.profiles.by_name[entry.profile]
@@ -150,7 +150,7 @@ class RoomSearch:
         if (
             cluster.has_assumed_pods
             or cluster.held_quota.by_queue
-            or any(traits.is_users for traits in profile.traits.values())
+            or any(profile.traits[it.name].is_users for it in (*profile.pre_filter, *profile.filter, *profile.reserve))
             or any(group.spec.min_resources for group in groups)
             or any(member.pod.spec.resource_claims for member in entry.members)
         ):
