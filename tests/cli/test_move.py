@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.pod_groups import BuiltInGroups
+from testkit.live.quotas import a_quota, install_quota_crd
 from testkit.live.scattered_pods import ScatteredPods, serves
-from testkit.servers.client import NODES, ApiClient
+from testkit.servers.client import NODES, ApiClient, object_path
 from testkit.servers.scheduler import SchedulerProcess
 
 from berth.api.move_taints import MOVE_TAINT_KEYS
@@ -144,6 +145,21 @@ def test_only_a_yes_changes_anything(mover: Mover, monkeypatch: pytest.MonkeyPat
     assert mover.writes == []
     answer("y\n")
     assert "big is bound" in mover.move(0, "")
+
+
+def test_a_note_that_hides_no_object_stops_no_move(mover: Mover) -> None:
+    install_quota_crd(mover.api)
+    quota = mover.api.create(a_quota(mover.name))
+    node = mover.api.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "without-a-status"}})
+    mover.before["read configmaps"] = _failing(ForbiddenError(403, message="You may not"))
+    try:
+        text = mover.move(0, "--dry-run")
+    finally:
+        for each in (quota, node):
+            mover.api.delete(object_path(each))
+    assert "The past use of teams counts as zero" in text
+    assert "without-a-status" in text
+    assert "/eviction" in text
 
 
 def test_a_missing_right_or_a_wrong_plan_changes_nothing(mover: Mover) -> None:

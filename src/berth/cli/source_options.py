@@ -182,9 +182,8 @@ async def _read_cluster(args: Namespace, more_kinds: Sequence[Kind[Any]]) -> Sna
         return replace(listed, origin=listed.origin + facts.origin)
     origin = f"{listed.origin}, for {facts.origin}"
     facts = replace(facts, events=listed.events, refused=listed.refused, skipped=listed.skipped, kueue=listed.kueue)
-    return replace(
-        facts, objects=listed.objects, now_s=listed.now_s, notes=listed.notes, origin=origin, pasts=listed.pasts
-    )
+    facts = replace(facts, notes=listed.notes, gaps=listed.gaps)
+    return replace(facts, objects=listed.objects, now_s=listed.now_s, origin=origin, pasts=listed.pasts)
 
 
 async def _leaders_facts(args: Namespace, session: ApiSession) -> tuple[Snapshot, Sequence[Kind[Any]]]:

@@ -52,6 +52,7 @@ class Snapshot(msgspec.Struct, frozen=True):
         seed: its seed for ties.
         origin: the sources in words.
         notes: sentences about the limits of the sources.
+        gaps: sentences about the objects of a live cluster that the copy lacks. The notes say the same.
         places: file and line, by `title_of` an object.
         decisions: the last ones of a recording.
         events: the Events of the source. They are no objects of a world, and their fields are not checked.
@@ -82,6 +83,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     placeholders: Sequence[JsonObject] = ()
     pasts: SavedPasts | None = None
     begins_s: float | None = None
+    gaps: tuple[str, ...] = ()
 
     @property
     def has_unread_devices(self) -> bool:

@@ -56,8 +56,9 @@ _MAX_UNPLACED_S: Final = 60.0  # a replacement that lacks a node for so long may
 
 
 def require_complete(snapshot: Snapshot) -> Snapshot:
-    if snapshot.notes:
-        raise InputError(f"a plan cannot be proven on a part of the cluster: {' '.join(snapshot.notes)}")
+    """Refuse a copy that lacks objects. Other limits, such as an unknown past use of teams, hide no obstacle."""
+    if snapshot.gaps:
+        raise InputError(f"a plan cannot be proven on a part of the cluster: {' '.join(snapshot.gaps)}")
     return snapshot
 
 

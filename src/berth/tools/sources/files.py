@@ -60,6 +60,7 @@ def joined(sources: Sequence[Snapshot]) -> Snapshot:
         now_s=max((each.now_s for each in sources if each.now_s != DEFAULT_NOW_S), default=DEFAULT_NOW_S),
         origin=", ".join(each.origin for each in sources),
         notes=tuple(dict.fromkeys(notes)),
+        gaps=tuple(gap for each in sources for gap in each.gaps),
         places={title: place for each in sources for title, place in each.places.items()},
         skipped=skipped,
         pasts=next((each.pasts for each in sources if each.pasts), None),

@@ -28,6 +28,7 @@ from berth.tools.explain.missing_pods import lacks_pods_silently
 from berth.tools.sources import old_devices
 from berth.tools.sources.manifests import trimmed
 from berth.tools.sources.responses import decoded_response
+from berth.tools.sources.skipped_note import skipped_note
 
 _ORIGIN: Final = "the API server"
 _PAGE: Final = 1000  # objects for each request; few round trips, and little memory in the API server
@@ -89,7 +90,8 @@ async def read_live(session: Api, extra_kinds: Collection[Kind[Any]] = ()) -> Sn
     # Few clusters have HyperNodes, so their refusal matters only if the configuration reads them.
     missed = sorted(each for each in refused if each != HYPER_NODE.plural or HYPER_NODE in extra_kinds)
     notes = (f"You may not list {', '.join(missed)} in the whole cluster.",) if missed else ()
-    snapshot = Snapshot(_oldest_first(objects), time.time(), version.release, origin=_ORIGIN, notes=notes)
+    gaps = (*notes, skipped_note(lists.skipped)) if lists.skipped else notes
+    snapshot = Snapshot(_oldest_first(objects), time.time(), version.release, origin=_ORIGIN, notes=notes, gaps=gaps)
     return replace(snapshot, events=events, refused=refused, skipped=lists.skipped, kueue=await lists.kueue(namespaces))
 
 
