@@ -1,6 +1,7 @@
 """`berth plugin`. The test of the tutorial runs the generated files."""
 
 import shlex
+import subprocess
 import sys
 from pathlib import Path
 
@@ -56,6 +57,28 @@ def test_the_hint_installs_pytest_if_it_is_missing(present, before, monkeypatch,
     hint = capsys.readouterr().out.partition("Test it:\n")[2].partition("Run it")[0]
     lines = hint.replace(shlex.quote(sys.executable), "PYTHON").splitlines()
     assert [line.strip() for line in lines] == [*before, "PYTHON -m pytest"]
+
+
+@pytest.mark.slow
+def test_the_new_tests_pass_below_another_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("pyproject.toml").write_text('[tool.pytest.ini_options]\naddopts = "-p not_installed"\n', "utf-8")
+    Path("conftest.py").write_text("import not_installed\n", "utf-8")
+    folder = tmp_path / "build" / "fast-disk"
+    folder.mkdir(parents=True)
+    monkeypatch.chdir(folder)
+    assert plugin(["new", "FastDisk"]) == 0
+    done = subprocess.run([sys.executable, "-m", "pytest"], capture_output=True, text=True, check=False)
+    assert "3 passed" in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize("own", [None, "pytest.ini", "pytest.toml", "pyproject.toml", "tox.ini", "setup.cfg"])
+def test_only_a_folder_without_settings_gets_a_pytest_ini(own: str | None) -> None:
+    if own:
+        Path(own).write_text("mine", "utf-8")
+    assert plugin(["new", "FastDisk"]) == 0
+    written = [path.name for path in Path().iterdir() if path.read_text("utf-8") != "mine"]
+    assert ("pytest.ini" in written) == (own is None)
+    assert "fast_disk.py" in written
 
 
 def test_no_file_is_overwritten(capsys: pytest.CaptureFixture[str]) -> None:

@@ -28,7 +28,13 @@ _TEMPLATES: Final = {
     "test_fast_disk.py": "its tests",
     "scheduler.yaml": "enables it in the sandbox",
     "values.yaml": "enables it in the Helm chart",
+    "pytest.ini": "keeps pytest from using the settings of a folder above",
 }
+# If the folder has one of these, pytest may have its settings there, and a new pytest.ini would hide them.
+_PYTEST_SETTINGS: Final = (
+    *("pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml"),
+    *("pyproject.toml", "tox.ini", "setup.cfg"),
+)
 
 
 def plugin(arguments: Sequence[str]) -> int:
@@ -75,6 +81,8 @@ def _class_name(name: str) -> str:
 def _new(name: str) -> int:
     module = _module_name(name)
     paths = {template: Path(template.replace("fast_disk", module)) for template in _TEMPLATES}
+    if any(Path(each).exists() for each in _PYTEST_SETTINGS):
+        del paths["pytest.ini"]
     if existing := [str(path) for path in paths.values() if path.exists()]:
         raise FileExistsError(f"this folder already has {', '.join(existing)}; nothing was written")
     for template, path in paths.items():
