@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from berth.testing import check_plugin
-from berth.v1 import Answer, Event, Node, Nodes, Plugin, Pod, Refusals
+from berth.testing import a_pod, a_term, check_plugin
+from berth.v1 import Answer, Event, Node, Nodes, Plugin, Pod, Refusals, only
 
 DISK = "example.com/disk"
 
@@ -75,3 +75,32 @@ class Misspelt(Unsteady):
 def test_a_broken_rule_is_named(plugin: Any, text: str) -> None:
     with pytest.raises(AssertionError, match=text):
         check_plugin(plugin, rounds=10)
+
+
+class AvoidsTwins(Plugin):
+    def filter(self, pod: Pod, node: Node) -> Answer:
+        return "node(s) had a twin" if any(each.template == pod.template for each in node.pods) else None
+
+
+class RefusesPodsWithoutAffinity(Plugin):
+    def filter(self, pod: Pod, _node: Node) -> Answer:
+        return "node(s) wanted an affinity" if pod.spec.affinity is None else None
+
+
+class LimitsTheNodes(Plugin):
+    def pre_filter(self, _pod: Pod) -> Answer:
+        return only(["node-0", "node-1"])
+
+
+ONLY_TWO = a_pod(required=[a_term(fields=[("metadata.name", "In", [f"node-{each}"])]) for each in (0, 1)])
+SOUND = {
+    "it compares templates": (AvoidsTwins, [a_pod(cpu="1")]),
+    "it reads the affinity": (RefusesPodsWithoutAffinity, []),
+    "it names the nodes itself": (LimitsTheNodes, []),
+    "the pod names the nodes": (AvoidsTwins, [ONLY_TWO]),
+}
+
+
+@pytest.mark.parametrize(("plugin", "examples"), SOUND.values(), ids=SOUND)
+def test_asking_about_one_node_alone_changes_nothing_else(plugin: Any, examples: Any) -> None:
+    assert check_plugin(plugin, *examples, rounds=10) is None

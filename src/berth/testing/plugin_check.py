@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, merge_patch, section
 from berth.core.extending.plugin_class import describe
-from berth.testing.builders import a_node, a_pod, a_term
+from berth.testing.builders import a_node, a_pod
 from berth.testing.world import PodOutcome, World, a_world
 from berth.testing.world_api import AnyObject, manifest_of
-from berth.v1 import Plugin
+from berth.v1 import Answer, Plugin, Pod, only
 
 _KEY: Final = re.compile(r"([a-z0-9.-]+/)?[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?")
 _NODES: Final = 6  # enough for nodes to differ, and few enough for a check to take seconds
@@ -44,15 +44,16 @@ def check_plugin(
     members = [value for each in own for key, value in each.items() if key not in ("__module__", "looks_at")]
     scenes = _Scenes(Random(seed), sorted(set(_texts([members, args], set()))), list(map(manifest_of, examples)))
 
-    def world_of(cls: type[Plugin], nodes: Sequence[JsonObject]) -> World:
-        return a_world(*nodes, *scenes.watched, plugins=[cls], args=None if args is None else {name: args})
+    def world_of(cls: type[Plugin], nodes: Sequence[JsonObject], *others: type[Plugin]) -> World:
+        return a_world(*nodes, *scenes.watched, plugins=[cls, *others], args=None if args is None else {name: args})
 
     uncached = type(name, (plugin,), {"looks_at": "anything", "__module__": plugin.__module__})
     nodes = [scenes.node(index) for index in range(_NODES)]
     _check_equal_answers(name, [world_of(cls, nodes) for cls in (plugin, plugin, uncached)], scenes, rounds)
-    world = world_of(uncached, nodes)
+    asked: list[str] = []
+    world = world_of(uncached, nodes, _limit_to(asked))
     for _ in range(rounds):
-        _check_alone(world, scenes)
+        _check_alone(world, scenes, asked)
         _check_waking(world_of(plugin, [scenes.node(0)]), scenes)
 
 
@@ -143,16 +144,31 @@ def _check_equal_answers(name: str, worlds: Sequence[World], scenes: _Scenes, ro
             raise _fail(f"{name} depends on more than its looks_at says: cached {first}, but now {fresh}", pod)
 
 
-def _check_alone(world: World, scenes: _Scenes) -> None:
-    """Check that the answer for a node does not depend on which other nodes the plugin is asked about."""
+def _limit_to(asked: Sequence[str]) -> type[Plugin]:
+    """Make a plugin that leaves only the nodes in *asked*, while there are any.
+
+    A node affinity would do the same, but it changes the pod, and so the question.
+    """
+
+    class NodesOfTheCheck(Plugin):
+        def pre_filter(self, _pod: Pod) -> Answer:
+            return only(asked) if asked else None
+
+    return NodesOfTheCheck
+
+
+def _check_alone(world: World, scenes: _Scenes, asked: list[str]) -> None:
+    """Check that the answer for a node does not depend on which other nodes the plugin is asked about.
+
+    The *world* considers only the nodes in *asked*, or all if it is empty.
+    """
     pod = scenes.pod("pod")
     node = f"node-{scenes.random.randrange(_NODES)}"
-    if "affinity" in pod["spec"]:
-        return
-    only_there = manifest_of(a_pod(required=[a_term(fields=[("metadata.name", "In", [node])])]))["spec"]["affinity"]
     world.update(scenes.change(_NODES))
     together = _place(world, pod).refused.get(node)
-    alone = _place(world, merge_patch(pod, {"spec": {"affinity": only_there}})).refused.get(node)
+    asked.append(node)
+    alone = _place(world, pod).refused.get(node)
+    asked.clear()
     world.delete(pod)
     if together != alone:
         raise _fail(f"the answer about {node} is {together!r} among all nodes, but {alone!r} alone", pod)
