@@ -101,13 +101,29 @@ def test_a_workload_that_is_not_played_fails_the_check(capsys: pytest.CaptureFix
     assert document["notPlayed"] == ["RayCluster default/main"]
 
 
-def test_an_unknown_kind_fails_the_check_until_it_is_declared(capsys: pytest.CaptureFixture[str]) -> None:
-    rule = an_object("example.com/v1", "Rule", "main")
-    assert "a kind that Berth does not know" in printed("now.yaml --fail-if-waiting", rule, code=3)
-    assert capsys.readouterr().err.endswith("If none does, add --no-pods-from=Rule.example.com\n")
-    printed("now.yaml --fail-if-waiting --no-pods-from=Rule.example.com", rule)
-    printed("now.yaml --fail-if-waiting --no-pods-from=Rule.example.org", rule, code=3)
-    printed("now.yaml --fail-if-waiting --allow-unplayed", rule)
+RULE = an_object("example.com/v1", "Rule", "main")
+RUNNER = RULE | {"spec": {"workers": [{"template": a_workload("Job", "a")["spec"]["template"]}]}}
+UNKNOWN_KINDS = {
+    "without a pod template it passes": (RULE, "", 0),
+    "unless kinds are strict": (RULE, "--strict-kinds", 3),
+    "which --allow-unplayed does not undo": (RULE, "--strict-kinds --allow-unplayed", 3),
+    "but a declaration does": (RULE, "--strict-kinds --no-pods-from=Rule.example.com", 0),
+    "with a pod template it fails": (RUNNER, "", 3),
+    "unless it is declared": (RUNNER, "--no-pods-from=rule.example.com", 0),
+    "in its own group": (RUNNER, "--no-pods-from=Rule.example.org", 3),
+    "or unplayed workloads are allowed": (RUNNER, "--allow-unplayed", 0),
+}
+
+
+@pytest.mark.parametrize(("obj", "flags", "code"), UNKNOWN_KINDS.values(), ids=UNKNOWN_KINDS)
+def test_an_unknown_kind_is_noted_and_may_fail_the_check(obj, flags, code, capsys) -> None:
+    assert "(Rule.example.com)" in printed(f"now.yaml --fail-if-waiting {flags}", obj, code=code)
+    assert capsys.readouterr().err.endswith("If none does, add --no-pods-from=Rule.example.com\n") == bool(code)
+
+
+def test_strict_kinds_are_not_ignored_without_the_check(capsys: pytest.CaptureFixture[str]) -> None:
+    printed("now.yaml --strict-kinds", code=1)
+    assert "--strict-kinds needs --fail-if-waiting" in capsys.readouterr().err
 
 
 def test_a_cron_job_is_named_but_passes_the_check() -> None:

@@ -105,6 +105,7 @@ def simulate_parser() -> ArgumentParser:
         help=f"exit with {_WAITS} if any run leaves a pod waiting, dropped or not created, or a workload is not played",
     )
     add("--allow-unplayed", action="store_true", help="let --fail-if-waiting pass over workloads that are not played")
+    add("--strict-kinds", action="store_true", help="let --fail-if-waiting fail for each new object of an unknown kind")
     add(
         "--no-pods-from",
         action="append",
@@ -168,6 +169,8 @@ def _in_time(options: Namespace, snapshot: Snapshot, scenario: Scenario) -> tupl
 
 def _simulate(options: Namespace) -> int:
     scenario = _scenario(options)
+    if options.strict_kinds and not options.fail_if_waiting:
+        raise InputError("--strict-kinds needs --fail-if-waiting")
     if check_plan_options(options):
         if options.history or options.wait_at_most is not None:
             raise InputError("--history and --wait-at-most do not go with a plan of moves, which is for the present")
@@ -204,7 +207,7 @@ def _simulate(options: Namespace) -> int:
             safe(f"--fail-if-waiting cannot check {listed(dict.fromkeys(unplayed))}. --allow-unplayed accepts that."),
             file=sys.stderr,
         )
-    unknown = [] if options.allow_unplayed else _unknown_kinds(snapshot, options.no_pods_from)
+    unknown = _failing_kinds(options, snapshot)
     if unknown:
         sys.stdout.flush()
         flags = shlex.join(f"--no-pods-from={each}" for each in unknown)
@@ -218,10 +221,13 @@ def _progress(show: Callable[[str], None], run: str) -> Progress:
     return lambda at_s, waiting: show(f"{run}: {time_text(at_s)} played, {waiting} waiting")
 
 
-def _unknown_kinds(snapshot: Snapshot, without_pods: Sequence[str]) -> list[str]:
-    """Return the unknown kinds of new objects, except those that the user has declared to be *without_pods*."""
-    declared = {each.lower() for each in without_pods}
-    return sorted({it.name for it in snapshot.skipped if it.reason == "unknown" and it.name.lower() not in declared})
+def _failing_kinds(options: Namespace, snapshot: Snapshot) -> list[str]:
+    """Return the unknown kinds of new objects for which --fail-if-waiting fails."""
+    if options.allow_unplayed and not options.strict_kinds:
+        return []
+    reasons = ("template", "unknown") if options.strict_kinds else ("template",)
+    declared = {each.lower() for each in options.no_pods_from}
+    return sorted({it.name for it in snapshot.skipped if it.reason in reasons and it.name.lower() not in declared})
 
 
 def _render(options: Namespace, simulation: Simulation) -> str:

@@ -33,7 +33,10 @@ CUSTOM = {
     "a group that only ends alike": (custom("Thing", {}, "notistio.io"), "unknown"),
     "an unknown kind with replicas": (custom("Cache", {"replicas": 2}), "unknown"),
     "an unknown kind without fields": (custom("Rule", None), "unknown"),
-    "an unknown namesake of a Job": (a_workload("Job", "a") | {"apiVersion": "batch.example.com/v1"}, "unknown"),
+    "an unknown namesake of a Job": (a_workload("Job", "a") | {"apiVersion": "batch.example.com/v1"}, "template"),
+    "an unknown kind with the spec of a pod": (custom("Runner", {"roles": [{"pod": CONTAINERS}]}), "template"),
+    "an unknown kind that only names containers": (custom("Limits", {"containers": [{"name": "a"}, "b"]}), "unknown"),
+    "a pod template that exists": (custom("Runner", CONTAINERS, uid="u"), "custom"),
     "an unknown kind that exists": (custom("Cache", {"replicas": 2}, uid="u"), "custom"),
     "a kind of old OpenShift": (a_workload("DeploymentConfig", "a") | {"apiVersion": "v1"}, "workload"),
     "an export without pods": (custom("RayCluster", {}, "ray.io", uid="u"), "workload"),
@@ -44,7 +47,7 @@ CUSTOM = {
 
 
 @pytest.mark.parametrize(("obj", "reason"), CUSTOM.values(), ids=CUSTOM)
-def test_only_group_and_kind_tell_whether_an_object_has_pods(obj, reason, read):
+def test_the_kind_tells_whether_an_object_has_pods_or_else_a_template_does(obj, reason, read):
     assert [each.reason for each in read([obj]).skipped] == [reason]
 
 

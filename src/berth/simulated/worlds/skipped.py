@@ -5,6 +5,7 @@ from typing import Literal, NamedTuple
 Reason = Literal[
     "workload",  # its controller is not played, so its pods are missing
     "unknown",  # a new object of a custom kind that may or may not lead to pods; its name is KIND.GROUP
+    "template",  # like the last, but it has the template of a pod
     "cron-job",
     "version",  # a workload, in an API version that cannot be read
     "early-devices",  # a claim, a slice or the like, in an API version that cannot be read

@@ -22,7 +22,7 @@ from berth.tools.explain.words import listed
 from berth.tools.sources import known_kinds, old_devices
 from berth.tools.sources.known_kinds import BUILT_IN, NEEDED, WITH_PODS
 from berth.tools.sources.old_forms import in_todays_form
-from berth.tools.sources.operator_kinds import creates_pods
+from berth.tools.sources.operator_kinds import creates_pods, has_pod_template
 from berth.tools.sources.printed_text import manifest_text
 from berth.tools.sources.skipped_note import short_place
 
@@ -35,6 +35,7 @@ _NOT_PLAYED: Final[dict[str, Reason]] = {
     "HorizontalPodAutoscaler": "autoscaler",
     "ScaledObject": "autoscaler",
 }
+_OF_UNKNOWN_KINDS: Final[tuple[Reason, ...]] = ("unknown", "template")  # these are named by KIND.GROUP
 _OBJECT_FIELDS: Final = frozenset({"apiVersion", "kind", "metadata", "spec"})
 _ANY_CUSTOM_KIND: Final = ServedResource(group="example.com", kind="Custom", plural="customs")
 
@@ -170,7 +171,7 @@ class ManifestReader:
         """Collect an object. One that has *no_effect* is noted as skipped, but kept, since a plugin may read it."""
         title = title_of(obj)
         meta = obj["metadata"]
-        if no_effect == "unknown":
+        if no_effect in _OF_UNKNOWN_KINDS:
             self.skipped.append(Skipped(no_effect, f"{obj['kind']}.{obj['apiVersion'].rpartition('/')[0]}"))
         elif no_effect:
             name = obj["kind"] if no_effect == "custom" else title
@@ -186,9 +187,9 @@ class ManifestReader:
         self.skipped.append(Skipped("invalid", f"{field} of {name}"))
         group = obj["apiVersion"].rpartition("/")[0]
         exists = isinstance(obj.get("metadata"), dict) and bool(obj["metadata"].get("uid"))
-        reason = _reason_for_custom(group, obj["kind"], exists=exists) if known_kinds.is_custom(group) else "custom"
+        reason = _reason_for_custom(obj, group, exists=exists) if known_kinds.is_custom(group) else "custom"
         if reason != "custom":
-            self.skipped.append(Skipped(reason, f"{obj['kind']}.{group}" if reason == "unknown" else name))
+            self.skipped.append(Skipped(reason, f"{obj['kind']}.{group}" if reason in _OF_UNKNOWN_KINDS else name))
 
 
 def _in_another_version(obj: JsonObject, resource: ServedResource) -> Skipped:
@@ -256,17 +257,19 @@ def _reason_for_no_effect(obj: JsonObject, group: str, resource: ServedResource 
     if resource and kind == "ReplicationController":
         return "exported" if exists else "workload"
     if resource is None and (known_kinds.is_custom(group) or group in ("", "apps", "batch")):
-        return _reason_for_custom(group, kind, exists=bool(exists))
+        return _reason_for_custom(obj, group, exists=bool(exists))
     return None
 
 
-def _reason_for_custom(group: str, kind: str, *, exists: bool) -> Reason:
+def _reason_for_custom(obj: JsonObject, group: str, *, exists: bool) -> Reason:
     """Say why a custom object is skipped. If it *exists* in a cluster, then so do its pods, whatever its kind is."""
-    has_pods = creates_pods(group, kind)
+    has_pods = creates_pods(group, obj["kind"])
     if has_pods:
         return "exported" if exists else "workload"
     is_of_operator = "." in group and known_kinds.is_custom(group)  # an API server demands the dot
-    return "unknown" if has_pods is None and is_of_operator and not exists else "custom"
+    if has_pods is not None or exists or not is_of_operator:
+        return "custom"
+    return "template" if has_pod_template(obj) else "unknown"
 
 
 def _head(obj: Any, place: str) -> _Head:

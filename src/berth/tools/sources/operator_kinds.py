@@ -1,10 +1,12 @@
 """The kinds of well-known operators, and whether their objects lead to pods.
 
 Names and fields do not tell that: NVIDIA's ClusterPolicy starts DaemonSets and Kyverno's does not, and KServe's
-runtimes have containers that nobody runs until a model asks for them.
+runtimes have containers that nobody runs until a model asks for them. For other kinds, a pod template is the best sign.
 """
 
-from typing import Final
+from typing import Any, Final
+
+from berth.api.json_objects import JsonObject
 
 # By API group, the kinds whose objects make an operator create pods at once. The group's other kinds create none.
 _WITH_PODS: Final = {
@@ -64,3 +66,17 @@ def creates_pods(group: str, kind: str) -> bool | None:
     if any(f".{group}".endswith(f".{each}") for each in _WITHOUT_PODS):
         return False
     return _SINGLE.get((group, kind))
+
+
+def has_pod_template(obj: JsonObject) -> bool:
+    """Return whether an object has the spec of a pod at any depth: ``containers``, of which one names an image."""
+    parts: list[Any] = [obj.get("spec")]
+    while parts:
+        match parts.pop():
+            case {"containers": [*containers]} if any(isinstance(it, dict) and "image" in it for it in containers):
+                return True
+            case dict() as part:
+                parts += part.values()
+            case list() as part:
+                parts += part
+    return False

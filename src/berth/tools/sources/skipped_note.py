@@ -12,6 +12,7 @@ START: Final = "Skipped: "
 # A noun, and the words after it. What hides pods comes first.
 _WORDS: Final[dict[Reason, tuple[str, str]]] = {
     "workload": ("workload", " whose controller is not played, so the pods are missing"),
+    "template": ("object", " of an unknown kind with a pod template, so the pods are missing"),
     "version": ("workload", " in an unknown API version"),
     "early-devices": ("object", " for devices in an API version that Berth does not read"),
     "kustomization": ("kustomization", " that only kubectl kustomize can apply"),
