@@ -104,8 +104,7 @@ REFUSED = {
 }
 
 
-@pytest.mark.parametrize(("refused", "wanted", "kind"), REFUSED.values(), ids=REFUSED)
-def test_a_missing_right_is_reported_and_stops_nothing_else(refused, wanted, kind, cluster, capsys, monkeypatch):
+def refuse(monkeypatch, refused):
     request = ApiSession.request
 
     async def refusing(session, method, path, *more, **options):
@@ -114,10 +113,35 @@ def test_a_missing_right_is_reported_and_stops_nothing_else(refused, wanted, kin
         return await request(session, method, path, *more, **options)
 
     monkeypatch.setattr(ApiSession, "request", refusing)
-    assert release(cluster) == 1
+
+
+@pytest.mark.parametrize(("refused", "wanted", "kind"), REFUSED.values(), ids=REFUSED)
+def test_a_missing_right_is_reported_and_stops_nothing_else(refused, wanted, kind, cluster, capsys, monkeypatch):
+    refuse(monkeypatch, refused)
+    assert release(cluster, "--only=placeholders", "--only=taints", "--only=moves") == 1
     assert removed(cluster) == wanted
     printed = capsys.readouterr()
     assert f"Error: {kind}: 403 Forbidden: not yours\n" in printed.err
+    assert "No node is held." not in printed.out
+
+
+UNASKED = {
+    "to list pods": ("GET /api/v1/pods", [], 0, "Warning: placeholders are left as they are", TAINTS | MOVES),
+    "to delete pods": ("DELETE", [], 0, "Warning: placeholders are left as they are", TAINTS | MOVES),
+    "to remove the taint of a move": ("PATCH", ["web"], 0, "Warning: moves are left as they are", set()),
+    "to remove the scheduler's taint": ("PATCH", [], 1, "Error: taints", PLACEHOLDERS),
+}
+
+
+@pytest.mark.parametrize(("refused", "words", "code", "text", "wanted"), UNASKED.values(), ids=UNASKED)
+def test_by_default_only_the_rights_for_taints_are_needed(
+    refused, words, code, text, wanted, cluster, capsys, monkeypatch
+):
+    refuse(monkeypatch, refused)
+    assert release(cluster, *words) == code
+    assert removed(cluster) == wanted
+    printed = capsys.readouterr()
+    assert f"{text}: 403 Forbidden: not yours\n" in printed.err
     assert "No node is held." not in printed.out
 
 

@@ -19,11 +19,14 @@ from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.invocation import called
 from berth.cli.source_options import add_cluster_options, exit_code_of, open_session
 from berth.kube.discovery import server_version
-from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError
+from berth.kube.errors import ApiError, ConflictError, ForbiddenError, KubeError, NotFoundError
 from berth.kube.session import Api
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.mover.move_requests import HOLDER, NODES, TRANSIENT, MoveClient, MoveRequest, patiently
 from berth.tools.reports.terminal import safe
+
+# Accounts that were made for the scheduler's taints have no rights for these. With --only, they are needed.
+_OPTIONAL: Final = ("placeholders", "moves")
 
 
 class _Removal(NamedTuple):
@@ -47,7 +50,12 @@ def release_holds_parser() -> ArgumentParser:
     parser = ArgumentParser(prog=called("release-holds"), description=description)
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="only those of these scheduler names or taint values; default: all")
-    add("--only", action="append", choices=list(_KINDS), help="remove only this kind; repeatable")
+    add(
+        "--only",
+        action="append",
+        choices=list(_KINDS),
+        help="remove only this kind, and fail without the right to; repeatable",
+    )
     add_cluster_options(parser)
     return parser
 
@@ -56,14 +64,16 @@ async def _release_all(options: Namespace) -> int:
     kinds = [kind for kind in _KINDS if kind in (options.only or _KINDS)]
     async with open_session(options) as session:
         await server_version(session)  # without a cluster, this fails at once
-        outcomes = [each for kind in kinds for each in await _release(session, kind, options.names)]
+        outcomes = []
+        for kind in kinds:
+            outcomes += await _release(session, kind, options.names, is_optional=kind in _OPTIONAL and not options.only)
     if not outcomes:
         print("There is no placeholder to remove." if kinds == ["placeholders"] else "No node is held.")
     return 0 if all(outcomes) else 1
 
 
-async def _release(session: Api, kind: str, names: Collection[str]) -> list[bool]:
-    """Remove the holds of one kind, and print each result. Returns True for each removal, and False for each error."""
+async def _release(session: Api, kind: str, names: Collection[str], *, is_optional: bool) -> list[bool]:
+    """Remove the holds of one kind, and print each result. Returns False for each error, and True for other holds."""
     outcomes = []
     try:
         for run, line in await _KINDS[kind](session, names):
@@ -72,19 +82,22 @@ async def _release(session: Api, kind: str, names: Collection[str]) -> list[bool
             except TRANSIENT:  # each further removal would be tried for as long
                 raise
             except ApiError as refusal:
-                _report(kind, refusal)
-                outcomes.append(False)
+                outcomes.append(not _report(kind, refusal, is_optional=is_optional))
             else:
                 print(safe(line), flush=True)
                 outcomes.append(True)
     except (KubeError, InputError) as error:
-        _report(kind, error)
-        outcomes.append(False)
+        if _report(kind, error, is_optional=is_optional):
+            outcomes.append(False)
     return outcomes
 
 
-def _report(kind: str, error: Exception) -> None:
-    print(safe(f"Error: {kind}: {error}"), file=sys.stderr)
+def _report(kind: str, error: Exception, *, is_optional: bool) -> bool:
+    """Print a failure, and return whether it is an error. The missing right for an optional kind is none."""
+    is_error = not (is_optional and isinstance(error, ForbiddenError))
+    start = f"Error: {kind}" if is_error else f"Warning: {kind} are left as they are"
+    print(safe(f"{start}: {error}"), file=sys.stderr)
+    return is_error
 
 
 async def _of_placeholders(session: Api, names: Collection[str]) -> list[_Removal]:

@@ -48,9 +48,8 @@ def rights_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iter
     for kind in kinds:
         group = kind.group_version.rpartition("/")[0]
         if kind is not SUCCEEDED_POD:
-            yield Right(
-                ("list", "watch"), group, kind.plural, ", ".join(readers[kind]), kind.namespace, kind.object_name
-            )
+            read = Right(("list", "watch"), group, kind.plural, ", ".join(readers[kind]))
+            yield read._replace(namespace=kind.namespace, name=kind.object_name, is_optional=bool(kind.if_forbidden))
         if purpose := _purpose_of_status(kind):
             yield Right(("patch",), group, f"{kind.plural}/status", purpose)
     if SUCCEEDED_POD in readers:  # some form of groups is on

@@ -107,12 +107,14 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         kind: the msgspec type of one object.
         field_selector: as the API takes it, such as `status.phase!=Succeeded`.
         label_selector: likewise, such as `app=web`.
+        is_optional: if True, a missing right ends the wait for the first list. The list is still repeated.
     """
 
     path: str
     kind: type[T]
     field_selector: str = ""
     label_selector: str = ""
+    is_optional: bool = False
 
     def list_path(self, limit: int, token: str) -> str:
         """Path and query of one page; *limit* 0 asks for everything at once."""
@@ -205,7 +207,7 @@ class Reflector(Generic[T]):
             self._interrupt.reschedule(0)
 
     async def wait_synced(self) -> None:
-        """Wait until the handler has received the whole first list."""
+        """Wait until the handler has received the whole first list, or an optional one is forbidden."""
         await self._synced.wait()
 
     async def clear(self) -> None:
@@ -243,6 +245,8 @@ class Reflector(Generic[T]):
                     await self._backoff.wait()
             except KubeError as error:
                 self._report_problem("watch" if watching else "list", error)
+                if self._resource.is_optional and isinstance(error, ForbiddenError):
+                    self._synced.set()
                 await self._recover_from(error)
 
     def _report_problem(self, verb: str, error: KubeError) -> None:

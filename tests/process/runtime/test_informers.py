@@ -9,8 +9,9 @@ from testkit.fakes.cluster_api import ClusterApi
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 
 from berth.core.cluster import kinds
-from berth.core.cluster.group_kinds import CUSTOM_POD_GROUP
+from berth.core.cluster.group_kinds import CUSTOM_POD_GROUP, JOB, PRIORITY_CLASS
 from berth.core.scheduling.core_events import AuditEnded, CoreEvent, Difference, ObjectDeleted, ObjectUpdated
+from berth.kube.errors import ForbiddenError, ServerError
 from berth.process.runtime.asyncio_tasks import end, run_together
 from berth.process.runtime.informers import Informers
 from berth.process.runtime.left_out import LeftOut
@@ -98,4 +99,49 @@ async def test_the_audit_sends_the_differences_once_per_period() -> None:
     assert [type(event) for event in events] == [ObjectUpdated]
     await asyncio.sleep(122.0)
     assert [type(event) for event in events[1:]] == [Difference, AuditEnded] * 3
+    await end(task)
+
+
+class Refusing(ClusterApi):
+    """Serves one more kind, and answers its lists with *error* while that is set."""
+
+    def __init__(self, kind: Any, error: Exception | None) -> None:
+        super().__init__()
+        self.kind = kind
+        self.error = error
+        self._objects[kind.path] = {"a": {"metadata": {"name": "a"}}}
+        self._watches[kind.path] = []
+
+    def _answer(self, method: str, path: str, content: Any) -> Any:
+        if path == "/apis":
+            return {"groups": [{"versions": [{"groupVersion": self.kind.group_version}]}]}
+        if path == f"/apis/{self.kind.group_version}":
+            return {"resources": [{"name": self.kind.plural}]}
+        if path.startswith(self.kind.path) and self.error:
+            raise self.error
+        return super()._answer(method, path, content)
+
+
+FIRST_LISTS = {
+    "an optional kind is forbidden": (JOB, ForbiddenError(403), True),
+    "an optional kind fails in another way": (JOB, ServerError(500), False),
+    "a needed kind is forbidden": (PRIORITY_CLASS, ForbiddenError(403), False),
+}
+
+
+@pytest.mark.parametrize(("kind", "error", "goes_on"), FIRST_LISTS.values(), ids=FIRST_LISTS)
+@in_virtual_time
+async def test_the_start_passes_only_a_missing_optional_right(kind, error, goes_on, caplog) -> None:
+    api = Refusing(kind, error)
+    events = list[CoreEvent]()
+    clock = loop_clock()
+    plugin = ReadsGroups()
+    plugin.kinds = lambda: [kind]
+    informers = Informers(api, a_scheduler({DEFAULT: [plugin]}), events.append, LeftOut(print, clock.monotonic), clock)
+    task = asyncio.create_task(run_together(informers.run(), informers.sync(), informers.audit(3600.0)))
+    await asyncio.sleep(30.0)
+    assert (informers.synced, caplog.text.count("Berth goes on without jobs"), events) == (goes_on, int(goes_on), [])
+    api.error = None
+    await asyncio.sleep(30.0)
+    assert (informers.synced, [event.kind for event in events]) == (True, [kind])
     await end(task)

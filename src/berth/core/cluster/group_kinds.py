@@ -21,8 +21,10 @@ VOLCANO_POD_GROUP: Final = Kind(
     "PodGroup.scheduling.volcano.sh", volcano.VolcanoPodGroup, volcano.GROUP_VERSION, "podgroups", may_come_later=True
 )
 PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses")
-JOB: Final = Kind("Job", Job, "batch/v1", "jobs")
-DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets")
+# Roles that were written for an earlier release lack these two.
+_UNSEEN_OWNERS: Final = "their pods do not wait for Volcano's controller manager to put them into a gang"
+JOB: Final = Kind("Job", Job, "batch/v1", "jobs", if_forbidden=_UNSEEN_OWNERS)
+DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets", if_forbidden=_UNSEEN_OWNERS)
 # The watch of unfinished pods reports a finished pod as deleted, in its last unfinished version.
 SUCCEEDED_POD: Final = Kind[Any]("SucceededPod", SucceededPod, "v1", "pods", field_selector="status.phase=Succeeded")
 

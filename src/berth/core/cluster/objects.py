@@ -42,6 +42,7 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
         may_come_later: True if discovery is repeated while the API server does not serve it.
         namespace: the only namespace that is watched; empty for all.
         object_name: the only name that is watched; empty for all.
+        if_forbidden: what is lost without the right to read it. If empty, the scheduler waits for that right.
     """
 
     name: str
@@ -53,6 +54,7 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
     may_come_later: bool = False
     namespace: str = ""
     object_name: str = ""
+    if_forbidden: str = ""
 
     @property
     def path(self) -> str:

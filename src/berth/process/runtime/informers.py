@@ -7,6 +7,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Any, Final
 
 from berth.core.cluster.kinds import NODE, POD
@@ -15,7 +16,7 @@ from berth.core.scheduling.core_events import AuditEnded, CoreEvent, ObjectDelet
 from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.clock import Backoff, Clock
 from berth.kube.discovery import Discovery, discover, is_starting
-from berth.kube.errors import KubeError
+from berth.kube.errors import ForbiddenError, KubeError
 from berth.kube.list_watch_json import Decoders
 from berth.kube.raw_json import RawJsonDecoders
 from berth.kube.reflector import ListWatch, Reflector
@@ -167,14 +168,25 @@ class Informers:
     def _add(self, kind: Kind[Any]) -> Reflector[Any]:
         self._reflectors[kind] = Reflector(
             self._session,
-            ListWatch(path=kind.watched_path, kind=kind.type, field_selector=kind.field_selector),
+            ListWatch(
+                path=kind.watched_path,
+                kind=kind.type,
+                field_selector=kind.field_selector,
+                is_optional=bool(kind.if_forbidden),
+            ),
             _Handler(kind, self._take),
             clock=self._clock,
             on_left_out=self._left_out,
-            on_problem=self._failed,
+            on_problem=partial(self._read_failed, kind),
             on_recovery=self._warnings.recovered,
         )
         return self._reflectors[kind]
+
+    def _read_failed(self, kind: Kind[Any], what: str, error: KubeError) -> None:
+        if kind.if_forbidden and isinstance(error, ForbiddenError):
+            self._warnings.failed(what, f"{error}; Berth goes on without {kind.plural}, so {kind.if_forbidden}")
+        else:
+            self._failed(what, error)
 
     def _failed(self, what: str, error: KubeError) -> None:
         self._problem = f"{what}: {error}"
