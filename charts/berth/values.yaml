@@ -23,7 +23,8 @@ config:
     leaderElect: true
     resourceName: ""  # empty: the release's full name; in replacement mode kube-scheduler
     resourceNamespace: ""  # empty: the release's namespace; in replacement mode kube-system
-  profiles: []  # empty: one profile, named as the release's full name; in replacement mode default-scheduler
+  # Empty: one profile. A profile without schedulerName gets the release's full name; in replacement mode default-scheduler.
+  profiles: []
   heldRoom: {}  # prefer the value heldRoom below, because kube-scheduler refuses a file with this field
 
 # When Berth keeps room free for a large gang or pod that waits. These become the flag --held-room, and override config.heldRoom.

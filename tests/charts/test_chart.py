@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 import shutil
 import subprocess
 import tarfile
@@ -63,14 +64,18 @@ OTHER: dict[str, Any] = {
     "rbac.explainers": [{"kind": "Group", "name": "developers"}],
 }
 """Alternative values for fields that accept only some values."""
+ADMISSION = "admissionregistration.k8s.io"
+OF_CLUSTER = ("--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
+AS_ARGO_CD = (*OF_CLUSTER, f"--api-versions={ADMISSION}/v1/MutatingAdmissionPolicy")
+"""The flags with which Argo CD passes on the kinds of its cluster. The chart then has hooks."""
 
 
 @pytest.fixture
 def render(tmp_path: Path) -> Any:
-    def rendering(values: dict[str, Any], release: str = "berth", namespace: str = "kube-system") -> str:
+    def rendering(values: dict[str, Any], release: str = "berth", namespace: str = "kube-system", flags=()) -> str:
         file = tmp_path / "values.yaml"
         file.write_text(yaml.safe_dump(values), encoding="utf-8")
-        return helm.render(CHART, release, namespace, f"--values={file}")
+        return helm.render(CHART, release, namespace, f"--values={file}", *flags)
 
     return rendering
 
@@ -239,14 +244,73 @@ JOBS = {
 
 
 @pytest.mark.parametrize(("values", "wanted"), JOBS.values(), ids=JOBS)
-def test_without_a_cluster_the_hooks_remove_all_taints_that_may_be_left(values, wanted, render):
+def test_without_lookups_the_hooks_remove_all_taints_that_may_be_left(values, wanted, render):
     found = {}
-    for job in (each for (kind, _), each in objects(render(values)).items() if kind == "Job"):
+    for job in (each for (kind, _), each in objects(render(values, flags=AS_ARGO_CD)).items() if kind == "Job"):
         pod = job["spec"]["template"]["spec"]
         assert HOLD_KEY in [each["key"] for each in pod["tolerations"]]
         parsed = [release_holds_parser().parse_args(each["args"][1:]) for each in pod["containers"]]
         found[job["metadata"]["annotations"]["helm.sh/hook"]] = [(each.only, each.names) for each in parsed]
     assert found == wanted
+
+
+@pytest.mark.parametrize("values", [{}, ALL_ON], ids=["by default", "with all features"])
+def test_the_output_for_kubectl_has_no_hook_and_no_job(values, render):
+    text = render(values)
+    assert "helm.sh/hook" not in text
+    assert "Job" not in {kind for kind, _ in objects(text)}
+
+
+def profile_names(text):
+    config = yaml.safe_load(objects(text)["ConfigMap", "berth"]["data"]["config.yaml"])
+    return [profile["schedulerName"] for profile in config["profiles"]]
+
+
+UNNAMED = {"profiles": [{"percentageOfNodesToScore": 50}]}
+SHARED_LEASE = {"resourceName": "kube-scheduler"}
+PROFILE_NAMES = {
+    "no profile": ({}, ["berth"]),
+    "no name": ({"config": UNNAMED}, ["berth"]),
+    "an empty profile": ({"config": {"profiles": [{}]}}, ["berth"]),
+    "an empty name": ({"config": {"profiles": [{"schedulerName": ""}]}}, ["berth"]),
+    "no name beside a name": ({"config": {"profiles": [{"schedulerName": "other"}, {}]}}, ["other", "berth"]),
+    "no name, and a copy for Volcano": ({"config": UNNAMED, "volcanoProfile": True}, ["berth", "volcano"]),
+    "no name in kube-scheduler's place": ({"config": UNNAMED, "mode": "replacement"}, ["default-scheduler"]),
+    "no name with kube-scheduler's lease": (
+        {"config": UNNAMED | {"leaderElection": SHARED_LEASE}},
+        ["default-scheduler"],
+    ),
+    "no name with that lease, but no election": (
+        {"config": UNNAMED | {"leaderElection": SHARED_LEASE | {"leaderElect": False}}, "replicaCount": 1},
+        ["berth"],
+    ),
+    "no name with a lease of that name elsewhere": (
+        {"config": UNNAMED | {"leaderElection": SHARED_LEASE | {"resourceNamespace": "team"}}},
+        ["berth"],
+    ),
+    "the name on purpose": ({"config": {"profiles": [{"schedulerName": "default-scheduler"}]}}, ["default-scheduler"]),
+}
+
+
+@pytest.mark.parametrize(("values", "wanted"), PROFILE_NAMES.values(), ids=PROFILE_NAMES)
+def test_a_second_default_scheduler_is_made_only_on_purpose(values, wanted, render):
+    assert profile_names(render(values)) == wanted
+
+
+def profiles_of_the_manual():
+    """The profiles of each YAML block, be it a configuration or values. One with a kubeconfig is not for the chart."""
+    for page in sorted((HERE.parent / "docs").rglob("*.md")):
+        for block in re.findall(r"^```yaml.*?\n(.*?)^```", page.read_text("utf-8"), re.MULTILINE | re.DOTALL):
+            if re.search(r"^ *profiles:", block, re.MULTILINE) and "kubeconfig" not in block:
+                document = yaml.safe_load(block)
+                yield pytest.param(document.get("config", document)["profiles"], id=page.stem)
+
+
+@pytest.mark.parametrize("profiles", list(profiles_of_the_manual()))
+def test_the_profiles_of_the_manual_keep_berth_and_leave_other_pods_alone(profiles, render):
+    names = profile_names(render({"config": {"profiles": profiles}}))
+    assert "berth" in names
+    assert "default-scheduler" not in names
 
 
 FROM_VOLCANO = {"name": "CapacityScheduling", "args": {"queuesFrom": "Volcano"}}
@@ -300,11 +364,11 @@ SET_AFTER_REUSE = {
 @pytest.mark.parametrize("stored", STORED_CHARTS, ids=lambda path: path.parent.name)
 def test_values_that_an_earlier_chart_lacks_have_their_defaults(stored, values, render, tmp_path):
     """With --reuse-values, Helm takes the earlier chart's values.yaml instead of the new one."""
-    wanted = render(values)
+    wanted = render(values, flags=AS_ARGO_CD)
     chart = shutil.copytree(CHART, tmp_path / "chart")
     with tarfile.open(stored) as archive:
         (chart / "values.yaml").write_bytes(archive.extractfile("berth/values.yaml").read())
-    assert helm.render(chart, "berth", "kube-system", f"--values={tmp_path / 'values.yaml'}") == wanted
+    assert helm.render(chart, "berth", "kube-system", f"--values={tmp_path / 'values.yaml'}", *AS_ARGO_CD) == wanted
 
 
 def test_a_limit_of_the_moves_can_be_removed(render):
@@ -366,6 +430,11 @@ REFUSED = {
     "an invalid namespace": ({"placeholders": {"namespace": "a.b"}}, "'a.b' does not match pattern"),
     "a level that is no label": ({"topology": {"levels": ["a rack"]}}, "'a rack' does not match pattern"),
     "a rate that --set has made a text": ({"config": {"clientConnection": {"qps": "0.5"}}}, "clientConnection/qps"),
+    "two profiles without a name": ({"config": {"profiles": [{}, {}]}}, "would have the names berth, berth"),
+    "a profile whose default name is taken": (
+        {"config": {"profiles": [{"schedulerName": "berth"}, {}]}},
+        "give each of config.profiles a schedulerName of its own",
+    ),
     "an unknown mode": ({"mode": "third"}, "value must be one of 'second', 'replacement'"),
     "quotas from two APIs": (
         {"quotas": {"from": "ElasticQuota"}, "config": {"profiles": [{"pluginConfig": [FROM_VOLCANO]}]}},
@@ -409,9 +478,9 @@ RELEASES_SIDE_BY_SIDE = {
 
 @pytest.mark.parametrize("releases", RELEASES_SIDE_BY_SIDE.values(), ids=RELEASES_SIDE_BY_SIDE)
 def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: Any) -> None:
+    texts = [render(ALL_ON, *release, flags=AS_ARGO_CD) for release in releases]
     first, second = (
-        {(*key, each["metadata"].get("namespace")) for key, each in objects(render(ALL_ON, *release)).items()}
-        for release in releases
+        {(*key, each["metadata"].get("namespace")) for key, each in objects(text).items()} for text in texts
     )
     assert {each[0] for each in first & second} == {"CustomResourceDefinition"}  # an installation skips an existing one
     assert all(
@@ -473,7 +542,7 @@ def test_the_values_for_openshift_leave_out_the_user_and_the_token_file(render):
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None},
         "metrics": {"serviceMonitor": {"enabled": True, "authorization": authorization}},
     }
-    text = render(values)
+    text = render(values, flags=AS_ARGO_CD)
     assert objects(text)["ServiceMonitor", "berth"]["spec"]["endpoints"][0]["authorization"] == authorization
     assert "runAsNonRoot: true" in text
     assert [key for key in ("runAsUser", "runAsGroup", "bearerTokenFile") if key in text] == []

@@ -15,8 +15,9 @@ FILES = sorted(Path(__file__).with_name("values").iterdir())
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
 def test_all_objects_pass_strict_validation(file: Path, real_api: ApiClient) -> None:
-    manifests = list(yaml.safe_load_all(helm.render(CHART, "strict", "kube-system", f"--values={file}")))
-    assert "Deployment" in {each["kind"] for each in manifests}
+    with_hooks = ("--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
+    manifests = list(yaml.safe_load_all(helm.render(CHART, "strict", "kube-system", f"--values={file}", *with_hooks)))
+    assert {"Deployment", "Job"} <= {each["kind"] for each in manifests}
     for each in manifests:
         if "namespace" in each["metadata"]:  # a dry run does not create that of placeholders
             each["metadata"]["namespace"] = "kube-system"

@@ -15,6 +15,7 @@ import pytest
 import yaml
 from deploy.render import CHART
 from e2e.helm import find as find_helm
+from e2e.helm import render
 from testkit.live.deployed import Deployed
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.scene import Scene
@@ -254,6 +255,24 @@ def test_the_taints_of_packing_go_with_the_cron_job(command, release):
     assert release.helm(*command) == [f"--only=moves {PACKING}"]
     assert release.taints() == [by_hand]
     assert HOLDER not in json.dumps(release.api.items(NODES))
+
+
+@pytest.mark.any_version
+@pytest.mark.parametrize("flags", [(), (MOVES_ON,)], ids=["by default", "with moves"])
+def test_kubectl_applies_the_output_of_helm_template_again_with_another_image(flags, release):
+    def kubectl(verb, tag):
+        text = render(CHART, "berth", "kube-system", f"--set=image.tag={tag}", *flags)
+        program = [release.cluster.plane.assets / "kubectl", f"--cache-dir={release.folder / 'cache'}"]
+        command = [*program, f"--kubeconfig={release.cluster.kubeconfig}", verb, "--filename=-"]
+        done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+
+    kubectl("apply", "first")
+    kubectl("apply", "second")
+    assert release.image() == ("berth:second", 2)
+    assert release.api.items(JOBS) == []
+    kubectl("delete", "second")
+    assert release.names(ROLES) == []
 
 
 def test_the_doctor_says_what_works_and_what_is_left(release, capsys):

@@ -20,6 +20,11 @@
 {{- printf "%s:%s" .Release.Namespace (include "berth.fullname" .) -}}
 {{- end -}}
 
+{{/* Not empty if the chart is rendered for a cluster, as by helm install and Argo CD. Only then do the capabilities list kinds. */}}
+{{- define "berth.knowsCluster" -}}
+{{- if .Capabilities.APIVersions.Has "apps/v1/Deployment" }}true{{ end -}}
+{{- end -}}
+
 {{/* These never change: a Deployment's selector cannot be updated. */}}
 {{- define "berth.selectorLabels" -}}
 app.kubernetes.io/name: {{ include "berth.name" . }}
@@ -150,6 +155,11 @@ tolerations:
 {{- if and (include "berth.queuesOfProfiles" $profiles) (regexMatch "[1-9]" (toString $halfLife)) }}true{{ end -}}
 {{- end -}}
 
+{{/* Not empty if a leaderElection competes for kube-scheduler's lease, so that only one of the two schedules. */}}
+{{- define "berth.isLeaseOfKubeScheduler" -}}
+{{- if and (ne (toString .leaderElect) "false") (eq .resourceNamespace "kube-system") (eq .resourceName "kube-scheduler") }}true{{ end -}}
+{{- end -}}
+
 {{/* The KubeSchedulerConfiguration: config with the defaults that depend on mode and release. */}}
 {{- define "berth.config" -}}
 {{- $replaces := eq .Values.mode "replacement" -}}
@@ -163,6 +173,9 @@ tolerations:
 {{- if not $config.profiles -}}
 {{- $_ := set $config "profiles" (list (dict "schedulerName" ($replaces | ternary "default-scheduler" $full))) -}}
 {{- end -}}
+{{- /* Berth would name such a profile default-scheduler. With a lease of its own, it would then race kube-scheduler. */ -}}
+{{- $unnamed := or $replaces (include "berth.isLeaseOfKubeScheduler" $election) | empty | ternary $full "default-scheduler" -}}
+{{- range $config.profiles }}{{ $_ := set . "schedulerName" (.schedulerName | default $unnamed) }}{{ end -}}
 {{- $own := include "berth.enabledPlugins" $config.profiles | fromJsonArray -}}
 {{- $from := include "berth.quotasFrom" . -}}
 {{- $wanted := dict "Coscheduling" .Values.podGroups.coscheduling "VolcanoGangs" (include "berth.volcano" .) "KueueGangs" .Values.podGroups.kueue "CapacityScheduling" $from "DevicePacking" (.Values.packing).score "NetworkTopology" (or (.Values.topology).enabled (.Values.topology).levels) -}}
@@ -195,14 +208,18 @@ tolerations:
 {{- $names := list -}}
 {{- range $config.profiles }}{{ $names = append $names .schedulerName }}{{ end -}}
 {{- if and .Values.volcanoProfile (not (has "volcano" $names)) -}}
-{{- $first := first $config.profiles -}}
-{{- /* Only a single profile may go without a name. */ -}}
-{{- $_ := set $first "schedulerName" ($first.schedulerName | default "default-scheduler") -}}
-{{- $_ := set $config "profiles" (append $config.profiles (set (deepCopy $first) "schedulerName" "volcano")) -}}
+{{- $_ := set $config "profiles" (append $config.profiles (set (deepCopy (first $config.profiles)) "schedulerName" "volcano")) -}}
 {{- end -}}
 {{- if not $config.heldRoom }}{{ $_ := unset $config "heldRoom" }}{{ end -}}
 {{- $type := dict "apiVersion" "kubescheduler.config.k8s.io/v1" "kind" "KubeSchedulerConfiguration" -}}
 {{- toYaml (merge $config $type) -}}
+{{- end -}}
+
+{{/* The scheduler names of all profiles, as a JSON array. */}}
+{{- define "berth.profileNames" -}}
+{{- $names := list -}}
+{{- range (include "berth.config" . | fromYaml).profiles }}{{ $names = append $names .schedulerName }}{{ end -}}
+{{- toJson $names -}}
 {{- end -}}
 
 {{/* The fields of the configuration that a reload leaves out. */}}
@@ -222,6 +239,10 @@ tolerations:
 {{- $election := (include "berth.config" . | fromYaml).leaderElection -}}
 {{- if and (not $election.leaderElect) (hasKey $election "leaderElect") (gt (int (.Values.replicaCount | default 1)) 1) -}}
 {{- fail (printf "replicaCount is %v and config.leaderElection.leaderElect is false: several replicas would bind the same pods" .Values.replicaCount) -}}
+{{- end -}}
+{{- $names := include "berth.profileNames" . | fromJsonArray -}}
+{{- if ne (len $names) (len (uniq $names)) -}}
+{{- fail (printf "the profiles would have the names %s: give each of config.profiles a schedulerName of its own" (join ", " $names)) -}}
 {{- end -}}
 {{- $from := include "berth.quotasFrom" . -}}
 {{- $configured := include "berth.queuesOfProfiles" (include "berth.config" . | fromYaml).profiles -}}

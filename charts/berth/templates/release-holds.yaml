@@ -1,9 +1,10 @@
 {{- /* Helm takes away an account's right to patch nodes before its pods have stopped, so they cannot remove their taints. */}}
-{{- if .Values.rbac.create }}
+{{- /* kubectl knows no hooks. It would run these Jobs at once, keep their rights, and fail to change their image. */}}
+{{- if and .Values.rbac.create (include "berth.knowsCluster" .) }}
 {{- $roles := "rbac.authorization.k8s.io/v1" }}
 {{- $prefix := include "berth.clusterName" . }}
 {{- $nodes := lookup "v1" "Node" "" "" }}
-{{- /* Without a cluster, as with helm template and Argo CD, a lookup gives not even an empty list. */}}
+{{- /* Argo CD runs hooks, but its lookups give not even an empty list. */}}
 {{- $isBlind := empty $nodes }}
 {{- $kinds := list }}
 
