@@ -10,6 +10,10 @@ Team A borrows up to its limit, and team B reclaims. A gang of B gets room held,
 short one in. A gang of A gets quota held. The dump and the second file of the recording begin there. Then B's gang
 starts. `manifests` has the files of `deploy/`.
 
+`3f2e8f1` is 0.2.0. Its story has Volcano's Queues on racks that HyperNodes describe. One gang runs in segments, and
+another waits for a whole rack. Then the leader changes, which gives the second file of the recording, the dump, and
+`past-use.json`, the ConfigMap of past use. A pod ends, and the gang starts. `jobs.csv` is a table of jobs.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -21,7 +25,10 @@ import msgspec
 import pytest
 import zstandard
 from msgspec.structs import replace
+from testkit.live.quotas import a_quota, install_quota_crd
+from testkit.servers.clusters import EmbeddedCluster
 
+from berth.api.json_objects import without
 from berth.api.move_taints import MOVE_TAINT_KEY
 from berth.cli.main import main
 from berth.cli.simulate import simulate_parser
@@ -39,15 +46,20 @@ from berth.tools.simulate.sizing.results import Sizing
 
 STORED = Path(__file__).with_name("0.1.0")
 WITH_QUOTAS = Path(__file__).with_name("4c6d5ab")
+WITH_RACKS = Path(__file__).with_name("3f2e8f1")
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
 
 def stored(*patterns):
     """The files of all releases."""
-    found = [sorted([*STORED.glob(each), *WITH_QUOTAS.glob(each)]) for each in patterns]
+    found = [sorted(Path(__file__).parent.glob(f"*/{each}")) for each in patterns]
     assert all(found), patterns
     return [file for files in found for file in files]
+
+
+def with_release(file):
+    return str(file.relative_to(Path(__file__).parent))
 
 
 def commands_in(folder):
@@ -95,7 +107,7 @@ def shape(value, path=""):
     return found.union(*(shape(item, f"{path}[]") for item in value)) if isinstance(value, list) else found
 
 
-@pytest.mark.parametrize("file", stored("*.dump", "*/*.jsonl.zst"), ids=lambda file: file.name)
+@pytest.mark.parametrize("file", stored("*.dump", "*/*.jsonl.zst"), ids=with_release)
 def test_each_value_of_a_dump_or_a_recording_is_read(file):
     with zstandard.open(file, "rt") as texts:
         for text, (number, line) in zip(texts, Segment(str(file)).lines(), strict=True):
@@ -103,7 +115,7 @@ def test_each_value_of_a_dump_or_a_recording_is_read(file):
 
 
 @pytest.mark.parametrize(
-    "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "size.json"), ids=lambda file: file.name
+    "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "size.json"), ids=with_release
 )
 def test_each_value_of_a_document_is_read(file):
     written = json.loads(file.read_text())
@@ -112,10 +124,10 @@ def test_each_value_of_a_document_is_read(file):
     assert not lost(written, msgspec.convert(written, kind))
 
 
-@pytest.mark.parametrize("name", ["plan.json", "plan.yaml"])
-def test_each_value_of_a_plan_is_read(name):
-    plan = parse_plan((STORED / name).read_bytes(), name)
-    assert not lost(json.loads((STORED / "plan.json").read_text()), plan)
+@pytest.mark.parametrize("file", stored("plan.json", "plan.yaml"), ids=with_release)
+def test_each_value_of_a_plan_is_read(file):
+    plan = parse_plan(file.read_bytes(), file.name)
+    assert not lost(json.loads(file.with_suffix(".json").read_text()), plan)
     assert [(each.key, each.source, each.to) for each in plan.moves] == [("default/shop-2", "web-1", "web-3")]
     assert (plan.hold.key, plan.hold.value) == (MOVE_TAINT_KEY, "indexer")
 
@@ -127,10 +139,9 @@ def test_a_plan_works_for_a_pod_that_tolerates_only_the_taint_of_its_release():
     assert works(world, plan)
 
 
-@pytest.mark.parametrize("name", ["plan-empty.json", "plan-empty.yaml", "plan-room-for.json"])
-def test_each_value_of_a_plan_without_pods_is_read_and_it_still_works(name):
-    file = WITH_QUOTAS / name
-    plan = parse_plan(file.read_bytes(), name)
+@pytest.mark.parametrize("file", stored("plan-*"), ids=with_release)
+def test_each_value_of_a_plan_without_pods_is_read_and_it_still_works(file):
+    plan = parse_plan(file.read_bytes(), file.name)
     assert not lost(json.loads(file.with_suffix(".json").read_text()), plan)
     assert plan.hold.value == "berth-packing"
     world = world_of_dump()
@@ -165,11 +176,41 @@ def test_the_recorded_decisions_about_quotas_and_held_room_are_repeated(name, be
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(16, 0), (8, 0)]
 
 
-@pytest.mark.parametrize("name", ["elastic", "volcano"])
-def test_a_dump_gives_the_queues_that_were_stored(name, berth):
-    written = json.loads((WITH_QUOTAS / f"queues-{name}.json").read_text())
-    found = berth("queues", str(WITH_QUOTAS / f"{name}.dump"), "-n", "default", "-o", "json")
-    assert not lost(written["queues"], found["queues"])
+def test_the_recorded_decisions_about_racks_are_repeated(berth):
+    found = berth("replay", str(WITH_RACKS / "racks"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 3, "wait": 2}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("racks/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(3, 0), (2, 0)]
+
+
+@pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
+def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
+    monkeypatch.chdir(file.parent)
+    found = berth(*commands_in(file.parent)[file.name])
+    assert not lost(json.loads(file.read_text())["queues"], found["queues"])
+
+
+def test_each_value_of_the_config_map_of_past_use_is_read(tmp_path):
+    """A command finds it by its label and its scheduler name. `test_accounts.py` lets a leader go on from it."""
+    config_map = json.loads((WITH_RACKS / "past-use.json").read_text())
+    config_map["metadata"] = without(config_map["metadata"], "uid", "resourceVersion", "creationTimestamp")
+    with EmbeddedCluster(tmp_path) as cluster:
+        install_quota_crd(cluster.api)
+        for each in (a_quota("default"), config_map):
+            cluster.api.create(each)
+        flags = f"--kubeconfig={cluster.kubeconfig}", "--no-leader", "--scheduler-name=berth", "-n", "default"
+        snapshot = read_sources(simulate_parser().parse_args(["live", *flags]), ["live"])
+    assert not lost(json.loads(config_map["data"]["pasts.json"]), snapshot.pasts)
+
+
+def test_a_table_of_jobs_gives_the_run_that_was_stored(berth, monkeypatch):
+    def starts(document):
+        (run,) = document["runs"]
+        return run["elapsedS"], sorted((each["atS"], each["pod"].rpartition("-")[0]) for each in run["bound"])
+
+    monkeypatch.chdir(WITH_RACKS)
+    written = json.loads(Path("simulate-jobs.json").read_text())
+    assert starts(berth(*commands_in(WITH_RACKS)["simulate-jobs.json"])) == starts(written)
 
 
 def commands_for(folder, name):
@@ -188,7 +229,9 @@ def commands_for(folder, name):
     ("folder", "kind"),
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
-    + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")],
+    + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
+    + [(WITH_RACKS, kind) for kind in ("queues", "simulate")]
+    + [pytest.param(WITH_RACKS, kind, marks=pytest.mark.slow) for kind in ("explain", "plan", "size")],
     ids=lambda each: getattr(each, "name", each),
 )
 def test_todays_documents_have_all_stored_fields_with_their_types(folder, kind, berth, monkeypatch):

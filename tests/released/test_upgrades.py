@@ -48,8 +48,9 @@ def left_after_removal(run, old, mode):
 
 
 @pytest.mark.parametrize("mode", ["second-scheduler", "replacement"])
-def test_the_manifests_of_a_release_need_only_apply(mode, run):
-    old = HERE / "0.1.0" / "manifests" / f"{mode}.yaml"
+@pytest.mark.parametrize("release", ["0.1.0", "3f2e8f1"])
+def test_the_manifests_of_a_release_need_only_apply(release, mode, run):
+    old = HERE / release / "manifests" / f"{mode}.yaml"
     run(f"kubectl apply --filename '{old}'")
     for line in APPLY:
         run(line.replace("second-scheduler", mode))
