@@ -44,7 +44,7 @@ def test_the_doctor_finds_nothing_wrong(chart: Chart) -> None:
     flags = ("--config=/etc/berth/config.yaml", f"--placeholder-namespace={chart.placeholder_namespace}")
     report = kubectl("exec", f"deployment/{RELEASE}", "--", "berth", "doctor", *flags)
     assert f"the account is system:serviceaccount:{cluster.SYSTEM}:{RELEASE}" in report
-    assert f"holds are {'on' if chart.placeholder_namespace else 'off'}" in report
+    assert f"placeholders are {'on' if chart.placeholder_namespace else 'off'}" in report
 
 
 @pytest.mark.expects("pods/binding")

@@ -9,6 +9,8 @@ from testkit.live.manifests import a_pod
 from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.kube.errors import error_from_response
 
+PROFILES = ["berth", "packing"]
+
 
 class Admission:
     """An API server with one pod. It refuses a new pod with a status code, or changes its spec."""
@@ -28,7 +30,7 @@ class Admission:
 
 
 def fault(outcome, has_port=False):
-    return asyncio.run(fault_of_placeholder(Admission(outcome), "kept", "berth", has_port=has_port))
+    return asyncio.run(fault_of_placeholder(Admission(outcome), "kept", PROFILES, has_port=has_port))
 
 
 @pytest.mark.parametrize("code", [400, 403, 404, 409, 422, 429, 500])
@@ -40,7 +42,11 @@ def test_any_refusal_counts(code):
 CHANGES = {
     "a toleration is harmless": ({"tolerations": [{"operator": "Exists"}]}, ""),
     "the gate": ({"schedulingGates": []}, "admission removes the scheduling gate berth.dev/placeholder"),
-    "the scheduler": ({"schedulerName": "x"}, "admission changes the scheduler name from default-scheduler to x"),
+    "another profile of the other scheduler is harmless": ({"schedulerName": "bin-packing-scheduler"}, ""),
+    "a profile of Berth": (
+        {"schedulerName": "packing"},
+        "admission changes the scheduler name from default-scheduler to packing, which is a profile of Berth",
+    ),
     "a sidecar": (
         {"initContainers": [{"restartPolicy": "Always", "resources": {"requests": {"cpu": "1"}}}]},
         "admission changes the requests from cpu=100m,memory=128Mi to cpu=1100m,memory=128Mi",
@@ -53,8 +59,12 @@ def test_a_change_by_admission_is_named(change, wanted):
     assert fault(change) == wanted
 
 
+def test_an_unchanged_name_is_no_fault_even_if_berth_has_it():
+    assert asyncio.run(fault_of_placeholder(Admission({}), "kept", ["default-scheduler"])) == ""
+
+
 def test_a_large_placeholder_is_compared_with_its_own_requests():
-    assert asyncio.run(fault_of_placeholder(Admission({}), "kept", "berth", requests=LARGE)) == ""
+    assert asyncio.run(fault_of_placeholder(Admission({}), "kept", PROFILES, requests=LARGE)) == ""
 
 
 def test_a_port_must_survive_admission():

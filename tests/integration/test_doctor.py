@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 from testkit.builders.config import a_document, names
+from testkit.live import shared_nodes
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
 from testkit.live.scene import Scene
@@ -63,7 +64,9 @@ def test_the_printed_roles_mend_the_missing_rights_and_suffice(
     assert doctor(flags) == 0
     printed = capsys.readouterr().out
     assert "note   the lease default/examined is held by " in printed
-    assert "ok     holds are on" in printed
+    assert "ok     placeholders are on" in printed
+    assert "note   if kube-scheduler runs, it binds the pods of the profile default-scheduler too" in printed
+    assert "binds the pods of Berth's profiles is not checked: 403 Forbidden" in printed
 
 
 def test_a_wrong_clock_a_missing_resource_and_a_dead_extender_are_named(
@@ -148,3 +151,36 @@ def test_log_and_doctor_say_that_the_rate_limit_slows_the_leader(real_scene, cap
     assert "slowed the leader" not in report()
     scene.start_scheduler(config={"leaderElection": election})
     scene.until("the report is gone", lambda: SLOWED_ANNOTATION not in json.dumps(scene.api.get(LEASE)))
+
+
+def test_another_scheduler_that_binds_the_pods_of_a_profile_is_named(real_scene, envtest_assets, capsys):
+    scene = real_scene
+    election = {"resourceNamespace": "default", "resourceName": "raced"}
+
+    def report(profile, **fields):
+        connection = {"kubeconfig": str(scene.cluster.kubeconfig)}
+        config = a_document(clientConnection=connection, profiles=[{"schedulerName": profile}], **fields)
+        (scene.folder / "examined.yaml").write_text(json.dumps(config))
+        assert doctor([f"--config={scene.folder / 'examined.yaml'}"]) == 0
+        return capsys.readouterr().out
+
+    scene.start_scheduler(config={"leaderElection": election, "profiles": [{"schedulerName": "berth"}]})
+    with shared_nodes.kube_scheduler(scene, envtest_assets):
+        _, *pods = scene.create(a_node("node"), a_pod("ours", schedulerName="berth"), a_pod("theirs"))
+        scene.assert_each_scheduled_once(pods)
+    fine = "ok     no event shows that another scheduler binds"
+    assert fine in report("berth", leaderElection=election)
+    raced = report("default-scheduler", leaderElection=election)
+    assert "note   another scheduler binds pods of the profile default-scheduler: kube-scheduler on " in raced
+    assert " has bound default/theirs at 2" in raced
+    in_its_place = report("default-scheduler")
+    assert fine in in_its_place
+    assert "if kube-scheduler runs" not in in_its_place
+
+    # The lease of another release, whose leader runs elsewhere, and has the same profile.
+    spec = {"holderIdentity": "elsewhere_1", "leaseDurationSeconds": 2**31 - 1}
+    spec |= dict.fromkeys(("acquireTime", "renewTime"), "2020-01-01T00:00:00.000000Z")
+    metadata = {"namespace": "default", "name": "other-release"}
+    scene.create({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec})
+    printed = report("berth", leaderElection=election | {"resourceName": "other-release"})
+    assert "note   another scheduler binds pods of the profile berth: berth on " in printed

@@ -291,8 +291,8 @@ def test_the_doctor_says_what_works_and_what_is_left(release, capsys):
             release.api.delete(object_path(each))
 
     release.upgrade()
-    until_told("ok     holds are on", "note   placeholders keep no host ports", "violates PodSecurity")
-    assert "holds are off" in doctor("--placeholder-namespace=")
+    until_told("ok     placeholders are on", "note   placeholders keep no host ports", "violates PodSecurity")
+    assert "placeholders are off" in doctor("--placeholder-namespace=")
     assert "cannot create resource" in doctor("--placeholder-namespace=default")
     release.upgrade("--set=placeholders.hostPorts=true")
     until_told("ok     placeholders keep host ports too")
@@ -300,8 +300,8 @@ def test_the_doctor_says_what_works_and_what_is_left(release, capsys):
     metadata = {"name": "limits", "namespace": NAMESPACE}
     limits = [{"type": "Container", "defaultRequest": {"ephemeral-storage": "1Gi"}}]
     with having({"apiVersion": "v1", "kind": "LimitRange", "metadata": metadata, "spec": {"limits": limits}}):
-        until_told("holds are off", "admission changes the requests", "ephemeral-storage=1Gi")
-    until_told("holds are on")
+        until_told("placeholders are off", "admission changes the requests", "ephemeral-storage=1Gi")
+    until_told("placeholders are on")
 
     name = release.api.post(PLACEHOLDERS, a_placeholder())["metadata"]["name"]
     release.api.patch(f"{PLACEHOLDERS}/{name}/status", {"status": {"nominatedNodeName": "node"}})

@@ -17,6 +17,7 @@ from berth.cli.checked_config import CheckedConfig, check_config, counted
 from berth.cli.connection_flags import usual_kubeconfigs
 from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.flags import EarlyExit, parse_flags
+from berth.cli.other_binders import Leader, is_lease_of_kube_scheduler, other_binders
 from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.cli.rights import Right, readers_by_kind, rights_to_hold, rights_to_schedule, rights_to_serve, roles
 from berth.core.cluster.group_forms import CUSTOM_FORMS
@@ -39,7 +40,8 @@ from berth.tools.reports.terminal import safe
 
 _USAGE: Final = """Usage: berth doctor [--rbac] [flags of berth run]
 
-Checks configuration, API server, clock, API groups, rights, holds, extenders, lease and rate limit.
+Checks configuration, API server, clock, API groups, rights, placeholders, extenders, lease and rate limit,
+and whether another scheduler binds the pods of a profile.
 Uses the credentials that berth run would use. If there are none, it uses --kubeconfig, $KUBECONFIG or ~/.kube/config.
 Exits with 1 if something is wrong.
 
@@ -121,11 +123,12 @@ async def _examine(options: RunOptions) -> Findings:
             "account and clock": _account_and_clock(session),
             "API groups and rights": _groups_and_rights(session, options, checked.scheduler),
             "pod groups": _ignored_groups(session, checked.scheduler),
-            "holds": _holds(session, options, checked.scheduler),
-            "placeholders": _placeholders(session),
+            "placeholders": _new_placeholders(session, options, checked.scheduler),
+            "existing placeholders": _existing_placeholders(session),
             "taints": _old_taints(session),
             "extenders": _extenders(checked.effective.config.extenders),
             "lease": _lease(session, checked.effective.config.leader_election),
+            "other schedulers": _other_binders(session, checked.effective.config.leader_election, checked.scheduler),
             "rate limit": _rate_limit(session, checked.effective.config),
         }
         for subject, findings in checks.items():
@@ -205,31 +208,31 @@ async def _ignored_groups(session: Api, scheduler: Scheduler) -> Findings:
             yield _NOTE, f"{version} has podgroups, but {lack}: such gangs may start in part; see the chart's {value}"
 
 
-async def _holds(session: Api, options: RunOptions, scheduler: Scheduler) -> Findings:
-    off = "holds are off: beside another scheduler, a pod stops evicting after two futile rounds"
+async def _new_placeholders(session: Api, options: RunOptions, scheduler: Scheduler) -> Findings:
+    off = "placeholders are off: beside another scheduler, a pod stops evicting after two futile rounds"
     namespace = options.placeholder_namespace
     if not namespace:
         yield _NOTE, f"{off}; --placeholder-namespace is empty"
         return
-    name = next(iter(scheduler.profiles))
-    if fault := await fault_of_placeholder(session, namespace, name):
+    profiles = list(scheduler.profiles)
+    if fault := await fault_of_placeholder(session, namespace, profiles):
         yield _NOTE, safe(f"{off}; a placeholder in {namespace} (--placeholder-namespace): {fault}")
         return
     for verb, resource in (("patch", "pods/status"), ("delete", "pods")):
         right = Right((verb,), "", resource, "placeholders", namespace)
         if not await _may(session, verb, right):
-            yield _WRONG, f"holds are off: the account may create placeholders, but may not {verb} {_target(right)}"
+            yield _WRONG, f"placeholders are off: the account may create them, but may not {verb} {_target(right)}"
             return
-    yield _OK, f"holds are on: beside another scheduler, placeholders in {namespace} keep room for Berth's pods"
-    if fault := await fault_of_placeholder(session, namespace, name, requests=LARGE):
+    yield _OK, f"placeholders are on: beside another scheduler, they keep room for Berth's pods, in {namespace}"
+    if fault := await fault_of_placeholder(session, namespace, profiles, requests=LARGE):
         yield _NOTE, safe(f"large pods get no placeholder; remove the limits and quotas of {namespace}: {fault}")
-    if fault := await fault_of_placeholder(session, namespace, name, has_port=True):
+    if fault := await fault_of_placeholder(session, namespace, profiles, has_port=True):
         yield _NOTE, safe(f"placeholders keep no host ports; see the chart's placeholders.hostPorts: {fault}")
     else:
         yield _OK, "placeholders keep host ports too"
 
 
-async def _placeholders(session: Api) -> Findings:
+async def _existing_placeholders(session: Api) -> Findings:
     for pod in await placeholders(session):
         yield _NOTE, safe(f"there is {described(pod)}")
 
@@ -321,6 +324,34 @@ def _is_held(lease: Lease) -> bool:
     spec = lease.spec
     renewed_s = datetime.fromisoformat(spec.renew_time).timestamp() if spec.renew_time else 0.0
     return bool(spec.holder_identity) and time.time() < renewed_s + (spec.lease_duration_seconds or 0)
+
+
+async def _other_binders(session: Api, election: LeaderElection, scheduler: Scheduler) -> Findings:
+    """The schedulers that race Berth for its pods. They are notes, because an event outlasts the race that it shows."""
+    shares_lease = is_lease_of_kube_scheduler(election)
+    advice = "rename the profile, or let both schedulers use one lease"
+    if "default-scheduler" in scheduler.profiles and not shares_lease:
+        race = "if kube-scheduler runs, it binds the pods of the profile default-scheduler too"
+        yield _NOTE, f"{race}, because Berth does not use its lease; {advice}"
+    try:
+        leader = await _leader(session, election)
+        found = await other_binders(session, scheduler.profiles, leader, shares_lease=shares_lease)
+    except (KubeError, InputError) as error:  # the scheduler needs no right to list events
+        yield _NOTE, safe(f"whether another scheduler binds the pods of Berth's profiles is not checked: {error}")
+        return
+    for each in found:
+        binding = f"{each.program} on {each.host} has bound {each.pod} at {each.time:%Y-%m-%dT%H:%M:%SZ}"
+        yield _NOTE, safe(f"another scheduler binds pods of the profile {each.profile}: {binding}; {advice}")
+    if not found:
+        yield _OK, "no event shows that another scheduler binds the pods of Berth's profiles"
+
+
+async def _leader(session: Api, election: LeaderElection) -> Leader | None:
+    lease = await _read_lease(session, election) if election.leader_elect else None
+    if lease is None or not (_is_held(lease) and lease.spec.holder_identity and lease.spec.acquire_time):
+        return None
+    since_s = datetime.fromisoformat(lease.spec.acquire_time).timestamp() + _MOST_SKEW_S
+    return Leader(host=lease.spec.holder_identity.rpartition("_")[0], since_s=since_s)
 
 
 async def _rate_limit(session: Api, config: KubeSchedulerConfiguration) -> Findings:

@@ -3,7 +3,7 @@
 A review of rights cannot tell, because admission may refuse or change what RBAC allows.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 from uuid import uuid4
 
@@ -30,13 +30,16 @@ class _PodList(msgspec.Struct):
 async def fault_of_placeholder(
     session: Api,
     namespace: str,
-    scheduler_name: str,
+    profiles: Sequence[str],
     *,
     has_port: bool = False,
     requests: Mapping[str, int] = _REQUESTS,
 ) -> str:
-    """Create a placeholder as a dry run. Returns the refusal, or what admission has changed, or an empty string."""
-    spec = PodSpec(scheduler_name=scheduler_name, containers=(Container(image=await _admitted_image(session)),))
+    """Create a placeholder as a dry run. Returns the refusal, or what admission has changed, or an empty string.
+
+    *profiles* has the scheduler names of Berth.
+    """
+    spec = PodSpec(scheduler_name=profiles[0], containers=(Container(image=await _admitted_image(session)),))
     pod = Pod(metadata=ObjectMeta(namespace="berth", name="doctor", uid=str(uuid4())), spec=spec)
     ports = [_HOST_PORT] if has_port else []
     body = placeholder_for(pod, "node", requests, ports, namespace=namespace, scheduler_name=_OTHER_SCHEDULER)
@@ -45,7 +48,7 @@ async def fault_of_placeholder(
         answer = await session.request("POST", path, msgspec.json.encode(body))
     except ApiError as refusal:
         return str(refusal)
-    changes = " and ".join(_changes(msgspec.json.decode(answer, type=Pod), has_port, requests))
+    changes = " and ".join(_changes(msgspec.json.decode(answer, type=Pod), profiles, has_port, requests))
     return changes and f"admission {changes}"
 
 
@@ -58,11 +61,12 @@ async def _admitted_image(session: Api) -> str:
     return pods[0].spec.containers[0].image if pods else _ANY_IMAGE
 
 
-def _changes(admitted: Pod, has_port: bool, wanted: Mapping[str, int]) -> Iterator[str]:
+def _changes(admitted: Pod, profiles: Sequence[str], has_port: bool, wanted: Mapping[str, int]) -> Iterator[str]:
     if not is_placeholder(admitted):
         yield f"removes the scheduling gate {PLACEHOLDER}"
-    if admitted.spec.scheduler_name != _OTHER_SCHEDULER:
-        yield f"changes the scheduler name from {_OTHER_SCHEDULER} to {admitted.spec.scheduler_name}"
+    # Some providers rename pods to another profile of their kube-scheduler, which keeps the room just as well.
+    if (name := admitted.spec.scheduler_name) != _OTHER_SCHEDULER and name in profiles:
+        yield f"changes the scheduler name from {_OTHER_SCHEDULER} to {name}, which is a profile of Berth"
     requests = {name: amount(name, nano) for name, nano in pod_requests(admitted).items() if nano}
     if requests != wanted:
         yield f"changes the requests from {_shown(wanted)} to {_shown(requests) or 'none'}"
