@@ -83,6 +83,20 @@ spec:
           annotations:
             summary: What Berth knew of the cluster differed from what the API server says. Berth has corrected it.
             description: This is a bug. Please report it, with the log - "{{ $log }}".
+        - alert: BerthPlaceholdersRefused
+          expr: sum(increase(berth_placeholders_refused_total{ {{- $job -}} }[15m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: The API server has refused or changed a placeholder, so the other scheduler can take room that Berth needs.
+            description: See the reasons with "kubectl get events -A --field-selector reason=PlaceholderRefused".
+        - alert: BerthPodsRefusedByKubelet
+          expr: sum(increase(berth_pods_refused_by_kubelet_total{ {{- $job -}} }[15m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: A kubelet has refused a pod that Berth had bound to its node.
+            description: Another scheduler may have given away the same room. Find the pod with "kubectl get pods -A --field-selector status.phase=Failed".
         {{- with .extraRules }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
