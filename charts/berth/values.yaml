@@ -85,6 +85,10 @@ placeholders:
   namespace: ""
   hostPorts: false  # true: they keep host ports too, for which their namespace gets the Pod Security level privileged
 
+# An admission policy that sends the new pods of a namespace with the label berth.dev/scheduler=PROFILE to that profile.
+namespaceLabel:
+  enabled: false  # needs the API MutatingAdmissionPolicy, which Kubernetes serves by default from 1.36 on
+
 # Adds a copy of the first profile, named volcano, and implies podGroups.volcano. Stop Volcano's scheduler first.
 volcanoProfile: false
 

@@ -234,6 +234,7 @@ spec:
       labels:
         app.kubernetes.io/instance: berth
         app.kubernetes.io/name: berth
+        berth.dev/own-pod: "true"
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: 3e57d088cb729ed8f721e71591d76eaf8c3d408f9101fb13d093e832ab30f6fc

@@ -277,6 +277,7 @@ spec:
       labels:
         app.kubernetes.io/instance: berth
         app.kubernetes.io/name: berth
+        berth.dev/own-pod: "true"
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: 17c798cde65993c64c41bda1f55b92b577a8d9f79470968f9e6cdf8cd875bc28

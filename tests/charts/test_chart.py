@@ -39,6 +39,7 @@ ALL_ON: dict[str, Any] = {
         "scraper": {"namespace": "monitoring", "serviceAccount": "prometheus"},
     },
     "record": {"enabled": True},
+    "namespaceLabel": {"enabled": True},
     "priorityQuota": {"create": True},
     "quotas": {"from": "ElasticQuota"},
     "podGroups": {"builtIn": True, "coscheduling": True},
@@ -261,6 +262,29 @@ def test_the_output_for_kubectl_has_no_hook_and_no_job(values, render):
     assert "Job" not in {kind for kind, _ in objects(text)}
 
 
+POLICY_APIS = {
+    "without a cluster": ((), "v1"),
+    "with the stable API": (AS_ARGO_CD, "v1"),
+    "with the beta API": ((*OF_CLUSTER, f"--api-versions={ADMISSION}/v1beta1/MutatingAdmissionPolicy"), "v1beta1"),
+    "with both": ((*AS_ARGO_CD, f"--api-versions={ADMISSION}/v1beta1/MutatingAdmissionPolicy"), "v1"),
+    "with the flag of the guide": ((f"--api-versions={ADMISSION}/v1beta1/MutatingAdmissionPolicy",), "v1beta1"),
+}
+
+
+@pytest.mark.parametrize(("flags", "version"), POLICY_APIS.values(), ids=POLICY_APIS)
+def test_the_policy_for_namespaces_has_the_newest_version_that_is_served(flags, version, render):
+    found = objects(render({"namespaceLabel": {"enabled": True}}, flags=flags))
+    versions = [each["apiVersion"] for (kind, _), each in found.items() if kind.startswith("MutatingAdmissionPolicy")]
+    assert versions == [f"{ADMISSION}/{version}"] * 2
+
+
+def test_a_cluster_without_mutating_policies_is_refused_only_with_the_label_for_namespaces(render):
+    assert "MutatingAdmissionPolicy" not in render({}, flags=OF_CLUSTER)
+    with pytest.raises(subprocess.CalledProcessError) as refusal:
+        render({"namespaceLabel": {"enabled": True}}, flags=OF_CLUSTER)
+    assert "namespaceLabel.enabled needs the API MutatingAdmissionPolicy" in refusal.value.stderr
+
+
 def profile_names(text):
     config = yaml.safe_load(objects(text)["ConfigMap", "berth"]["data"]["config.yaml"])
     return [profile["schedulerName"] for profile in config["profiles"]]
@@ -435,6 +459,10 @@ REFUSED = {
         {"config": {"profiles": [{"schedulerName": "berth"}, {}]}},
         "give each of config.profiles a schedulerName of its own",
     ),
+    "a profile that no label can name": (
+        {"namespaceLabel": {"enabled": True}, "config": {"profiles": [{"schedulerName": "example.com/mine"}]}},
+        'the value of a label, and "example.com/mine" cannot',
+    ),
     "an unknown mode": ({"mode": "third"}, "value must be one of 'second', 'replacement'"),
     "quotas from two APIs": (
         {"quotas": {"from": "ElasticQuota"}, "config": {"profiles": [{"pluginConfig": [FROM_VOLCANO]}]}},
@@ -462,7 +490,7 @@ def test_values_that_cannot_work_are_refused(values: dict[str, Any], reason: str
 def test_a_users_label_is_written_once_and_leaves_the_selector_alone(value, render):
     text = render({value: {"app.kubernetes.io/name": "platform", "app.kubernetes.io/version": "v1"}})
     deployment = objects(text)["Deployment", "berth"]["spec"]
-    wanted = {**deployment["selector"]["matchLabels"], "app.kubernetes.io/version": "v1"}
+    wanted = {**deployment["selector"]["matchLabels"], "app.kubernetes.io/version": "v1", "berth.dev/own-pod": "true"}
     assert deployment["template"]["metadata"]["labels"] == wanted
     assert "name: platform" not in text.partition("helm.sh/hook")[0]
     assert value == "podLabels" or f"app.kubernetes.io/version: {__version__}" not in text.replace('"', "")

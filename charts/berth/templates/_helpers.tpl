@@ -38,6 +38,14 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- mustMerge (include "berth.selectorLabels" . | fromYaml) (default dict .Values.commonLabels) $own | toYaml -}}
 {{- end -}}
 
+{{/* The key of a label that all pods of the chart have. The policy for namespaces spares them, whatever their release. */}}
+{{- define "berth.ownPodKey" -}}berth.dev/own-pod{{- end -}}
+
+{{/* The labels of all pods, apart from those of their selectors. */}}
+{{- define "berth.podLabels" -}}
+{{- mustMerge (dict (include "berth.ownPodKey" .) "true") .Values.podLabels .Values.commonLabels | toYaml -}}
+{{- end -}}
+
 {{- define "berth.serviceAccountName" -}}
 {{- if .Values.serviceAccount.create -}}
 {{- default (include "berth.fullname" .) .Values.serviceAccount.name -}}

@@ -44,10 +44,8 @@ spec:
   activeDeadlineSeconds: {{ eq .hooks "post-delete" | ternary 90 240 }}
   template:
     metadata:
-      {{- with mustMerge (deepCopy $values.podLabels) $values.commonLabels }}
       labels:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "berth.podLabels" $root | nindent 8 }}
       {{- with $values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}

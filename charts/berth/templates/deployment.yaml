@@ -22,7 +22,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- mustMerge (include "berth.selectorLabels" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+        {{- mustMerge (include "berth.selectorLabels" . | fromYaml) (include "berth.podLabels" . | fromYaml) | toYaml | nindent 8 }}
       annotations:
         # Only of the fields that need a restart. Berth reloads the others.
         checksum/config: {{ include "berth.restartFields" . | sha256sum }}

@@ -30,10 +30,8 @@ spec:
       activeDeadlineSeconds: {{ int $moves.deadlineSeconds }}
       template:
         metadata:
-          {{- with mustMerge (deepCopy .Values.podLabels) .Values.commonLabels }}
           labels:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
+            {{- include "berth.podLabels" . | nindent 12 }}
           annotations:
             {{- /* This pod does not keep its node in use. */}}
             {{- mustMerge (dict "berth.dev/moves-pods" "true") .Values.podAnnotations | toYaml | nindent 12 }}

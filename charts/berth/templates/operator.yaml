@@ -19,7 +19,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- mustMerge (deepCopy $selector) .Values.podLabels .Values.commonLabels | toYaml | nindent 8 }}
+        {{- mustMerge (deepCopy $selector) (include "berth.podLabels" . | fromYaml) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}

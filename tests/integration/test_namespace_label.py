@@ -1,0 +1,147 @@
+"""The chart's policy that sends the pods of a labelled namespace to Berth, with Helm and a real API server."""
+
+import json
+import subprocess
+
+import msgspec
+import pytest
+import yaml
+from deploy.render import CHART
+from e2e import helm
+from testkit.live.manifests import a_node, a_pod
+from testkit.live.scene import Scene
+from testkit.servers.clusters import RealCluster
+from testkit.servers.controlplane import ControlPlane
+
+from berth.api.placeholders import placeholder_for
+from berth.api.pod import Pod
+from berth.core.config.releases import numbers_of
+
+pytestmark = pytest.mark.timeout(300)
+
+LABEL = "berth.dev/scheduler"
+DEFAULT = "default-scheduler"
+ON = "--set=namespaceLabel.enabled=true"
+TWO_PROFILES = '--set-json=config.profiles=[{}, {"schedulerName": "packing"}]'
+BETA = ("--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=admissionregistration.k8s.io/v1beta1=true")
+
+
+class Installed(Scene):
+    def helm(self, *arguments):
+        command = [helm.find(), f"--kubeconfig={self.cluster.kubeconfig}", "--namespace=kube-system", *arguments]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+
+    def install(self, release, *flags):
+        done = self.helm("install", release, CHART, "--disable-openapi-validation", *flags)
+        assert done.returncode == 0, done.stderr
+
+    def add_namespace(self, name, labels):
+        self.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})
+
+    def scheduler_of(self, pod, namespace):
+        """The scheduler name that admission gives a new pod."""
+        body = pod | {"metadata": pod["metadata"] | {"namespace": namespace}}
+        return self.api.post(f"/api/v1/namespaces/{namespace}/pods", body, {"dryRun": "All"})["spec"]["schedulerName"]
+
+    def until_sent(self, namespace, name):
+        """Wait until policy and label are in force, which takes a moment."""
+        self.until(f"pods of {namespace} go to {name}", lambda: self.scheduler_of(a_pod("web"), namespace) == name)
+
+
+@pytest.fixture(scope="module")
+def installed(envtest_assets, real_minor, tmp_path_factory):
+    """The release `berth`, which gets the namespace `default`. Other tests would not expect its policy."""
+    with ControlPlane(envtest_assets, apiserver_flags=BETA if numbers_of(real_minor) < (1, 36) else ()) as plane:
+        scene = Installed(RealCluster(plane), tmp_path_factory.mktemp("installed"))
+        scene.install("berth", ON, TWO_PROFILES)
+        scene.api.patch("/api/v1/namespaces/default", {"metadata": {"labels": {LABEL: "berth"}}})
+        scene.until_sent("default", "berth")
+        yield scene
+        scene.close()
+
+
+def with_metadata(pod, **fields):
+    return pod | {"metadata": pod["metadata"] | fields}
+
+
+def owned_by(kind):
+    owner = {"apiVersion": "apps/v1", "kind": kind, "name": "web", "uid": "1", "controller": True}
+    return with_metadata(a_pod("web"), ownerReferences=[owner])
+
+
+def a_placeholder():
+    pod = msgspec.convert(a_pod("web", schedulerName="berth"), Pod)
+    made = placeholder_for(pod, "node", {"cpu": 500}, (), namespace="default", scheduler_name=DEFAULT)
+    return json.loads(msgspec.json.encode(made))
+
+
+TWICE = [{"name": "web", "image": "web", "env": [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]}]
+PODS = {
+    "a pod that names no scheduler": (a_pod("web"), "berth"),
+    "a pod that names the default scheduler": (a_pod("web", schedulerName=DEFAULT), "berth"),
+    "a pod of a ReplicaSet": (owned_by("ReplicaSet"), "berth"),
+    "a pod with a gate": (a_pod("web", schedulingGates=[{"name": "example.com/wait"}]), "berth"),
+    "a pod that sets a variable twice": (a_pod("web", containers=TWICE), "berth"),
+    "a pod that names another profile": (a_pod("web", schedulerName="packing"), "packing"),
+    "a pod that names another scheduler": (a_pod("web", schedulerName="volcano"), "volcano"),
+    "a pod of a DaemonSet": (owned_by("DaemonSet"), DEFAULT),
+    "a pod that names its node": (a_pod("web", nodeName="node"), DEFAULT),
+    "a mirror pod": (
+        with_metadata(a_pod("web", nodeName="node"), annotations={"kubernetes.io/config.mirror": "1"}),
+        DEFAULT,
+    ),
+    "a placeholder": (a_placeholder(), DEFAULT),
+}
+
+
+@pytest.mark.parametrize(("pod", "wanted"), PODS.values(), ids=PODS)
+def test_a_new_pod_goes_to_berth_unless_it_is_spared(pod, wanted, installed):
+    assert installed.scheduler_of(pod, "default") == wanted
+
+
+def test_all_pods_of_any_release_are_spared(installed):
+    values = "--set=podGroups.coscheduling=true,packing.moves.enabled=true,serviceAccount.create=false"
+    text = helm.render(CHART, "other", "default", values, "--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
+    workloads = [each for each in yaml.safe_load_all(text) if each["kind"] in ("Deployment", "Job", "CronJob")]
+    assert len(workloads) == 5
+    for each in workloads:
+        template = each["spec"].get("jobTemplate", each)["spec"]["template"]
+        assert installed.scheduler_of(with_metadata(template, name="own"), "default") == DEFAULT
+
+
+def test_the_label_chooses_release_and_profile_until_that_release_is_removed(installed):
+    labels = {
+        "plain": {},
+        "mistyped": {LABEL: "true"},
+        "packed": {LABEL: "packing"},
+        "second": {LABEL: "second-berth"},
+    }
+    for name, each in labels.items():
+        installed.add_namespace(name, each)
+    installed.install("second", ON)
+    installed.until_sent("second", "second-berth")
+    found = {name: installed.scheduler_of(a_pod("web"), name) for name in ("default", "plain", "mistyped", "packed")}
+    assert found == {"default": "berth", "plain": DEFAULT, "mistyped": DEFAULT, "packed": "packing"}
+
+    assert installed.helm("uninstall", "second").returncode == 0
+    installed.until_sent("second", DEFAULT)
+    assert installed.scheduler_of(a_pod("web"), "default") == "berth"
+
+
+def test_berth_binds_a_pod_that_did_not_name_it(installed):
+    installed.start_scheduler(
+        config={"leaderElection": {"leaderElect": False}, "profiles": [{"schedulerName": "berth"}]}
+    )
+    installed.create(a_node("node"), a_pod("sent"))
+    assert installed.bound("sent") == {"sent": "node"}
+
+
+def test_the_install_says_if_the_cluster_lacks_the_api(envtest_assets, real_minor, tmp_path):
+    resources = [f"admissionregistration.k8s.io/v1/mutatingadmissionpolic{end}=false" for end in ("ies", "ybindings")]
+    without = (f"--runtime-config={','.join(resources)}", "--disable-admission-plugins=MutatingAdmissionPolicy")
+    with ControlPlane(envtest_assets, apiserver_flags=() if numbers_of(real_minor) < (1, 36) else without) as plane:
+        scene = Installed(RealCluster(plane), tmp_path)
+        done = scene.helm("install", "berth", CHART, ON)
+        assert done.returncode == 1
+        assert "namespaceLabel.enabled needs the API MutatingAdmissionPolicy" in done.stderr
+        assert scene.api.items("/apis/apps/v1/deployments") == []
