@@ -2,39 +2,52 @@
 
 Users rely on each line of that record, so this program never deletes one. A compatible change, such as a further
 label or an optional parameter, leaves all old lines as they are.
+
+Each line comes from what the code does or defines, or from the rendered chart. None comes from a search of the source,
+which also finds a name that is only cleaned up or mentioned.
 """
 
 import asyncio
 import inspect
 import io
 import json
+import os
 import re
 import tomllib
 from argparse import ArgumentParser, _SubParsersAction
 from collections.abc import Iterator
 from contextlib import chdir, redirect_stderr, redirect_stdout
+from importlib import import_module
 from pathlib import Path
+from pkgutil import walk_packages
 from typing import get_args
 from unittest.mock import Mock, patch
 
 import yaml
+from _pytest.fixtures import getfixturemarker
 from docs.parts.reference import _registries
+from e2e import helm
 from msgspec import inspect as shapes
 from prometheus_client.parser import text_string_to_metric_families
 from testkit.drivers.https_server import pages_of
 
 from berth import pytest_plugin, testing, v1
+from berth.api.holds import HOLD_KEY
 from berth.api.json_objects import JsonObject
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.cli import main as cli
+from berth.core.config.releases import MINORS
 from berth.core.config.versions import ROWS
 from berth.core.extending.plugin_class import METHODS
 from berth.process.metrics.health_metrics import HealthMetrics
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.pod_resources import PodResources
+from berth.process.metrics.process_metrics import ProcessUsage, register_start
+from berth.process.runtime import app
 from berth.process.runtime.plugin_sources import ENTRY_POINT_GROUP
 from berth.process.runtime.serving.pages import scheduler_pages
+from berth.simulated.sandbox.nodes.hollow import HollowNode
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.explain.queues import Queues
 from berth.tools.records import lines
@@ -68,15 +81,21 @@ _EXITS = (
     "simulate cluster.dump -n default --make-room=huge",
     "simulate missing.yaml -n default",
 )
-_NEVER_SEEN_BY_USERS = {"berth/closed", "berth.dev/unused", "berth.dev/v1"}
+_KEY = re.compile(r"berth(\.dev)?/[\w-]+|[\w.-]+/berth-[\w-]+")
+# They turn on all parts of the chart that have alerts or keys.
+_FEATURES = "metrics.prometheusRule.enabled", "packing.moves.enabled", "podGroups.volcano", "podGroups.coscheduling"
 _HOLDS_ROLE = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "kube-system:berth:holds"}
-# Objects of earlier manifests. The manual's upgrade deletes them, which `tests/released/test_upgrades.py` checks.
-_DELETED_BY_UPGRADE = (
-    "second-scheduler ClusterRole kube-system:berth:holds",
-    f"second-scheduler ClusterRoleBinding kube-system:berth:holds {json.dumps(_HOLDS_ROLE)}",
-    "second-scheduler ValidatingAdmissionPolicy kube-system.berth.holds",
-    "second-scheduler ValidatingAdmissionPolicyBinding kube-system.berth.holds",
-)
+# The lines of the record that are not true any more, each with the name by which docs/reference/versions.md states it.
+BROKEN = {
+    "key berth/held-for": "berth/held-for",
+    f"key {HOLD_KEY}": HOLD_KEY,
+    "manifest second-scheduler ClusterRole kube-system:berth:holds": "kube-system:berth:holds",
+    f"manifest second-scheduler ClusterRoleBinding kube-system:berth:holds {json.dumps(_HOLDS_ROLE)}": (
+        "kube-system:berth:holds"
+    ),
+    "manifest second-scheduler ValidatingAdmissionPolicy kube-system.berth.holds": "kube-system.berth.holds",
+    "manifest second-scheduler ValidatingAdmissionPolicyBinding kube-system.berth.holds": "kube-system.berth.holds",
+}
 _JSON_TYPES = {
     shapes.BoolType: "boolean",
     shapes.IntType: "integer",
@@ -91,7 +110,7 @@ def recorded() -> set[str]:
 
 def current() -> set[str]:
     parts = (commands, exit_codes, routes, metrics, chart, manifests, names, json_fields, python_names, plugin_fields)
-    return {line for part in parts for line in part()}
+    return {line for part in (*parts, variables) for line in part()}
 
 
 def commands() -> Iterator[str]:
@@ -140,8 +159,9 @@ def _run(*words: str) -> tuple[int, str]:
 
 def routes() -> Iterator[str]:
     yield from (f"route {path}" for path in scheduler_pages(pages_of(MetricRegistry(), Mock(), [True])))
-    for added in re.findall(r"\.show\(\{(.*?)\}\)", _text_of(SOURCE / "process" / "runtime", "*.py"), re.DOTALL):
-        yield from (f"route {path}" for path in re.findall(r'"(/.*?)"', added))
+    endpoints = Mock()
+    app._offer_questions(endpoints, Mock(), MINORS[-1])
+    yield from (f"route {path}" for call in endpoints.show.call_args_list for path in call.args[0])
 
 
 def metrics() -> Iterator[str]:
@@ -151,8 +171,10 @@ def metrics() -> Iterator[str]:
         for name, family in registry.families.items():
             yield f"metric {name} {family[('',) * len(family.about.labels)].kind}"
             yield from (f"metric {name} label {label}" for label in family.about.labels)
-    # Some of these are served only on Linux.
-    of_process = re.findall(r'"(process_\w+)"', _text_of(SOURCE / "process" / "metrics", "*.py"))
+    started = MetricRegistry()
+    register_start(started, 0)
+    # Without /proc, so that the record is the same on every machine.
+    of_process = [*started.families, *(each.name for each in ProcessUsage(STORED / "missing").collect())]
     yield from (f"metric {name}" for name in of_process)
     pod = testing.a_pod("web", containers=[testing.a_container(requests={"cpu": "1"}, limits={"cpu": "1"})])
     page = asyncio.run(PodResources(lambda: [pod], lambda: True).expose(compress=False))
@@ -164,12 +186,23 @@ def metrics() -> Iterator[str]:
 def chart() -> Iterator[str]:
     values = yaml.safe_load((CHART / "values.yaml").read_text("utf-8"))
     yield from (f"chart value {path}" for path in _keys_of(values))
-    yield from (f"alert {name}" for name in re.findall(r"- alert: (\w+)", _text_of(CHART / "templates", "*")))
+    text = helm.render(CHART, "berth", "kube-system", *(f"--set={each}=true" for each in _FEATURES))
+    for part in _parts_of(list(yaml.safe_load_all(text))):
+        yield from [f"alert {part['alert']}"] if "alert" in part else []
+        yield from (f"key {key}" for key in part if _KEY.fullmatch(key))
+
+
+def _parts_of(value: object) -> Iterator[JsonObject]:
+    """All mappings in a value, at any depth."""
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    if isinstance(value, list):
+        yield from (part for each in value for part in _parts_of(each))
 
 
 def manifests() -> Iterator[str]:
     """`kubectl apply` leaves a renamed object behind, and cannot change a selector or the role of a binding."""
-    yield from (f"manifest {line}" for line in _DELETED_BY_UPGRADE)
     for file in (ROOT / "deploy").glob("*/berth.yaml"):
         for each in yaml.safe_load_all(file.read_text("utf-8")):
             place = "/".join(filter(None, map(each["metadata"].get, ("namespace", "name"))))
@@ -186,17 +219,20 @@ def _keys_of(values: JsonObject) -> Iterator[str]:
 
 
 def names() -> Iterator[str]:
-    """Berth's own keys of annotations, labels and taints, and its environment variables."""
-    code = _text_of(SOURCE, "*.py")
-    keys = re.findall(r'"(berth(?:\.dev)?/[\w-]+|[\w.-]+/berth-[\w-]+)"', code) + re.findall(
-        r"berth\.dev/[\w-]+", _text_of(CHART, "*.yaml")
-    )
-    yield from (f"key {key}" for key in set(keys) - _NEVER_SEEN_BY_USERS)
-    yield from (f"environment {name}" for name in re.findall(r'"(BERTH_\w+)"', code))
+    """Berth's own keys of annotations, labels and taints: its constants, and those on the nodes that it makes."""
+    modules = (import_module(each.name) for each in walk_packages([str(SOURCE)], "berth.") if "__" not in each.name)
+    constants = {value for module in modules for value in vars(module).values() if isinstance(value, str)}
+    hollow = HollowNode(name="node").manifest("", "", "")["metadata"]["annotations"]
+    constants.remove(HOLD_KEY)  # Berth only removes this taint
+    yield from (f"key {key}" for key in (*constants, *hollow) if _KEY.fullmatch(key))
 
 
-def _text_of(folder: Path, pattern: str) -> str:
-    return "".join(file.read_text("utf-8") for file in folder.rglob(pattern))
+def variables() -> Iterator[str]:
+    """Berth's own environment variables that a command reads for its defaults."""
+    with patch.object(os.environ, "get", wraps=os.environ.get) as read:
+        for name in cli.COMMANDS:
+            _run(name, "--help")
+    yield from (f"environment {call.args[0]}" for call in read.call_args_list if call.args[0].startswith("BERTH_"))
 
 
 def json_fields() -> Iterator[str]:
@@ -254,9 +290,7 @@ def _attributes(shape: shapes.Type, path: str) -> Iterator[str]:
 
 def python_names() -> Iterator[str]:
     yield from (f"plugin method {name}({', '.join(parameters)})" for name, (_, *parameters) in METHODS.items())
-    yield from (
-        f"pytest fixture {name}" for name in re.findall(r"fixture\ndef (\w+)", inspect.getsource(pytest_plugin))
-    )
+    yield from (f"pytest fixture {name}" for name, value in vars(pytest_plugin).items() if getfixturemarker(value))
     for module in (v1, testing):
         for name in module.__all__:
             value = getattr(module, name)

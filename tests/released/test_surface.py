@@ -16,8 +16,15 @@ def current():
 
 
 def test_nothing_in_the_record_is_gone(current):
-    gone = sorted(surface.recorded() - current)
+    gone = sorted(surface.recorded() - current - surface.BROKEN.keys())
     assert not gone, "Users rely on these. Bring them back, and keep their lines:\n" + "\n".join(gone)
+
+
+def test_each_broken_promise_is_seen_as_broken_and_stated_in_the_manual(current):
+    page = (surface.ROOT / "docs" / "reference" / "versions.md").read_text("utf-8")
+    section = page.partition("### Exceptions")[2].partition("\n#")[0]
+    assert surface.BROKEN.keys() <= surface.recorded() - current
+    assert [name for name in surface.BROKEN.values() if f"`{name}`" not in section] == []
 
 
 def test_all_that_is_public_is_in_the_record(current):
