@@ -149,7 +149,7 @@ moves: env ## 100 plans of moves on a real control plane: each pod is placed, no
 stories: env ## seeded stories of quotas, gangs and failures in virtual time, for MINUTES; `make stories SEED=7000`
 	@$(BIN)/python -m suites.stories --seed $(SEED) --minutes $(MINUTES) $(ARGS)
 
-beside: env ## Berth and kube-scheduler on the same full nodes: no room is given twice
+beside: env ## Berth and kube-scheduler on the same full nodes: no room is given twice; ARGS=--help lists the scenes
 	@$(BIN)/python -m suites.beside --kubernetes $(K8S) $(ARGS)
 
 kueue: env ## `kubectl why`, gangs and racks beside Kueue's real manager, which it builds once with Go

@@ -3,31 +3,31 @@
 Berth has the profile `berth`, with Coscheduling. kube-scheduler places all other pods.
 """
 
-import http.client
 import itertools
-import json
-import socket
-import ssl
-import threading
+import math
 import time
 from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from typing import NamedTuple
-from urllib.parse import urlsplit
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple, Self
 
+from testkit.live.background import DelayedCalls, Watch, unless_gone
 from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, devices
 from testkit.live.manifests import a_node, a_pod
-from testkit.live.matching import quantity
 from testkit.live.pod_groups import CustomGroups
-from testkit.live.scene import ALONE, FAST
-from testkit.servers.client import PODS
+from testkit.live.pod_ledger import PodLedger, Step
+from testkit.live.scene import ALONE, FAST, Scene
+from testkit.servers.client import PODS, ApiClient
 from testkit.servers.scheduler import SchedulerProcess
 
+from berth.api.json_objects import JsonObject
 from berth.api.placeholders import DEFAULT_NAMESPACE
 
 OURS = "berth"
 THEIRS = "default-scheduler"
+THEIR_SECOND_PROFILE = "packing-scheduler"
 COSCHEDULING = {
     "multiPoint": {"enabled": [{"name": "Coscheduling"}]},
     "queueSort": {"disabled": [{"name": "Coscheduling"}]},
@@ -39,86 +39,70 @@ _OWNER = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "filler", "uid"
 
 
 @contextmanager
-def kube_scheduler(scene, assets):
-    config = {**ALONE, "clientConnection": {**FAST, "kubeconfig": str(scene.cluster.kubeconfig)}}
+def kube_scheduler(scene: Scene, assets: Path, connection: Mapping[str, Any] = FAST) -> Iterator[SchedulerProcess]:
+    """Run kube-scheduler with two equal profiles. With an empty *connection*, it has its default rate limit."""
+    config = {
+        **ALONE,
+        "clientConnection": {**connection, "kubeconfig": str(scene.cluster.kubeconfig)},
+        "profiles": [{"schedulerName": THEIRS}, {"schedulerName": THEIR_SECOND_PROFILE}],
+    }
     command = (str(assets / "kube-scheduler"),)
-    with SchedulerProcess(scene.folder, "--secure-port=0", config=config, name="reference", command=command):
-        yield
+    with SchedulerProcess(scene.folder, "--secure-port=0", config=config, name="reference", command=command) as process:
+        yield process
 
 
-class Kubelets(threading.Thread):
-    """Admits or refuses each bound pod, ends terminating pods after *stop_s*, and replaces evicted fillers at once.
+def wait_for_kube_scheduler(scene: Scene) -> None:
+    """Wait until kube-scheduler tries pods. The cluster must have no nodes."""
+    scene.create(a_pod("probe"))
+    scene.unschedulable("probe", "no nodes")
+    scene.delete_pod("probe")
 
-    Attributes:
-        running: the node of each admitted pod.
-        refused: the pods that did not fit.
-        evicted: the pods that were told to stop.
-        admitted_s, gone_s: by pod, on the monotonic clock.
+
+def give_time(scene: Scene, probe: Callable[[], object], limit_s: float) -> None:
+    """Wait for something that need not happen. The caller then looks whether it did."""
+    until_s = time.monotonic() + limit_s
+    scene.until("the time is up", lambda: probe() or time.monotonic() > until_s, math.inf)
+
+
+class Kubelets(PodLedger):
+    """Plays the kubelets of all nodes, and the controller that replaces evicted fillers at once; a context manager.
+
+    A pod that does not fit fails. A terminating pod ends after *stop_s*, or after its grace period if that is shorter.
+    The ledger's times are those of the monotonic clock.
     """
 
-    def __init__(self, api, stop_s=1.0):
-        super().__init__(name="kubelets")
+    def __init__(self, api: ApiClient, stop_s: float = 1.0) -> None:
+        super().__init__(SLOTS * 1000)
         self._api = api
         self._stop_s = stop_s
-        self._cpus = {}
-        self._timers = []
-        self.running = {}
-        self.refused = []
-        self.evicted = []
-        self.admitted_s = {}
-        self.gone_s = {}
+        self._calls = DelayedCalls()
+        self._stack = ExitStack()
 
-    def __enter__(self):
-        context = ssl._create_unverified_context()  # noqa: S323 - a test's own server on loopback
-        self._connection = http.client.HTTPSConnection(urlsplit(self._api.server).netloc, context=context)
-        self._connection.request("GET", f"{PODS}?watch=1", headers={"Authorization": f"Bearer {self._api.token}"})
-        self._changes = self._connection.getresponse()
-        self._is_ending = False
-        self.start()
+    def __enter__(self) -> Self:
+        self._stack.enter_context(self._calls)
+        self._stack.enter_context(Watch(self._api, "/api/v1/pods", self._follow))
         return self
 
-    def __exit__(self, *exc_info):
-        self._is_ending = True
-        socket.socket.shutdown(self._connection.sock, socket.SHUT_RDWR)
-        self.join()
-        self._connection.close()
-        for timer in self._timers:
-            timer.join()
+    def __exit__(self, *exc_info: object) -> None:
+        self._stack.close()
 
-    def run(self):
-        try:
-            for line in self._changes:
-                change = json.loads(line)
-                self._follow(change["object"], change["type"] == "DELETED")
-        except (OSError, ValueError, http.client.HTTPException):
-            if not self._is_ending:
-                raise
+    def _follow(self, pod: JsonObject, is_gone: bool) -> None:
+        for step in self.note(pod, is_gone, time.monotonic()):
+            self._respond(step, pod)
 
-    def _follow(self, pod, is_gone):
-        name = pod["metadata"]["name"]
-        node = pod["spec"].get("nodeName")
-        if is_gone:
-            self.running.pop(name, None)
-            self.gone_s[name] = time.monotonic()
-        elif node and name not in self.admitted_s and name not in self.refused:
-            self._admit(pod, name, node)
-        elif pod["metadata"].get("deletionGracePeriodSeconds") and name not in self.evicted:
-            self.evicted.append(name)
-            self._later(0, self._api.create, a_filler(f"{name}r"))
-            self._later(self._stop_s, self._api.delete, f"{PODS}/{name}")
+    def _respond(self, step: Step, pod: JsonObject) -> None:
+        meta = pod["metadata"]
+        name = meta["name"]
+        if step is Step.REFUSED:
+            self._report(name, phase="Failed", reason="OutOfcpu", message="Pod was rejected: the node lacks cpu")
+        elif step is Step.TOLD_TO_STOP:
+            delay_s = min(self._stop_s, meta["deletionGracePeriodSeconds"])
+            self._calls.after(delay_s, unless_gone, self._api.delete, f"{PODS}/{name}")
+        elif step is Step.EVICTED and _OWNER in meta.get("ownerReferences", []):
+            self._calls.after(0, self._api.create, a_filler(f"{name}r"))
 
-    def _admit(self, pod, name, node):
-        self._cpus[name] = quantity(pod["spec"]["containers"][0]["resources"]["requests"]["cpu"])
-        if self._cpus[name] + sum(self._cpus[each] for each, on in self.running.items() if on == node) <= SLOTS:
-            self.running[name] = node
-            self.admitted_s[name] = time.monotonic()
-        else:
-            self.refused.append(name)
-            self._later(0, self._api.patch, f"{PODS}/{name}/status", {"status": {"phase": "Failed"}})
-
-    def _later(self, delay_s, call, *arguments):
-        self._timers.append(threading.Timer(delay_s, call, arguments))
-        self._timers[-1].start()
+    def _report(self, name: str, **status: str) -> None:
+        self._calls.after(0, unless_gone, self._api.patch, f"{PODS}/{name}/status", {"status": status})
 
 
 def a_filler(name, **spec):

@@ -1,0 +1,83 @@
+"""The processes of a play: the control plane, the schedulers, and busy processes that starve them."""
+
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from testkit.live import shared_nodes
+from testkit.live.pod_groups import CustomGroups, install_crd
+from testkit.live.priorities import create_priority_classes
+from testkit.live.scene import FAST, Scene
+from testkit.live.shared_nodes import OURS, PLACEHOLDERS, THEIRS
+from testkit.servers.clusters import RealCluster
+from testkit.servers.controlplane import ControlPlane
+
+# For each way to play, the scheduler name of the pods on Berth's side.
+CASTS = {"alone": THEIRS, "pair": OURS}
+TITLES = {"alone": "kube-scheduler alone", "pair": "with Berth"}
+_REMOVAL_S = 30.0  # for Berth to remove a placeholder whose pod is gone; many times its period, for a starved machine
+
+
+class Faults(NamedTuple):
+    """What decides the exit code."""
+
+    num_refused: int
+    num_placeholders_left: int
+
+
+class Stage(NamedTuple):
+    """A control plane on which plays follow each other. *overload* is the number of busy processes during a play."""
+
+    plane: ControlPlane
+    folder: Path
+    overload: int
+
+    @contextmanager
+    def play(self, cast: str, connection: Mapping[str, Any] | None = FAST) -> Iterator[Scene]:
+        """Start schedulers that know nothing of earlier plays. Without a *connection*, only Berth starts."""
+        scene = Scene(RealCluster(self.plane), Path(tempfile.mkdtemp(dir=self.folder)))
+        with ExitStack() as stack:
+            stack.callback(scene.api.wipe, [PLACEHOLDERS, CustomGroups.path])
+            stack.callback(scene.close)
+            if connection is not None:
+                scene.watch_over(stack.enter_context(shared_nodes.kube_scheduler(scene, self.plane.assets, connection)))
+                shared_nodes.wait_for_kube_scheduler(scene)
+            if cast == "pair":
+                scene.start_scheduler(config=shared_nodes.CONFIG).wait_synced()
+            stack.enter_context(busy_processes(self.overload, self.plane.process_group))
+            yield scene
+
+
+@contextmanager
+def a_stage(assets: Path, overload: int) -> Iterator[Stage]:
+    with ControlPlane(assets) as plane, tempfile.TemporaryDirectory() as folder:
+        scene = Scene(RealCluster(plane), Path(folder))
+        install_crd(scene.api)
+        create_priority_classes(scene)
+        shared_nodes.create_namespace(scene)
+        yield Stage(plane, Path(folder), overload)
+
+
+@contextmanager
+def busy_processes(count: int, process_group: int) -> Iterator[list[subprocess.Popen[bytes]]]:
+    """Keep *count* processes computing. In the control plane's process group, they end even if this one is killed."""
+    with ExitStack() as stack:
+        processes = []
+        for _ in range(count):
+            process = subprocess.Popen([sys.executable, "-S", "-c", "while True: pass"], process_group=process_group)
+            stack.callback(process.wait)
+            stack.callback(process.kill)
+            processes.append(process)
+        yield processes
+
+
+def clear(scene: Scene) -> int:
+    """Delete all pods and nodes, and return the number of placeholders that Berth then leaves."""
+    scene.api.wipe()
+    scene.api.wipe([CustomGroups.path])
+    shared_nodes.give_time(scene, lambda: not scene.api.items(PLACEHOLDERS), _REMOVAL_S)
+    return len(scene.api.items(PLACEHOLDERS))
