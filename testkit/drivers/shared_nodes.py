@@ -8,6 +8,7 @@ from testkit.drivers.scheduler_core import DrivenCluster
 from berth.api.meta import Condition, OwnerReference
 from berth.api.pod import Pod
 from berth.api.quantity import parse_quantity
+from berth.core.cluster.kinds import PERSISTENT_VOLUME_CLAIM
 from berth.core.scheduling.assembly import SchedulerSettings
 from berth.core.scheduling.core_events import Answered, WriteResult
 from berth.core.scheduling.instructions import BindPod, CreateObject, DeleteObject, DeletePod, PatchObject
@@ -54,6 +55,10 @@ class SharedNodes(DrivenCluster):
         match write.request:
             case CreateObject(_, body):
                 return self._create(write.id, msgspec.convert(msgspec.to_builtins(body), Pod))
+            case PatchObject(kind, meta) if kind is PERSISTENT_VOLUME_CLAIM:
+                claim = self.cluster.assumed_claims.get(meta.name, meta.namespace)
+                self.put(kind, claim)
+                return Answered(write.id, object=claim)
             case PatchObject(_, meta) | DeleteObject(_, meta) if meta.namespace == NAMESPACE:
                 if (stored := self.listed.get(f"{NAMESPACE}/{meta.name}")) is None:
                     return Answered(write.id, WriteResult.GONE)

@@ -7,12 +7,13 @@ Source: k8s pkg/scheduler/schedule_one.go, ``bindingCycle``; framework/runtime/f
 
 import logging
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import suppress
 from operator import itemgetter
-from typing import Any, Final
+from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.durations import Duration
 from berth.api.json_objects import parse_time
@@ -29,6 +30,7 @@ from berth.core.log_lines import schedule_one
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.beside.binding_wait import nomination_elsewhere
 from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure, failure_of_one_node, handle_failure
@@ -163,8 +165,9 @@ class Bindings:
             status = unexpected(placement, fault)
         if status.ok:
             self.succeeded(entry, placement, start_s)
-        else:
-            self.failed(entry, placement, as_failure(status), start_s)
+            return
+        nominated = nomination_elsewhere(self._parts.cluster, placement.info) if self.others.exist else ""
+        self.failed(entry, placement, replace(as_failure(status), nominated_node_name=nominated), start_s)
 
     def pre_flight(self, placement: AssumedPod) -> Status:
         """If Permit or PreBind will take time, write `nominatedNodeName`, so that other components know the node."""
@@ -180,12 +183,14 @@ class Bindings:
     async def wait(self, placement: AssumedPod) -> Status:
         """Wait for the Permit plugins, and then for other schedulers that may want the same room."""
         if placement.permit.waits:
+            self.others.keep_for_binding(placement.info)
             status = await self._wait_on_permit(placement)
             if not status.ok or not (status := self.others.judge_again(placement.info, placement.profile)).ok:
                 return status
         if not self.others:
             return SUCCESS
-        return await self._cancellable(placement, self.others.binding_wait.wait(placement.info, placement.profile))
+        task = self._tasks.start(self.others.binding_wait.wait(placement.info, placement.profile))
+        return await self._cancellable(placement, task)
 
     async def _wait_on_permit(self, placement: AssumedPod) -> Status:
         pod = placement.info.pod
@@ -212,14 +217,19 @@ class Bindings:
         """Run the PreBind plugins. With *is_counted*, their writes count towards the limit of parallel bindings."""
         pod = placement.info
         start_s = placement.steps.now()
+        since_s = self._tasks.now_s
         status = SUCCESS
         if has_work:
             plugins = run_pre_bind(placement.profile, placement.state, pod, placement.node_name)
-            status = await self._cancellable(placement, plugins, is_counted=is_counted)
+            task = self._tasks.start(plugins, is_binding=is_counted)
+            if self.others.exist:
+                self._tasks.start(self.others.keep_during(task, pod))
+            status = await self._cancellable(placement, task)
         placement.steps.ran("PreBind", status.code.label, start_s)
         if status.rejected:
             schedule_one.rejected_in_binding("PreBind", pod, placement.node_name, status.plugin, status.message)
-        return status
+        has_waited = self._tasks.now_s > since_s
+        return self.others.judge_again(pod, placement.profile) if status.ok and has_waited else status
 
     async def bind(self, placement: AssumedPod) -> Status:
         pod = placement.info
@@ -235,12 +245,10 @@ class Bindings:
             schedule_one.rejected_in_binding("Bind", pod, placement.node_name, status.plugin, status.message)
         return status
 
-    async def _cancellable(
-        self, placement: AssumedPod, step: Coroutine[Any, Any, Status], *, is_counted: bool = False
-    ) -> Status:
-        """Run *step* as a task of its own, so that it can be cancelled without the rest of the cycle."""
+    async def _cancellable(self, placement: AssumedPod, task: Task[Status]) -> Status:
+        """Await a step that has a task of its own, so that it can be cancelled without the rest of the cycle."""
         uid = placement.info.uid
-        task = self.in_pre_bind[uid] = self._tasks.start(step, is_binding=is_counted)
+        self.in_pre_bind[uid] = task
         try:
             return await task or error(self._cancel_reasons.pop(uid))
         finally:

@@ -183,6 +183,8 @@ class EventHandlers:
             eventhandlers.pod_deleted(pod, has_node=True)
             if self._others and (placed := self._cluster.placed(pod.uid)):
                 self._others.room_freed(placed.node_name, placed.info)
+            if pod.metadata.deletion_timestamp is None and self._was_refused(known):
+                self._parts.observer.pod_refused_by_kubelet()
             try:
                 self._cluster.remove_pod(pod)
             except CacheError as fault:
@@ -196,6 +198,15 @@ class EventHandlers:
             self._handled(self._delete_label, self._now() - start_s)
         else:
             self._pending_pod_deleted(pod)
+
+    def _was_refused(self, ended: Pod) -> bool:
+        """Say whether the kubelet has refused a pod of ours that has left the watch without being deleted.
+
+        The watch shows only the last version before the pod's end. A pod that was admitted has a start time.
+        """
+        is_ours = ended.spec.scheduler_name in self._profiles.by_name
+        is_unadmitted = ended.status.phase == "Pending" and ended.status.start_time is None
+        return is_ours and is_unadmitted and self._cluster.node(ended.spec.node_name) is not None
 
     def _pending_pod_deleted(self, pod: Pod) -> None:
         nominated = pod.status.nominated_node_name or self._cluster.nominations.node_of(pod.uid)

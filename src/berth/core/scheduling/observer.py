@@ -100,6 +100,12 @@ class Observer(QueueObserver):
     def plugin_suspended(self, plugin: str, is_suspended: bool) -> None:
         """A user's plugin is suspended, or not. The core reports this each second."""
 
+    def placeholder_refused(self) -> None:
+        """The API server has refused or changed a placeholder, or has not taken it in time."""
+
+    def pod_refused_by_kubelet(self) -> None:
+        """A pod of ours has failed on its node without having been admitted."""
+
     def audit_found(self, kind: str) -> None:
         """The self-audit found a difference with this label."""
 

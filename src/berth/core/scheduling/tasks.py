@@ -63,6 +63,11 @@ class Task(Future[T | None]):
         self.coroutine = coroutine
         self.is_binding = is_binding
 
+    @property
+    def awaits_write(self) -> bool:
+        """True if the task waits for the answer to a request, and not for a timer or a user's plugin."""
+        return self.awaited is not None and bool(self.awaited.write_id) and not self.awaited.is_slow
+
 
 class Tasks:
     """The coroutines, their timers, and the instructions of the current event.

@@ -92,8 +92,17 @@ class SchedulerFamilies:
         )
         self.placeholders = registry.gauge(
             "berth_placeholders",
-            "Placeholders that keep room against another scheduler, by reason: preempting, contested or passed_over.",
+            "Placeholders that keep room against another scheduler, by reason: preempting, contested, passed_over or "
+            "binding.",
             ("reason",),
+        )
+        self.placeholders_refused = registry.counter(
+            "berth_placeholders_refused_total",
+            "Placeholders that the API server refused or changed, or did not take in time.",
+        )
+        self.refused_by_kubelet = registry.counter(
+            "berth_pods_refused_by_kubelet_total",
+            "Bound pods of Berth's profiles that failed before their kubelet admitted them, as with OutOfcpu.",
         )
 
     def _attempts(self, registry: MetricRegistry, versioned: VersionedRegistry) -> None:
@@ -345,6 +354,12 @@ class SchedulerMetrics(Observer):
 
     def audited(self) -> None:
         self._cycle.audits[()].inc()
+
+    def placeholder_refused(self) -> None:
+        self._cycle.placeholders_refused[()].inc()
+
+    def pod_refused_by_kubelet(self) -> None:
+        self._cycle.refused_by_kubelet[()].inc()
 
     def audit_found(self, kind: str) -> None:
         self._cycle.audit_differences[kind,].inc()

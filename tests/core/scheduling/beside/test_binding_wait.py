@@ -2,9 +2,11 @@ import pytest
 from msgspec.structs import replace
 from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.builders.groups import a_group, members_of
+from testkit.builders.storage import a_claim, a_class, a_volume, claim, with_objects
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
+from berth.api.meta import Condition
 from berth.api.node import Taint
 from berth.api.pod import PodResourceClaim, Toleration
 from berth.api.selectors import LabelSelector
@@ -262,3 +264,65 @@ def test_a_scheduler_that_stops_binds_no_waiting_pod_and_removes_its_placeholder
     assert world.scheduler.has_placeholders
     world.scheduler._attempts.has_work = lambda: False  # as the loop of a stopping process
     assert (world.run(1.2).node_of("own"), world.kept(), world.scheduler.has_placeholders) == ("", [], False)
+
+
+def test_a_pod_does_not_give_way_to_a_lower_priority():
+    world = SharedNodes(1).add(theirs("rival"), a_pod("own", cpu="1", priority=9)).run()
+    assert (world.kept(), world.run(0.45).node_of("own")) == (["n1"], "n1")
+
+
+@pytest.mark.parametrize("after_s", [0.0, 0.2])
+def test_a_preemptor_that_loses_other_room_keeps_its_nomination_and_evicts_no_more(after_s):
+    world = SharedNodes(1, 1).add(theirs("victim", on="n1", priority=1), theirs("done", on="n2", priority=9))
+    world.add(a_pod("own", cpu="1", priority=9), theirs("low")).run(1)
+    victim = world.pod("victim")
+    mark = Condition(type="DisruptionTarget", status="True", reason="PreemptionByScheduler")
+    world.update(replace(victim, status=replace(victim.status, conditions=(mark,))))
+    world.end("done").run(after_s).bind(world.pod("low"), "n2")
+    assert (world.run(5).evicted(), world.kept()) == (["victim"], ["n1"])
+    assert world.end("victim").run(1).node_of("own") == "n1"
+
+
+def with_slow_volume(*cpus, **options):
+    """Our pod `db` of 3 CPUs is about to wait for a volume. The other scheduler is at work."""
+    world = SharedNodes(*cpus, **options).add(theirs("earlier", "0", is_tried=False)).they_bind("earlier", "n1")
+    with_objects(world.cluster, a_class("slow"), a_claim(class_name="slow"))
+    return world
+
+
+def provide_volume(world):
+    node_name = world.cluster.placed(world.pod("db").uid).node_name
+    bound = a_claim(class_name="slow", volume="pv", selected_node=node_name, version="99")
+    world.put(kinds.PERSISTENT_VOLUME, a_volume(claimed_by=bound, class_name="slow"))
+    world.put(kinds.PERSISTENT_VOLUME_CLAIM, bound)
+    return world.run(2)
+
+
+WITH_CLAIM = {"volumes": (claim("data"),)}
+
+
+@pytest.mark.parametrize("minor", ["1.34", "1.37"])
+def test_a_pod_keeps_its_room_while_it_waits_for_its_volume(minor):
+    world = with_slow_volume(4, minor=minor).add(a_pod("db", cpu="3", spec=WITH_CLAIM), a_pod("plain")).run(0.1)
+    assert not world.add(theirs("web", "3")).run(60).they_may_bind("web", "n1")
+    assert (provide_volume(world).node_of("db"), world.kept(), world.writes.count(CreateObject)) == ("n1", [], 1)
+
+
+def test_a_pod_is_not_bound_if_its_room_was_taken_while_it_waited_for_its_volume():
+    world = with_slow_volume(4).add(a_pod("db", cpu="3", spec=WITH_CLAIM)).run(1)
+    world.add(theirs("urgent", "3", priority=9)).they_bind("urgent", "n1")
+    assert (BindPod in provide_volume(world).run(20).writes, world.kept()) == (False, [])
+
+
+def test_the_members_of_a_gang_keep_their_room_while_one_waits_for_its_volume():
+    world = with_slow_volume(3, 3, gates={"GenericWorkload": True})
+    world.put(built_in_kinds("v1beta1", composite=False)[0], a_group("g", 2))
+    first, second = members_of("g", 2, cpu="3")
+    world.add(replace(first, spec=replace(first.spec, **WITH_CLAIM)), second)
+    assert world.run(1).kept() == ["n1", "n2"]
+
+
+def test_a_pod_that_waits_for_its_volume_has_no_placeholder_if_berth_is_alone():
+    world = SharedNodes(4)
+    with_objects(world.cluster, a_class("slow"), a_claim(class_name="slow"))
+    assert provide_volume(world.add(a_pod("db", cpu="3", spec=WITH_CLAIM)).run(5)).writes == [BindPod]

@@ -197,3 +197,82 @@ def test_the_room_that_is_held_for_a_gang_is_kept_against_the_other_scheduler_af
     assert free(world, "n1", "first")
     assert not any(free(world.run(5), name, "second") for name in ("n2", "n3", "n1"))
     assert ({world.run(15).node_of(f"g-{i}") for i in range(3)}, world.kept()) == ({"n1", "n2", "n3"}, [])
+
+
+def with_rest(own_cpu="3"):
+    """A node of 4 CPUs with one free. Our pod has lost a slot of 3 CPUs there, and has a placeholder."""
+    world = SharedNodes(4).add(theirs("old", "3", on="n1"), a_pod("own", cpu=own_cpu))
+    world.add(theirs("first", "3"), theirs("second", "3")).run(1)
+    assert world.end("old").they_bind("first", "n1").run(10).kept() == ["n1"]
+    return world
+
+
+def test_a_placeholder_gives_way_to_a_pod_that_leaves_enough_room():
+    world = with_rest().add(theirs("small", "100m")).run(0.3).they_bind("small", "n1")
+    assert world.run(0.3).kept() == ["n1"]
+    assert world.end("first").run(1).node_of("own") == "n1"
+
+
+def test_a_placeholder_gives_way_only_for_some_seconds_to_a_pod_that_does_not_come():
+    assert with_rest().add(theirs("small", "100m")).run(7).kept() == ["n1"]
+
+
+def test_a_placeholder_does_not_give_way_to_a_pod_that_would_take_a_part_of_the_slot():
+    assert with_rest("3500m").add(theirs("small", "1")).run(1).kept() == ["n1"]
+
+
+def test_a_placeholder_gives_way_to_a_pod_that_would_evict_another_than_the_awaited_one():
+    world = SharedNodes(4).add(theirs("old", "3", on="n1", priority=9), theirs("filler", on="n1"))
+    world.add(a_pod("own", cpu="3", priority=9), theirs("low", "3")).run(1)
+    assert (world.kept(), world.add(theirs("middle", priority=5)).run(0.3).kept()) == (["n1"], [])
+
+
+def test_a_small_pod_of_ours_does_not_end_the_turn_of_a_large_one():
+    world = with_rest().add(a_pod("tiny", cpu="10m")).run(2)
+    assert (world.node_of("tiny"), world.kept()) == ("n1", ["n1"])
+
+
+def full_of_important(count):
+    names = [f"n{number}" for number in range(1, count + 1)]
+    return SharedNodes(*[1] * count).add(*(theirs(f"on-{name}", on=name, priority=9) for name in names))
+
+
+URGENT = a_pod("own", cpu="1", priority=9)
+
+
+@pytest.mark.parametrize("node_name", ["n1", "n2", "n3"])
+@pytest.mark.parametrize("pods", [(URGENT, theirs("low")), (theirs("low"), URGENT)], ids=["ours first", "theirs first"])
+def test_an_urgent_pod_gets_the_first_slot_at_once(pods, node_name):
+    world = full_of_important(3).add(pods[0]).run(1).add(pods[1]).run(1000).end(f"on-{node_name}")
+    assert not world.they_may_bind("low", node_name)
+    assert (world.run().node_of("own"), world.kept(), world.evicted()) == (node_name, [], [])
+
+
+def test_an_urgent_pod_waits_on_eight_nodes_and_on_each_on_which_a_pod_terminates():
+    world = full_of_important(20).add(URGENT, theirs("low")).run(1)
+    others = [name for name in world.nodes if name not in world.kept()]
+    for name in others[:3]:
+        world.terminate(world.pod(f"on-{name}"))
+    assert len(world.run(0.3).kept()) == 8
+    assert set(world.kept()) > set(others[:3])
+
+
+def test_urgent_pods_of_one_namespace_cover_different_nodes_up_to_its_limit():
+    world = full_of_important(40).add(theirs("low"), *(a_pod(f"own-{i}", cpu="1", priority=9) for i in range(6)))
+    assert len(set(world.run(2).kept())) == len(world.kept()) == 32
+
+
+NO_THREAT = {
+    "has the same priority": theirs("low", priority=9),
+    "selects other nodes": theirs("low", node_selector={"pool": "other"}),
+    "is too large for the slot": theirs("low", "2"),
+}
+
+
+@pytest.mark.parametrize("foreign", NO_THREAT.values(), ids=NO_THREAT)
+def test_no_slot_is_kept_in_advance_against_a_pod_that(foreign):
+    assert full_of_important(3).add(URGENT, foreign).run(5).writes == []
+
+
+def test_the_slots_of_an_urgent_pod_are_released_with_the_last_less_important_pod():
+    assert full_of_important(3).add(URGENT, theirs("low")).run(1).end("low").run(0.3).kept() == []

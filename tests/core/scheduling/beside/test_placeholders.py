@@ -10,6 +10,7 @@ from berth.core.cluster.kinds import POD
 from berth.core.framework.preemption.eligibility import FUTILE
 from berth.core.scheduling.core_events import Answered, Stopping, WriteResult
 from berth.core.scheduling.instructions import BindPod, CreateObject, DeleteObject, DeletePod, PatchObject
+from berth.core.scheduling.observer import Observer
 from berth.testing.builders import a_container, a_pod, a_port
 
 VICTIMS = ["v0", "v1", "v2", "v3"]
@@ -49,7 +50,7 @@ def test_people_see_a_placeholder_in_an_event_and_in_the_gauge():
     (placeholder,) = world.placeholders()
     assert world.reasons("Placeholder") == ["PlaceholderCreated"]
     assert any(f"{placeholder.key} keeps room on n1 against other" in note for note in world.notes)
-    assert world.scheduler.counts().placeholders == {"preempting": 1, "contested": 0, "passed_over": 0}
+    assert world.scheduler.counts().placeholders == {"preempting": 1, "contested": 0, "passed_over": 0, "binding": 0}
 
 
 def test_the_cache_and_the_audit_do_not_count_a_placeholder():
@@ -275,3 +276,51 @@ def test_without_placeholders_a_gang_stops_evicting_after_two_futile_rounds():
         refill(world)
     assert len(world.evicted()) == 6
     assert any(FUTILE in note for note in world.notes)
+
+
+def as_second_scheduler(*foreign, admit=None):
+    """Berth's pod evicts one of Berth's. No foreign pod has been bound since the start."""
+    world = SharedNodes(1, config=decoded(a_document(profiles=[{"schedulerName": "berth"}])))
+    world.admit = admit or world.admit
+    ours = {"cpu": "1", "spec": {"scheduler_name": "berth"}}
+    return world.add(a_pod("victim", on="n1", **ours), *foreign, a_pod("large", priority=9, **ours)).run(1)
+
+
+@pytest.mark.parametrize("foreign", [(), (theirs("orphan", "9"),)], ids=["a quiet cluster", "a removed scheduler"])
+def test_the_default_scheduler_needs_no_sign_of_life(foreign):
+    assert [each.spec.scheduler_name for each in as_second_scheduler(*foreign).placeholders()] == ["default-scheduler"]
+
+
+def test_a_placeholder_may_be_sent_to_another_profile_of_the_other_scheduler():
+    world = as_second_scheduler(admit=with_spec(scheduler_name="packing"))
+    assert (world.kept(), world.reasons("Placeholder")) == (["n1"], ["PlaceholderCreated"])
+
+
+class Refusals(Observer):
+    placeholders = 0
+    pods = 0
+
+    def placeholder_refused(self):
+        self.placeholders += 1
+
+    def pod_refused_by_kubelet(self):
+        self.pods += 1
+
+
+def test_each_refused_placeholder_is_counted():
+    assert preempting(refuse, observer=Refusals()).run(65).parts.observer.placeholders == 2
+
+
+UNADMITTED = {"on": "n1", "status": {"phase": "Pending"}}
+LAST_VERSIONS = {
+    "was never admitted": (a_pod(**UNADMITTED), 1),
+    "had started": (a_pod(on="n1", status={"phase": "Pending", "start_time": "2026-01-01T00:00:00Z"}), 0),
+    "was deleted": (a_pod(**UNADMITTED, metadata={"deletion_timestamp": "2026-01-01T00:00:00Z"}), 0),
+    "is another scheduler's": (a_pod(**UNADMITTED, spec={"scheduler_name": "other"}), 0),
+    "has lost its node": (a_pod(on="gone", status={"phase": "Pending"}), 0),
+}
+
+
+@pytest.mark.parametrize(("pod", "count"), LAST_VERSIONS.values(), ids=LAST_VERSIONS)
+def test_the_count_of_pods_that_a_kubelet_has_refused_after_the_end_of_a_pod_that(pod, count):
+    assert SharedNodes(1, observer=Refusals()).add(pod).delete(pod).parts.observer.pods == count

@@ -2,34 +2,38 @@
 
 A pod ends, and both schedulers see the free slot at the same moment. Berth assumes its pod there, and gives way for a
 moment. If the other one binds, Berth's pod is tried again. If it does not, Berth nominates the pod and a placeholder,
-and waits for bindings that were on their way. Then it runs the filters again, and binds.
+and waits for bindings that were on their way. Then it runs the filters again, and binds. That takes less than a second,
+unless the other scheduler's `Pace` is slow. A pod does not give way to pods of lower priority.
 
 That second check does not ask the extenders again.
 """
 
+import math
 import zlib
-from collections import Counter
 from typing import Final
 
 import msgspec
 
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.framework.preemption.eligibility import terminating_victims
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status, error, unschedulable
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.foreign_pods import ForeignPods, Template, exclude_each_other, has_valid_requests
-from berth.core.scheduling.beside.one_node import amounts_of, as_if, run_on_node
+from berth.core.scheduling.beside.one_node import as_if, run_on_node
+from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace
 from berth.core.scheduling.beside.placeholders import Placeholders, Reason
 from berth.core.scheduling.instructions import PatchPodStatus, Write
 from berth.core.scheduling.tasks import TimedWait
 
-_LONGEST_S: Final = 0.9  # with its binding, a pod waits a second at most
 _GIVE_WAY_S: Final = 0.3  # an idle kube-scheduler binds within some tens of milliseconds
 # Each wait gives way for up to so much longer. Of two Berths, the one that nominates its pod first gets the room.
 _JITTER_MS: Final = 200
-_SETTLE_S: Final = 0.4  # for the other's watch to show a placeholder, and for ours to show what it decided before
 _POLL_S: Final = 0.1  # a foreign pod on the node itself ends the wait at once
+_POLL_SHARE: Final = 0.1  # of the time waited so far, if that is more; hundreds of pods may wait on a busy machine
 
 _REJECTER: Final = "OtherScheduler"  # in place of a plugin's name, in the log and in metrics
 _FILLED: Final = unschedulable("node(s) were filled by another scheduler meanwhile").by(_REJECTER)
@@ -41,6 +45,7 @@ class _Waiter(msgspec.Struct, eq=False):
     Attributes:
         newcomers: the foreign pods that were bound or nominated to its node since the last look.
         fitting: see `ForeignPods.rivals`.
+        nominated_s: the time at which it has stopped giving way.
     """
 
     pod: PodInfo
@@ -48,12 +53,14 @@ class _Waiter(msgspec.Struct, eq=False):
     wait: TimedWait
     newcomers: list[PodInfo] = []
     fitting: dict[Template, bool] = {}
+    nominated_s: float = math.inf
 
 
 class BindingWait:
     """Keeps assumed pods from being bound while another scheduler can give away their room."""
 
-    def __init__(self, parts: Parts, foreign: ForeignPods, placeholders: Placeholders) -> None:
+    def __init__(self, parts: Parts, foreign: ForeignPods, placeholders: Placeholders, pace: Pace) -> None:
+        self._pace = pace
         self._parts = parts
         self._cluster = parts.cluster
         self._tasks = parts.tasks
@@ -63,7 +70,9 @@ class BindingWait:
         self._is_stopping = False
 
     def pods_on(self, node_name: str) -> list[PodInfo]:
-        return [waiter.pod for waiter in self._waiters.get(node_name, ())]
+        """Return the pods that wait on a node, without those whose victims still end on another."""
+        pods = (waiter.pod for waiter in self._waiters.get(node_name, ()))
+        return [each for each in pods if not nomination_elsewhere(self._cluster, each)]
 
     def foreign_pod_came(self, pod: PodInfo, node_name: str) -> None:
         for waiter in self._waiters.get(node_name, ()):
@@ -75,7 +84,7 @@ class BindingWait:
 
     async def wait(self, pod: PodInfo, profile: Profile) -> Status:
         """Return when the assumed *pod* can be bound, or with the reason why it must be tried again."""
-        waiter = _Waiter(pod, profile, TimedWait(self._tasks, _LONGEST_S))
+        waiter = _Waiter(pod, profile, TimedWait(self._tasks, LONGEST_WAIT_S))
         if not (rivals := self._rivals(waiter)):
             return SUCCESS
         name = pod.pod.spec.node_name
@@ -91,27 +100,40 @@ class BindingWait:
         pod = waiter.pod
         name = pod.pod.spec.node_name
         tasks = self._tasks
-        jitter_s = zlib.crc32(f"{pod.uid}{tasks.now_s}".encode()) % _JITTER_MS / 1000
-        nominate_at_s = tasks.now_s + _GIVE_WAY_S + jitter_s
-        is_nominated = False
+        start_s = tasks.now_s
+        jitter_s = zlib.crc32(f"{pod.uid}{start_s}".encode()) % _JITTER_MS / 1000
+        is_urgent = all(each.sample.priority < pod.priority for each in rivals)
+        nominate_at_s = start_s if is_urgent else start_s + _GIVE_WAY_S + jitter_s
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")
-            if not await waiter.wait.pause(_POLL_S if is_nominated else min(_POLL_S, nominate_at_s - tasks.now_s)):
+            poll_s = max(_POLL_S, _POLL_SHARE * (tasks.now_s - start_s))
+            if tasks.now_s + 1e-6 < nominate_at_s:
+                poll_s = min(poll_s, nominate_at_s - tasks.now_s)
+            elif waiter.nominated_s == math.inf:
+                self._nominate(waiter)
+            if not await waiter.wait.pause(poll_s):
                 break
             if waiter.newcomers and not (status := self._judge(waiter)).ok:
                 return status
             rivals = self._rivals(waiter)
-            if (row := self._cluster.table.row_of(name)) is not None and self._is_open(name):
+            if (row := self._cluster.table.row_of(name)) is not None and self._is_open(waiter):
                 self._foreign.left_unused(rivals, row)
-            if rivals and not is_nominated and tasks.now_s + 1e-6 >= nominate_at_s:
-                is_nominated = True
-                tasks.emit(Write(0, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
-                self._placeholders.keep(pod, name, Reason.CONTESTED)
         return self._judge(waiter)
 
-    def _is_open(self, node_name: str) -> bool:
-        """Say whether other schedulers see no nomination on a node that could keep their pods off."""
+    def _nominate(self, waiter: _Waiter) -> None:
+        pod = waiter.pod
+        name = pod.pod.spec.node_name
+        waiter.nominated_s = self._tasks.now_s
+        if not nomination_elsewhere(self._cluster, pod):
+            self._tasks.emit(Write(0, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
+        self._placeholders.keep(pod, name, Reason.CONTESTED)
+
+    def _is_open(self, waiter: _Waiter) -> bool:
+        """Say whether other schedulers can see no nomination on a pod's node that could keep their pods off."""
+        if waiter.nominated_s < math.inf:
+            return False
+        node_name = waiter.pod.pod.spec.node_name
         is_nominated = any(self._foreign.is_foreign(it.pod) for it in self._cluster.nominations.pods_on(node_name))
         return not is_nominated and node_name not in self._placeholders.nodes()
 
@@ -121,18 +143,20 @@ class BindingWait:
         row = self._cluster.table.row_of(name)
         if row is None:
             return []
-        rivals = self._foreign.rivals(pod, row, waiter.profile, waiter.fitting, was_open=self._is_open(name))
-        return [each for each in rivals if not self._is_kept_off(each.sample, pod, row)]
+        rivals = self._foreign.rivals(pod, row, waiter.profile, waiter.fitting, was_open=self._is_open(waiter))
+        since_s = max(waiter.nominated_s, self._placeholders.settled_s(pod, name))
+        return [
+            each
+            for each in rivals
+            if not self._pace.has_caught_up(each.scheduler_name, min(since_s, self._kept_off_s(each.sample, pod, row)))
+        ]
 
-    def _is_kept_off(self, rival: PodInfo, pod: PodInfo, row: int) -> bool:
-        """Say whether the placeholders on a node keep the room of all assumed pods there from a *rival*."""
-        keeping = self._placeholders.keeping_off(rival.pod, pod.pod.spec.node_name, self._tasks.now_s - _SETTLE_S)
+    def _kept_off_s(self, rival: PodInfo, pod: PodInfo, row: int) -> float:
+        """Return since when placeholders keep the room of all assumed pods on a node from a *rival*, or infinity."""
+        keeping = self._placeholders.keeping_off(rival.pod, pod.pod.spec.node_name)
         if not keeping or exclude_each_other(self._cluster, pod, rival):
-            return False
-        kept = sum(
-            (Counter(amounts_of(it.asked)) for it in keeping if self._cluster.is_assumed(it.uid)), Counter[str]()
-        )
-        return sum((Counter(amounts_of(it.asked)) for it in self._foreign.assumed_on(row)), Counter[str]()) <= kept
+            return math.inf
+        return max(keeping.get(each.uid, math.inf) for each in self._foreign.unseen_on(row) or [pod])
 
     def _judge(self, waiter: _Waiter) -> Status:
         newcomers = waiter.newcomers
@@ -160,7 +184,7 @@ class BindingWait:
         nominated = [
             each.on(name)
             for each in cluster.nominations.pods_on(name)
-            if self._foreign.is_foreign(each.pod) and has_valid_requests(each)
+            if self._foreign.is_foreign(each.pod) and has_valid_requests(each) and not cluster.is_assumed(each.uid)
             if cluster.preemptions.policy.nomination_counts(each.pod, pod.pod)
         ]
         for added in ((), nominated) if nominated else ((),):
@@ -171,3 +195,13 @@ class BindingWait:
                 is_filled = status.plugin in profile.checking(Checks.RESOURCES, Checks.HOST_PORTS)
                 return _FILLED if is_filled else status
         return SUCCESS
+
+
+def nomination_elsewhere(cluster: Cluster, pod: PodInfo) -> str:
+    """Return the other node on which the victims of an assumed *pod* still end, or an empty string.
+
+    The pod keeps that nomination if it loses its new node. Otherwise it would evict pods a second time.
+    """
+    name = pod.pod.status.nominated_node_name
+    is_elsewhere = name not in ("", pod.pod.spec.node_name)
+    return name if is_elsewhere and terminating_victims(cluster, name, Preemptor.of(pod)) else ""

@@ -6,6 +6,7 @@ what they do: a pod that leaves suitable room unused waits for something else, a
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
+from heapq import nlargest
 from typing import Final
 
 import msgspec
@@ -19,18 +20,23 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import NAMESPACE
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import StandIn
+from berth.core.framework.preemption.eligibility import NEVER
 from berth.core.framework.profile import Profile
 from berth.core.framework.traits import Checks
 from berth.core.framework.unfinished import MustWait
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks, run_on_node
+from berth.core.scheduling.beside.pace import Pace
 
+DEFAULT_SCHEDULER: Final = "default-scheduler"  # it runs in every cluster, however long it has been silent
 # Pods may name a scheduler that does not exist. One that has bound nothing for so long is taken for such a one.
 _SILENT_S: Final = 600.0
-_UNUSED_S: Final = 1.0  # many times what kube-scheduler needs to take room; less would mistake a busy moment for a no
+_UNUSED_LAGS: Final = 2.5  # room counts as unused after so many `Pace.lag_s`; less would mistake a busy moment for a no
+_OPEN_S: Final = 5.0  # a placeholder gives way to a pod for so long; if it stays pending, it waits for something else
 _IGNORED_S: Final = 60.0  # then the pods get another chance, because the reason for their wait may have ended
 _MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
+_MOST_COMPARED: Final = 64  # the newest templates that are compared with each node of a placeholder
 _FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
 
 
@@ -39,6 +45,7 @@ class Template(msgspec.Struct, eq=False):
 
     Attributes:
         verdict: the message with which their scheduler has found no node for them. None if it has not tried them yet.
+        arrivals_s: when Berth saw each of them arrive.
         newest_s: when Berth saw the last of them arrive.
         unused_s: the time for which they have left newly freed room unused, counted until *counted_s*.
         ignored_until_s: they are no rivals before this time.
@@ -47,7 +54,7 @@ class Template(msgspec.Struct, eq=False):
     key: Hashable
     sample: PodInfo
     verdict: str | None
-    uids: set[PodUid] = set()
+    arrivals_s: dict[PodUid, float] = {}
     newest_s: float = 0.0
     unused_s: float = 0.0
     counted_s: float = 0.0
@@ -65,8 +72,9 @@ class Template(msgspec.Struct, eq=False):
 class ForeignPods:
     """The pending pods of other schedulers, grouped by their specs. The object is false if there are none."""
 
-    def __init__(self, parts: Parts) -> None:
+    def __init__(self, parts: Parts, pace: Pace) -> None:
         self._parts = parts
+        self._pace = pace
         self._cluster = parts.cluster
         self._table = parts.cluster.table
         self._tasks = parts.tasks
@@ -83,12 +91,12 @@ class ForeignPods:
 
     # -- changes ----------------------------------------------------------------------------------------------------
 
-    def update(self, pod: Pod) -> None:
-        """Follow a pending pod of another scheduler."""
-        info = self._cluster.info(pod)
-        if pod.spec.scheduling_gates or pod.metadata.deletion_timestamp or not has_valid_requests(info):
+    def update(self, info: PodInfo) -> bool:
+        """Follow a pending pod of another scheduler. Returns True if it is the first of its kind to find no node."""
+        pod = info.pod
+        if not is_ready(info) or self._cluster.is_assumed(pod.uid):
             self.remove(pod.uid)
-            return
+            return False
         verdicts = (
             it.message for it in pod.status.conditions if (it.type, it.reason) == ("PodScheduled", "Unschedulable")
         )
@@ -97,19 +105,25 @@ class ForeignPods:
         key = pod.metadata.namespace, labels, info.spec_template, info.volumes, verdict is None
         template = self._templates.setdefault(key, Template(key, info, verdict))
         template.verdict = verdict
-        if pod.uid not in template.uids:
-            self.remove(pod.uid)
-            template.sample = info  # the claims of an earlier pod go with that pod
-            template.uids.add(pod.uid)
-            template.newest_s = self._tasks.now_s
-            self._template_of[pod.uid] = template
-        elif template.sample.uid == pod.uid:
-            template.sample = info
+        if pod.uid in template.arrivals_s:
+            template.sample = info if template.sample.uid == pod.uid else template.sample
+            return False
+        now_s = self._tasks.now_s
+        before = self._template_of.get(pod.uid)
+        arrival_s = before.arrivals_s[pod.uid] if before else now_s
+        if before and before.verdict is None and verdict is not None:
+            self._pace.has_decided(pod.spec.scheduler_name, arrival_s)
+        self.remove(pod.uid)
+        template.sample = info  # the claims of an earlier pod go with that pod
+        template.arrivals_s[pod.uid] = arrival_s
+        template.newest_s = now_s
+        self._template_of[pod.uid] = template
+        return verdict is not None and len(template.arrivals_s) == 1
 
     def remove(self, uid: PodUid) -> None:
         if template := self._template_of.pop(uid, None):
-            template.uids.remove(uid)
-            if not template.uids:
+            del template.arrivals_s[uid]
+            if not template.arrivals_s:
                 del self._templates[template.key]
 
     def was_bound(self, pod: Pod) -> None:
@@ -117,6 +131,7 @@ class ForeignPods:
         self.is_at_work(pod.spec.scheduler_name)
         if template := self._template_of.get(pod.uid):
             template.count_again()
+            self._pace.has_decided(pod.spec.scheduler_name, template.arrivals_s[pod.uid])
 
     def is_at_work(self, scheduler_name: str) -> None:
         self._at_work_s[scheduler_name] = self._tasks.now_s
@@ -133,20 +148,26 @@ class ForeignPods:
         """Note that these rivals have not taken the room on a node so far, although nothing kept them from it."""
         now_s = self._tasks.now_s
         for each in templates:
-            each.unused_s += now_s - max(each.counted_s, self._chance_since_s(each, row))
+            since_s = self._chance_since_s(each, row)
+            if not self._pace.is_behind(each.scheduler_name, since_s):
+                each.unused_s += now_s - max(each.counted_s, since_s)
             each.counted_s = now_s
-            if each.unused_s >= _UNUSED_S:
+            if each.unused_s >= _UNUSED_LAGS * self._pace.lag_s:
                 each.unused_s = 0.0
                 each.ignored_until_s = now_s + _IGNORED_S
 
     # -- questions --------------------------------------------------------------------------------------------------
 
-    def at_work(self) -> set[str]:
+    def seen_at_work(self) -> set[str]:
         """Return the names of the other schedulers that have shown a sign of life lately."""
         since_s = self._tasks.now_s - _SILENT_S
-        return {
-            name for name, time_s in self._at_work_s.items() if time_s > since_s
-        } - self._parts.profiles.by_name.keys()
+        names = {name for name, time_s in self._at_work_s.items() if time_s > since_s}
+        return names - self._parts.profiles.by_name.keys()
+
+    def at_work(self) -> set[str]:
+        """Return the names of the other schedulers that are known to run. It is empty if Berth is alone."""
+        is_default = DEFAULT_SCHEDULER in self._parts.profiles.by_name
+        return (self.seen_at_work() if self._at_work_s else set()) | (set() if is_default else {DEFAULT_SCHEDULER})
 
     def waiting(self) -> list[Template]:
         """Return the waiting pods, without those that name a scheduler which seems not to exist."""
@@ -157,15 +178,60 @@ class ForeignPods:
             if self.is_foreign(each.sample.pod) and (each.verdict is not None or each.scheduler_name in at_work)
         ]
 
-    def awaited_by_daemon(self, node_name: str) -> bool:
-        """Say whether the pod of a DaemonSet waits for a node that has room for it."""
-        row = self._table.row_of(node_name)
-        return row is not None and any(
-            each.sample.pod.metadata.is_of_daemon_set
-            and each.sample.required_node_affinity.matches(self._table.node(row))
-            and self._has_room(free_on(self._table, row), each)
-            for each in self._templates.values()
-        )
+    def below(self, priority: int) -> list[Template]:
+        """Return the newest waiting pods of a lower priority."""
+        return _newest(each for each in self.waiting() if each.sample.priority < priority)
+
+    def could_follow(self, templates: Iterable[Template], ending: PodInfo) -> bool:
+        """Say whether one of these pods could take the room that an *ending* pod leaves."""
+        row = self._table.row_of(ending.pod.spec.node_name)
+        if row is None:
+            return False
+        free = free_on(self._table, row, without=[ending])
+        return any(self._has_room(free, each) and self._selects(each, row) for each in templates)
+
+    def needlessly_closed(
+        self, ours: Mapping[str, Sequence[PodInfo]], awaited: Mapping[str, Sequence[PodInfo]]
+    ) -> set[str]:
+        """Return the nodes on which the placeholders of *ours* keep off a foreign pod that would leave them their room.
+
+        A node of 4 CPUs runs an *awaited* pod of 3, and our pod needs 3. A foreign pod of 1 CPU fits now, and beside
+        our pod later. A DaemonSet's pod only has to fit now: it has no other node, and after a rollout the room was
+        its own.
+        """
+        daemons = [each for each in self._templates.values() if each.sample.pod.metadata.is_of_daemon_set]
+        refused = _newest(each for each in self._templates.values() if each.verdict is not None)
+        found = set()
+        for name, pods in ours.items():
+            if (row := self._table.row_of(name)) is None:
+                continue
+            free = free_on(self._table, row)
+            priority = max(each.priority for each in pods)
+            since_s = self._tasks.now_s - _OPEN_S
+            hindered = (
+                it for it in refused if it.sample.priority <= priority and self._chance_since_s(it, row) > since_s
+            )
+            is_for_daemon = any(self._has_room(free, each) and self._selects(each, row) for each in daemons)
+            if is_for_daemon or any(self._fits_beside(each, row, pods, awaited.get(name, ())) for each in hindered):
+                found.add(name)
+        return found
+
+    def _fits_beside(self, template: Template, row: int, ours: Sequence[PodInfo], awaited: Sequence[PodInfo]) -> bool:
+        """Say whether only placeholders keep a pod off a node, and *ours* fit beside it once *awaited* have ended."""
+        pod = template.sample
+        there = self._table.pods(row)
+        may_evict = pod.pod.spec.preemption_policy != NEVER
+        victims = {uid: each for uid, each in there.items() if may_evict and each.priority < pod.priority}
+        if not self._has_room(free_on(self._table, row, victims.values()), template):
+            return False
+        if self._has_room(free_on(self._table, row, victims.values(), added=ours), template):
+            return False
+        gone = victims | {each.uid: each for each in awaited if each.uid in there}
+        later = free_on(self._table, row, gone.values(), added=ours)
+        return self._has_room(later, template) and self._selects(template, row)
+
+    def _selects(self, template: Template, row: int) -> bool:
+        return template.sample.required_node_affinity.matches(self._table.node(row))
 
     def rivals(
         self, pod: PodInfo, row: int, profile: Profile, fitting: dict[Template, bool], *, was_open: bool
@@ -182,11 +248,11 @@ class ForeignPods:
         free = free_on(self._table, row)
         found = [each for each in self.waiting() if now_s >= each.ignored_until_s]
         if was_open:
-            found = [it for it in found if it.verdict is None or now_s < self._chance_since_s(it, row) + _UNUSED_S]
+            found = [each for each in found if each.verdict is None or not self._has_left_unused(each, row)]
         if not self._would_collide(pod, free, found):
             return []
-        assumed = self.assumed_on(row)
-        visible = free_on(self._table, row, without=assumed)  # the others do not know our assumed pods
+        assumed = self.unseen_on(row)
+        visible = free_on(self._table, row, without=assumed)
         found = [each for each in found if self._has_room(visible, each)]
         if unknown := [each for each in found if each not in fitting][: max(0, _MOST_FILTERED - len(fitting))]:
             with as_if(self._cluster, assumed):
@@ -194,8 +260,15 @@ class ForeignPods:
         found = [each for each in found if fitting.get(each, True)]  # a wait costs less than room that is given twice
         return found if self._would_collide(pod, free, found) else []
 
-    def assumed_on(self, row: int) -> list[PodInfo]:
-        return [each for each in self._table.pods(row).values() if self._cluster.is_assumed(each.uid)]
+    def unseen_on(self, row: int) -> list[PodInfo]:
+        """Return our assumed pods on a node. Other schedulers do not know them."""
+        pods = self._table.pods(row).values()
+        return [each for each in pods if self._cluster.is_assumed(each.uid) and not self.is_foreign(each.pod)]
+
+    def _has_left_unused(self, template: Template, row: int) -> bool:
+        since_s = self._chance_since_s(template, row)
+        is_long = self._tasks.now_s >= since_s + _UNUSED_LAGS * self._pace.lag_s
+        return is_long and not self._pace.is_behind(template.scheduler_name, since_s)
 
     def _chance_since_s(self, template: Template, row: int) -> float:
         return max(template.newest_s, self._freed_s.get(row, 0.0))
@@ -227,19 +300,28 @@ class ForeignPods:
 
         New pods spread over the cluster, so only one node's share of them counts. Unschedulable pods all count.
         """
-        num_new = sum(len(each.uids) for each in templates if each.verdict is None)
+        num_new = sum(len(each.arrivals_s) for each in templates if each.verdict is None)
         share = num_new // len(self._table) + 2  # rounded up, and one more for an uneven spread
         demand = Counter[str]()
         for each in templates:
             if exclude_each_other(self._cluster, pod, each.sample):
                 return True
-            count = len(each.uids)
+            count = len(each.arrivals_s)
             if each.verdict is None:
                 count = min(count, share)
                 share -= count
             for name, amount in amounts_of(each.sample.asked).items():
                 demand[name] += count * amount
         return any(demand[name] > max(0, free[name]) for name in amounts_of(pod.asked) if name in free)
+
+
+def _newest(templates: Iterable[Template]) -> list[Template]:
+    return nlargest(_MOST_COMPARED, templates, key=lambda each: each.newest_s)
+
+
+def is_ready(pod: PodInfo) -> bool:
+    """Say whether a scheduler may bind a pending pod."""
+    return not (pod.pod.spec.scheduling_gates or pod.pod.metadata.deletion_timestamp) and has_valid_requests(pod)
 
 
 def needs_devices(cluster: Cluster, pod: PodInfo) -> bool:

@@ -26,16 +26,19 @@ def amounts_of(requests: Mapping[str, int]) -> dict[str, int]:
     return {name: amount for name, amount in requests.items() if amount > 0} | {PODS: 1}
 
 
-def free_on(table: NodeTable, row: int, without: Iterable[PodInfo] = ()) -> dict[str, int]:
-    """Return a node's free amount of each resource that any node offers, *without* some of its pods."""
+def free_on(
+    table: NodeTable, row: int, without: Iterable[PodInfo] = (), added: Iterable[PodInfo] = ()
+) -> dict[str, int]:
+    """Return a node's free amount of each resource that any node offers, *without* some pods and with *added* ones."""
     free = {PODS: table.allowed_pods.item(row) - table.pod_count.item(row)}
     for name in table.resources():
         if (index := table.resource_index(name)) is not None:
             free[name] = table.allocatable.item(index, row) - table.requested.item(index, row)
-    for pod in without:
-        for name, amount in amounts_of(pod.taken).items():
-            if name in free:
-                free[name] += amount
+    for pods, sign in ((without, 1), (added, -1)):
+        for pod in pods:
+            for name, amount in amounts_of(pod.taken).items():
+                if name in free:
+                    free[name] += sign * amount
     return free
 
 

@@ -1,18 +1,26 @@
 """`OtherSchedulers`: the calls with which the rest of the core reaches this folder."""
 
 from collections.abc import Sequence
+from itertools import chain
+from typing import Final
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.core.cluster.kinds import PERSISTENT_VOLUME_CLAIM
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.binding_wait import BindingWait
+from berth.core.scheduling.beside.foreign_bindings import ForeignBindings
 from berth.core.scheduling.beside.foreign_pods import ForeignPods, exclude_each_other
+from berth.core.scheduling.beside.pace import Pace
 from berth.core.scheduling.beside.passed_over import PassedOver
 from berth.core.scheduling.beside.placeholders import Placeholders
+from berth.core.scheduling.tasks import Task
+
+_POLL_S: Final = 0.02  # so long a PreBind plugin may wait for a volume before the pod has a placeholder
 
 
 class OtherSchedulers:
@@ -25,19 +33,31 @@ class OtherSchedulers:
         self._cluster = parts.cluster
         self._tasks = parts.tasks
         self._is_live = parts.settings.shares_nodes
-        self._foreign = ForeignPods(parts)
+        pace = Pace(parts.tasks.clock)
+        self._foreign = ForeignPods(parts, pace)
         self._passed_over = PassedOver(parts, self._foreign)
-        self.placeholders = Placeholders(parts, self._foreign, self._passed_over.wanted)
-        self.binding_wait = BindingWait(parts, self._foreign, self.placeholders)
+        self.placeholders = Placeholders(parts, self._foreign, self._passed_over, pace)
+        self.binding_wait = BindingWait(parts, self._foreign, self.placeholders, pace)
+        self._bindings = ForeignBindings(parts, self._foreign, self.binding_wait.foreign_pod_came)
+        if self._is_live:
+            parts.cluster.objects.feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
 
     def __bool__(self) -> bool:
         return bool(self._foreign)
+
+    @property
+    def exist(self) -> bool:
+        """True if another scheduler uses the nodes."""
+        return self._is_live and bool(self._foreign or self._foreign.at_work())
 
     def pod_waits(self, pod: Pod) -> None:
         """Follow a pending pod of another scheduler. The cache has its nomination already."""
         if not self._is_live:
             return
-        self._foreign.update(pod)
+        info = self._cluster.info(pod)
+        self._bindings.pod_waits(info)
+        if self._foreign.update(info):
+            self._passed_over.foreign_pod_waits(pod.priority)
         if (nominated := self._cluster.nominations.info_of(pod.uid)) is not None:
             self.binding_wait.foreign_pod_came(nominated, pod.status.nominated_node_name)
         if self._cluster.nominations or self._passed_over:
@@ -46,6 +66,7 @@ class OtherSchedulers:
     def pod_deleted(self, pod: Pod) -> None:
         """Follow the deletion of a pending pod or a placeholder."""
         self._foreign.remove(pod.uid)
+        self._bindings.pod_left(pod)
         self.placeholders.deleted(pod)
 
     def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
@@ -63,9 +84,10 @@ class OtherSchedulers:
         """Follow the binding of a pod that was seen pending. The cache has it already."""
         if self._is_live and self._foreign.is_foreign(pod):
             self._foreign_pod_bound(pod)
-        elif self._passed_over:
-            self._passed_over.own_pod_bound(pod.uid, pod.spec.node_name)
+        elif self._passed_over and (placed := self._cluster.placed(pod.uid)):
+            self._passed_over.own_pod_bound(placed.info)
         self._foreign.remove(pod.uid)
+        self._bindings.pod_left(pod)
         self.placeholders.pod_bound(pod.uid)
 
     def _foreign_pod_bound(self, pod: Pod) -> None:
@@ -79,19 +101,22 @@ class OtherSchedulers:
             self.placeholders.check_soon()
         if not (waiting := (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name))):
             return
-        keeping = self.placeholders.keeping_off(pod, name, self._tasks.now_s)
-        safe = {each.uid for each in keeping if not exclude_each_other(self._cluster, each, placed.info)}
-        for own in (each for each in waiting if each.uid not in safe):
+        keeping = self.placeholders.keeping_off(pod, name)
+        for own in waiting:
+            if own.uid in keeping and not exclude_each_other(self._cluster, own, placed.info):
+                continue
             group = self._cluster.group_of(own.pod)
             for uid in group.pending if group else (own.uid,):
                 self._cluster.preemption_backoff.room_taken(uid, self._tasks.now_s)
 
     def attempt_failed(self, entry: QueueEntry) -> None:
         """Follow an attempt that found no node and evicts no pod."""
-        if self._is_live and len(entry.members) == 1:
+        if len(entry.members) == 1 and self.exist:
             since_s = entry.initial_attempt_timestamp_s or self._tasks.now_s
             if self._passed_over.attempt_failed(entry.info, since_s):
                 self.placeholders.review()
+            elif self._passed_over:
+                self.placeholders.check_soon()
 
     def binding_failed(self, uid: PodUid) -> None:
         if self._is_live:
@@ -99,7 +124,22 @@ class OtherSchedulers:
 
     def judge_again(self, pod: PodInfo, profile: Profile) -> Status:
         """Run the filters again for an assumed pod that has waited, if another scheduler uses the nodes."""
-        return self.binding_wait.judge_again(pod, profile) if self._foreign or self._foreign.at_work() else SUCCESS
+        return self.binding_wait.judge_again(pod, profile) if self.exist else SUCCESS
+
+    def keep_for_binding(self, pod: PodInfo) -> None:
+        """Keep the room of an assumed pod that has to wait, and that of the members that wait for it."""
+        if self.exist:
+            group = self._cluster.group_of(pod.pod)
+            members = (each.info for each in group.placed.values() if each.assumed) if group else ()
+            self.placeholders.keep_for_binding(chain([pod], members))
+
+    async def keep_during(self, pre_bind: Task[Status], pod: PodInfo) -> None:
+        """Keep a pod's room as soon as *pre_bind* waits for more than a write. A placeholder takes writes itself."""
+        while not pre_bind.is_done:
+            await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
+            if not (pre_bind.is_done or pre_bind.awaits_write):
+                self.keep_for_binding(pod)
+                return
 
     async def keep_away(self, nominated: Sequence[tuple[PodInfo, str]], victims: Sequence[PodInfo]) -> None:
         """Keep the room of *nominated* pods, if another scheduler may take it. It may have to replace the *victims*."""

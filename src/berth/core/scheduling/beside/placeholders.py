@@ -1,4 +1,4 @@
-"""`Placeholders`: keeps one placeholder for each of our pods whose room another scheduler must leave free.
+"""`Placeholders`: keeps a placeholder for each piece of room that another scheduler must leave to a pod of ours.
 
 It compares the placeholders that have a reason with those that exist, and writes the difference. So a failed write is
 repeated, and a new leader removes what a killed one has left. Only timers and attempts start a write, and a standby has
@@ -26,20 +26,22 @@ from berth.core.cluster.kinds import POD
 from berth.core.cluster.pods import HostPort, PodInfo
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests
+from berth.core.scheduling.beside.foreign_pods import DEFAULT_SCHEDULER, ForeignPods, has_valid_requests
+from berth.core.scheduling.beside.pace import Pace
+from berth.core.scheduling.beside.passed_over import PassedOver
 from berth.core.scheduling.core_events import Answered, WriteResult
 from berth.core.scheduling.instructions import CreateObject, DeleteObject, PatchObject, RecordEvent
 
 _LOG = logging.getLogger(__name__)
 
 _CHECK_S: Final = 0.25  # a placeholder outlives its reason by so long, unless its pod was bound
-_BEFORE_EVICTING_S: Final = 5.0  # the longest wait for a placeholder; a slow API server must not stop preemption
+_PATIENCE_S: Final = 5.0  # the longest wait for a placeholder; a slow API server must not stop evictions or bindings
+_MOST_FOR_BINDINGS: Final = 128  # for each namespace; the members of a large gang may all wait for volumes
 _POLL_S: Final = 0.02  # adds little to the time of the two writes
 _RETRY_S: Final = 1.0  # after a failed write
 _REFUSED_S: Final = 60.0  # the right may be granted later, and one refused request a minute is no burden
 _REFRESH_S: Final = 10.0  # kube-scheduler 1.34 forgets the nomination of a gated pod at a restart, until it is updated
 _REFRESHES_PER_S: Final = 10  # for all placeholders together; a fifth of the default rate of requests
-_DEFAULT_SCHEDULER: Final = "default-scheduler"
 _WITH_OTHER_QUEUES: Final = frozenset({"volcano", "yunikorn", "kai-scheduler"})  # these ignore gated pods
 
 
@@ -48,7 +50,8 @@ class Reason(enum.Enum):
 
     PREEMPTING = "it waits for evicted pods to end"
     CONTESTED = "a pod of that scheduler could take the same room"
-    PASSED_OVER = "that scheduler has taken room that it waited for"
+    PASSED_OVER = "that scheduler would take the room that it waits for"
+    BINDING = "its binding has to wait"
 
 
 class _Kept(msgspec.Struct, eq=False):
@@ -56,7 +59,8 @@ class _Kept(msgspec.Struct, eq=False):
 
     Attributes:
         name: that of the placeholder.
-        nominated_s: since when the placeholder is nominated. Infinite until then.
+        wanted_s: the time at which the reason arose.
+        nominated_s: since when the watch shows the placeholder as nominated. Infinite until then.
         written_s: the last write of its status.
     """
 
@@ -65,23 +69,23 @@ class _Kept(msgspec.Struct, eq=False):
     node_name: str
     reason: Reason
     scheduler_name: str
+    wanted_s: float
     nominated_s: float = math.inf
     written_s: float = -math.inf
 
 
 class Placeholders:
-    """Creates, nominates and deletes placeholders. *passed_over* returns the pods that lost room, each with a node."""
+    """Creates, nominates and deletes placeholders."""
 
-    def __init__(
-        self, parts: Parts, foreign: ForeignPods, passed_over: Callable[[], Iterable[tuple[PodInfo, str]]]
-    ) -> None:
+    def __init__(self, parts: Parts, foreign: ForeignPods, passed_over: PassedOver, pace: Pace) -> None:
+        self._pace = pace
         self._parts = parts
         self._cluster = parts.cluster
         self._tasks = parts.tasks
         self._namespace = parts.settings.placeholder_namespace
         self._foreign = foreign
         self._passed_over = passed_over
-        self._kept: dict[PodUid, _Kept] = {}
+        self._kept: dict[str, _Kept] = {}  # by name
         self._existing: dict[str, Pod] = {}  # by name
         self._busy_until_s: dict[str, float] = {}  # by name; infinite while a write is under way
         # By the namespace of our pod. A tenant can cause a refusal, which must not harm other tenants.
@@ -107,14 +111,22 @@ class Placeholders:
     def nodes(self) -> set[str]:
         return {each.node_name for each in self._kept.values() if each.nominated_s < math.inf}
 
-    def keeping_off(self, foreign: Pod, node_name: str, since_s: float) -> list[PodInfo]:
-        """Return our pods whose placeholders have kept their room on a node from a *foreign* pod since that time."""
-        return [
-            each.pod
+    def keeping_off(self, foreign: Pod, node_name: str) -> dict[PodUid, float]:
+        """Return our pods whose placeholders keep their room on a node from a *foreign* pod, and since when."""
+        return {
+            each.pod.uid: each.nominated_s
             for each in self._kept.values()
-            if each.node_name == node_name and each.nominated_s <= since_s
+            if each.node_name == node_name and each.nominated_s < math.inf
             if each.scheduler_name == foreign.spec.scheduler_name and each.pod.priority >= foreign.priority
-        ]
+        }
+
+    def settled_s(self, pod: PodInfo, node_name: str) -> float:
+        """Return since when a pod's placeholder is nominated. Infinity if it is still to come, and 0 if none comes."""
+        kept = self._kept.get(placeholder_name(pod.pod, node_name))
+        if kept is None:
+            return 0.0
+        is_given_up = self._is_refused(pod) or self._tasks.now_s >= kept.wanted_s + _PATIENCE_S
+        return 0.0 if kept.nominated_s == math.inf and is_given_up else kept.nominated_s
 
     # -- changes ----------------------------------------------------------------------------------------------------
 
@@ -131,26 +143,42 @@ class Placeholders:
     def keep(self, pod: PodInfo, node_name: str, reason: Reason) -> None:
         """Keep room for as long as *pod* is assumed, or is nominated for that node."""
         if kept := self._room_for(pod, node_name, reason, self._other_scheduler()):
-            self._kept[pod.uid] = kept
+            self._kept[kept.name] = kept
             self._write_for(kept)
             self.check_soon()
+
+    def keep_for_binding(self, pods: Iterable[PodInfo]) -> None:
+        """Keep the room of assumed *pods* of one namespace, and let go of their room on other nodes."""
+        counts = Counter(it.pod.pod.metadata.namespace for it in self._kept.values() if it.reason is Reason.BINDING)
+        nodes = {}
+        for number, pod in enumerate(pods):
+            if number + counts[pod.pod.metadata.namespace] >= _MOST_FOR_BINDINGS:
+                break
+            nodes[pod.uid] = pod.pod.spec.node_name
+            self.keep(pod, pod.pod.spec.node_name, Reason.BINDING)
+        self._kept = {
+            name: it for name, it in self._kept.items() if nodes.get(it.pod.uid, it.node_name) == it.node_name
+        }
 
     async def keep_before_evicting(self, nominated: Sequence[tuple[PodInfo, str]]) -> None:
         """Keep the room of nominated pods, and wait for that. All schedulers then see it before the victims go."""
         for pod, node_name in nominated:
             self.keep(pod, node_name, Reason.PREEMPTING)
-        until_s = self._tasks.now_s + _BEFORE_EVICTING_S
-        for pod, _ in nominated:
-            while self._is_coming(pod) and self._tasks.now_s < until_s:
+        for pod, node_name in nominated:
+            while self.settled_s(pod, node_name) == math.inf:
                 await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
-        if late := next((pod for pod, _ in nominated if self._is_coming(pod)), None):
-            note = f"Evicts without a placeholder, which the API server has not taken within {_BEFORE_EVICTING_S:g} s"
-            self._tell(self._kept[late.uid], "Warning", "PlaceholderRefused", f"{note}; see berth doctor")
+        wanted = filter(None, (self._kept.get(placeholder_name(pod.pod, node_name)) for pod, node_name in nominated))
+        if late := next((it for it in wanted if it.nominated_s == math.inf and not self._is_refused(it.pod)), None):
+            note = f"Evicts without a placeholder, which the API server has not taken within {_PATIENCE_S:g} s"
+            self._parts.observer.placeholder_refused()
+            self._tell(late, "Warning", "PlaceholderRefused", f"{note}; see berth doctor")
 
     def pod_bound(self, uid: PodUid) -> None:
-        """Delete a pod's placeholder at once, because other schedulers count its room twice until then."""
-        if (kept := self._kept.pop(uid, None)) and kept.name in self._existing:
-            self._start(kept.name, self._remove, self._existing[kept.name])
+        """Delete a pod's placeholders at once, because other schedulers count its room twice until then."""
+        for name in [name for name, kept in self._kept.items() if kept.pod.uid == uid]:
+            del self._kept[name]
+            if name in self._existing:
+                self._start(name, self._remove, self._existing[name])
 
     def stop(self) -> None:
         """Remove all placeholders but those of pods that are being bound, because the process may have no successor."""
@@ -166,7 +194,7 @@ class Placeholders:
             while True:
                 await self._tasks.sleep_until(self._tasks.now_s + _CHECK_S)
                 self.review()
-                if not (self._kept or self._existing or self._busy_until_s):
+                if not (self._kept or self._existing or self._busy_until_s or self._passed_over.has_work):
                     return
         finally:
             self._is_checking = False
@@ -176,18 +204,17 @@ class Placeholders:
         nominations = self._cluster.nominations
         profiles = self._parts.profiles.by_name
         other = self._other_scheduler()
-        wanted = [(pod, node_name, Reason.PASSED_OVER) for pod, node_name in self._passed_over()]
+        wanted = [(pod, node_name, Reason.PASSED_OVER) for pod, node_name in self._passed_over.wanted()]
         for node_name in nominations.nodes():
             ours = (pod for pod in nominations.pods_on(node_name) if pod.pod.spec.scheduler_name in profiles)
             wanted += [(pod, node_name, Reason.PREEMPTING) for pod in ours]
         rooms = filter(None, (self._room_for(*each, other) for each in wanted))
-        assumed = {uid: kept for uid, kept in self._kept.items() if self._cluster.is_assumed(uid)}
-        self._kept = {each.pod.uid: each for each in rooms} | assumed
+        assumed = {name: kept for name, kept in self._kept.items() if self._cluster.is_assumed(kept.pod.uid)}
+        self._kept = {each.name: each for each in rooms} | assumed
         self._has_led = True
         self._busy_until_s = {name: end_s for name, end_s in self._busy_until_s.items() if end_s > self._tasks.now_s}
-        names = {each.name for each in self._kept.values()}
         for name, pod in list(self._existing.items()):
-            if name not in names or pod.metadata.deletion_timestamp or not is_placeholder(pod):
+            if name not in self._kept or pod.metadata.deletion_timestamp or not is_placeholder(pod):
                 self._start(name, self._remove, pod)
         for kept in self._kept.values():
             self._write_for(kept)
@@ -196,28 +223,29 @@ class Placeholders:
 
     def _other_scheduler(self) -> str:
         """Choose the one scheduler that gets new placeholders. Two names may be profiles of the same process."""
-        waiting = {each.scheduler_name for each in self._foreign.waiting()} - _WITH_OTHER_QUEUES
-        names = waiting or self._foreign.at_work() - _WITH_OTHER_QUEUES
-        return _DEFAULT_SCHEDULER if _DEFAULT_SCHEDULER in names else min(names, default="")
+        waiting = {each.scheduler_name for each in self._foreign.waiting()}
+        at_work = self._foreign.at_work()
+        seen = self._foreign.seen_at_work()
+        names = sorted((waiting | at_work) - _WITH_OTHER_QUEUES)
+        # A removed scheduler leaves waiting pods behind, so signs of life count first.
+        return max(
+            names, key=lambda it: (it in at_work, it in waiting, it in seen, it == DEFAULT_SCHEDULER), default=""
+        )
 
     def _room_for(self, pod: PodInfo, node_name: str, reason: Reason, scheduler_name: str) -> _Kept | None:
-        if self._is_stopping or not self._namespace:
+        if self._is_stopping or not self._namespace or not (scheduler_name or self._existing):
             return None
-        if (kept := self._kept.get(pod.uid)) and kept.node_name == node_name:
-            return kept
         name = placeholder_name(pod.pod, node_name)
+        if kept := self._kept.get(name):
+            return kept
         if inherited := self._existing.get(name):
             scheduler_name = inherited.spec.scheduler_name
-        return (
-            _Kept(name, pod, node_name, reason, scheduler_name) if scheduler_name and has_valid_requests(pod) else None
-        )
+        if not (scheduler_name and has_valid_requests(pod)):
+            return None
+        return _Kept(name, pod, node_name, reason, scheduler_name, self._tasks.now_s)
 
     def _is_refused(self, pod: PodInfo) -> bool:
         return self._tasks.now_s < self._refused_until_s.get(pod.pod.metadata.namespace, 0.0)
-
-    def _is_coming(self, pod: PodInfo) -> bool:
-        kept = self._kept.get(pod.uid)
-        return kept is not None and kept.nominated_s == math.inf and not self._is_refused(pod)
 
     # -- writes -----------------------------------------------------------------------------------------------------
 
@@ -262,6 +290,9 @@ class Placeholders:
         if answer.result is not WriteResult.OK:
             return self._failed(kept, answer)
         created = self._existing.setdefault(kept.name, answer.object)
+        renamed = created.spec.scheduler_name  # some clusters send all pods to another profile of kube-scheduler
+        if self._foreign.is_foreign(created) and renamed not in _WITH_OTHER_QUEUES:
+            kept.scheduler_name = renamed
         if changes := changes_by_admission(created, kept.pod.pod, kept.pod.asked, kept.scheduler_name):
             self._refused(kept, f"admission has changed its {changes}")
             return await self._remove(created)
@@ -279,7 +310,7 @@ class Placeholders:
 
     async def _nominate(self, kept: _Kept) -> float:
         placeholder = self._existing.get(kept.name)
-        if placeholder is None or self._kept.get(kept.pod.uid) is not kept:
+        if placeholder is None or self._kept.get(kept.name) is not kept:
             return 0.0
         kept.written_s = self._tasks.now_s
         # The time makes each write an update.
@@ -296,11 +327,21 @@ class Placeholders:
             pause_s = self._failed(kept, answer)
             return await self._remove(placeholder) if answer.result is WriteResult.REFUSED else pause_s
         elif is_new:
-            kept.nominated_s = self._tasks.now_s
+            await self._await_watch(kept)
             self._refused_until_s.pop(kept.pod.pod.metadata.namespace, None)
             note = f"The placeholder {placeholder.key} keeps room on {kept.node_name} against {kept.scheduler_name}"
             self._tell(kept, "Normal", "PlaceholderCreated", f"{note}, because {kept.reason.value}")
         return 0.0
+
+    async def _await_watch(self, kept: _Kept) -> None:
+        """Wait until the watch shows a new nomination. It has then also shown all bindings that came before."""
+        tasks = self._tasks
+        while (seen := self._existing.get(kept.name)) and seen.status.nominated_node_name != kept.node_name:
+            if tasks.now_s >= kept.written_s + _PATIENCE_S or self._kept.get(kept.name) is not kept:
+                break
+            await tasks.sleep_until(tasks.now_s + _POLL_S)
+        self._pace.own_write_took(tasks.now_s - kept.written_s)
+        kept.nominated_s = tasks.now_s
 
     async def _remove(self, placeholder: Pod) -> float:
         """Delete a placeholder. If a finalizer or a refusal makes it stay, clear its nomination."""
@@ -327,6 +368,7 @@ class Placeholders:
     def _refused(self, kept: _Kept, cause: str) -> None:
         now_s = self._tasks.now_s
         namespace = kept.pod.pod.metadata.namespace
+        self._parts.observer.placeholder_refused()
         if namespace not in self._refused_until_s:
             self._warnings.warn("a placeholder for pod %s was refused; see berth doctor: %s", kept.pod.key, cause)
             note = (
