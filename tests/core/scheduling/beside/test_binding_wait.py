@@ -13,7 +13,7 @@ from berth.api.selectors import LabelSelector
 from berth.core.cluster import kinds
 from berth.core.cluster.group_kinds import built_in_kinds
 from berth.core.scheduling.core_events import Stopping, WriteResult
-from berth.core.scheduling.instructions import BindPod, CreateObject
+from berth.core.scheduling.instructions import BindPod, CreateObject, PatchObject
 from berth.testing.builders import a_node, a_pod, a_port
 
 PORT = [a_port(80)]
@@ -325,4 +325,4 @@ def test_the_members_of_a_gang_keep_their_room_while_one_waits_for_its_volume():
 def test_a_pod_that_waits_for_its_volume_has_no_placeholder_if_berth_is_alone():
     world = SharedNodes(4)
     with_objects(world.cluster, a_class("slow"), a_claim(class_name="slow"))
-    assert provide_volume(world.add(a_pod("db", cpu="3", spec=WITH_CLAIM)).run(5)).writes == [BindPod]
+    assert provide_volume(world.add(a_pod("db", cpu="3", spec=WITH_CLAIM)).run(5)).writes == [PatchObject, BindPod]
