@@ -181,7 +181,7 @@ class EventHandlers:
         known = self._cluster.newest(pod) or pod
         if known.spec.node_name:
             eventhandlers.pod_deleted(pod, has_node=True)
-            if self._others and (placed := self._cluster.placed(pod.uid)):
+            if self._others.exist and (placed := self._cluster.placed(pod.uid)):
                 self._others.room_freed(placed.node_name, placed.info)
             if pod.metadata.deletion_timestamp is None and self._was_refused(known):
                 self._parts.observer.pod_refused_by_kubelet()

@@ -6,7 +6,7 @@ from testkit.builders.storage import a_claim, a_class, a_volume, claim, with_obj
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
 from berth.api.affinity import Affinity, PodAffinity, PodAffinityTerm
-from berth.api.meta import Condition
+from berth.api.meta import Condition, OwnerReference
 from berth.api.node import Taint
 from berth.api.pod import PodResourceClaim, Toleration
 from berth.api.selectors import LabelSelector
@@ -264,6 +264,29 @@ def test_a_scheduler_that_stops_binds_no_waiting_pod_and_removes_its_placeholder
     assert world.scheduler.has_placeholders
     world.scheduler._attempts.has_work = lambda: False  # as the loop of a stopping process
     assert (world.run(1.2).node_of("own"), world.kept(), world.scheduler.has_placeholders) == ("", [], False)
+
+
+def after_foreign_binding(*cpus):
+    return SharedNodes(1, *cpus).add(theirs("earlier", is_tried=False)).they_bind("earlier", "n1")
+
+
+def test_the_last_room_of_a_node_is_kept_before_the_binding_while_foreign_pods_keep_coming():
+    world = after_foreign_binding(1).add(a_pod("own", cpu="1")).run()
+    assert not world.add(theirs("next", is_tried=False)).they_may_bind("next", "n2")
+    assert (world.run(0.45).node_of("own"), world.kept()) == ("n2", [])
+
+
+@pytest.mark.parametrize(("cpus", "quiet_s"), [(2, 0), (1, 31)], ids=["both would fit", "none has come for a while"])
+def test_no_room_is_kept_against_a_pod_that_may_come_if(cpus, quiet_s):
+    assert after_foreign_binding(cpus).run(quiet_s).add(a_pod("own", cpu="1")).run().writes == [BindPod]
+
+
+def test_the_next_pod_of_a_stateful_set_is_expected_when_the_last_has_ended():
+    old = theirs("db-0", on="n1")
+    owners = (OwnerReference(kind="StatefulSet", uid="db", controller=True),)
+    world = SharedNodes(1).add(replace(old, metadata=replace(old.metadata, owner_references=owners)))
+    world.add(theirs("earlier", "0", is_tried=False)).they_bind("earlier", "n1").add(a_pod("own", cpu="1")).run(60)
+    assert (world.end("db-0").run().kept(), world.node_of("own")) == (["n1"], "")
 
 
 def test_a_pod_does_not_give_way_to_a_lower_priority():

@@ -52,6 +52,9 @@ ENDS = {
     "the provisioner gives the node up": with_claim,
     "the claim is deleted": lambda world: world.remove(PERSISTENT_VOLUME_CLAIM, a_claim()),
     "the pod is deleted": lambda world: world.end("db"),
+    "the volume has come, but the binding does not": lambda world: with_claim(
+        world, selected_node="n1", volume="pv"
+    ).run(5),
     "ten minutes have passed": lambda world: world.run(610),
 }
 
@@ -61,6 +64,12 @@ def test_the_room_is_free_again_if(end):
     world = being_bound(4).add(a_pod("web", cpu="3")).run(5)
     end(world)
     assert world.run(2).node_of("web") == "n1"
+
+
+def test_a_pod_whose_binding_has_failed_is_a_rival_again():
+    world = with_claim(being_bound(4, 4), selected_node="n1", volume="pv")
+    world.update(theirs("db", "3", spec={"volumes": DB.spec.volumes}))
+    assert (world.cluster.placed(DB.uid), bool(world.scheduler._others._foreign.waiting())) == (None, True)
 
 
 def test_the_node_of_a_claim_that_was_bound_long_ago_is_no_sign():

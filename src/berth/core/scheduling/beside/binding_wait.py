@@ -3,7 +3,7 @@
 A pod ends, and both schedulers see the free slot at the same moment. Berth assumes its pod there, and gives way for a
 moment. If the other one binds, Berth's pod is tried again. If it does not, Berth nominates the pod and a placeholder,
 and waits for bindings that were on their way. Then it runs the filters again, and binds. That takes less than a second,
-unless the other scheduler's `Pace` is slow. A pod does not give way to pods of lower priority.
+unless the other scheduler's `Pace` is slow. A pod gives way only to waiting pods that have at least its priority.
 
 That second check does not ask the extenders again.
 """
@@ -102,8 +102,8 @@ class BindingWait:
         tasks = self._tasks
         start_s = tasks.now_s
         jitter_s = zlib.crc32(f"{pod.uid}{start_s}".encode()) % _JITTER_MS / 1000
-        is_urgent = all(each.sample.priority < pod.priority for each in rivals)
-        nominate_at_s = start_s if is_urgent else start_s + _GIVE_WAY_S + jitter_s
+        gives_way = any(each.arrivals_s and each.sample.priority >= pod.priority for each in rivals)
+        nominate_at_s = start_s + _GIVE_WAY_S + jitter_s if gives_way else start_s
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")

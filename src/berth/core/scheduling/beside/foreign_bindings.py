@@ -8,7 +8,9 @@ nomination. A nomination for a node without room is that of a preemption.
 """
 
 from collections.abc import Callable, Iterator
-from typing import Final, NamedTuple
+from typing import Final
+
+import msgspec
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -23,12 +25,13 @@ from berth.core.scheduling.beside.one_node import free_on, lacks
 from berth.core.scheduling.wakeups import wake_pods
 
 _LONGEST_S: Final = 600.0  # kube-scheduler gives up a binding by then, unless it is configured otherwise
-_CHECK_S: Final = 10.0  # the precision of that limit
+_AFTER_VOLUME_S: Final = 5.0  # kube-scheduler looks for the volume each second, and then binds
+_CHECK_S: Final = 1.0  # the precision of these limits
 
 _ClaimKey = tuple[str, str]  # namespace and name
 
 
-class _Binding(NamedTuple):
+class _Binding(msgspec.Struct):
     pod: PodInfo
     until_s: float
 
@@ -67,11 +70,15 @@ class ForeignBindings:
                 self._follow(self._cluster.info(pod))
 
     def _follow(self, pod: PodInfo) -> None:
-        known = self._bindings.get(pod.uid)
-        assumed_on = known.pod.pod.spec.node_name if known else ""
-        name = self._node_of(pod, assumed_on) if is_ready(pod) else ""
-        if known is not None and name != assumed_on:
-            self._forget(known.pod)
+        name = self._node_of(pod) if is_ready(pod) else ""
+        if known := self._bindings.get(pod.uid):
+            assumed_on = known.pod.pod.spec.node_name
+            if pod.pod.status.conditions != known.pod.pod.status.conditions:  # its binding has failed
+                self._forget(known.pod)
+            elif not name and any(each.is_bound and _selected(each) == assumed_on for each in self._claims(pod)):
+                known.until_s = min(known.until_s, self._tasks.now_s + _AFTER_VOLUME_S)
+            elif name != assumed_on:
+                self._forget(known.pod)
         row = self._cluster.table.row_of(name)
         if row is None or self._cluster.placed(pod.uid) is not None or not self._foreign.is_foreign(pod.pod):
             return
@@ -86,19 +93,14 @@ class ForeignBindings:
             self._is_checking = True
             self._tasks.start(self._check())
 
-    def _node_of(self, pod: PodInfo, assumed_on: str) -> str:
-        """Return the node that the signs name, or an empty string.
+    def _node_of(self, pod: PodInfo) -> str:
+        """Return the node that the signs name, or an empty string. A bound claim keeps its selected node for ever."""
+        selected = (_selected(each) for each in self._claims(pod) if not each.is_bound)
+        return pod.pod.status.nominated_node_name or next(filter(None, selected), "")
 
-        A claim keeps its selected node for ever. So a bound claim can only confirm the node that the pod is assumed on.
-        """
-        if nominated := pod.pod.status.nominated_node_name:
-            return nominated
-        for namespace, name in _claim_keys(pod):
-            claim = self._cluster.objects.get(PERSISTENT_VOLUME_CLAIM, name, namespace)
-            selected = claim.metadata.annotations.get(SELECTED_NODE) if claim else None
-            if claim and selected and (selected == assumed_on or not claim.is_bound):
-                return selected
-        return ""
+    def _claims(self, pod: PodInfo) -> Iterator[PersistentVolumeClaim]:
+        objects = self._cluster.objects
+        return filter(None, (objects.get(PERSISTENT_VOLUME_CLAIM, name, space) for space, name in _claim_keys(pod)))
 
     async def _check(self) -> None:
         while self._bindings:
@@ -119,6 +121,10 @@ class ForeignBindings:
             self._foreign.update(self._cluster.info(pending))
         else:  # a reload has added its profile, and has passed over it because it was assumed
             self._parts.queue.add(self._cluster.info(pending))
+
+
+def _selected(claim: PersistentVolumeClaim) -> str:
+    return claim.metadata.annotations.get(SELECTED_NODE, "")
 
 
 def _claim_keys(pod: PodInfo) -> Iterator[_ClaimKey]:

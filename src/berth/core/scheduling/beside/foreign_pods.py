@@ -2,6 +2,8 @@
 
 Berth cannot see another scheduler's configuration, so it judges these pods by its built-in filters. It also learns from
 what they do: a pod that leaves suitable room unused waits for something else, and is no rival.
+
+A pod may also come at the very moment of our binding. So pods like the latest ones are *expected*, and are rivals too.
 """
 
 from collections import Counter
@@ -35,6 +37,9 @@ _SILENT_S: Final = 600.0
 _UNUSED_LAGS: Final = 2.5  # room counts as unused after so many `Pace.lag_s`; less would mistake a busy moment for a no
 _OPEN_S: Final = 5.0  # a placeholder gives way to a pod for so long; if it stays pending, it waits for something else
 _IGNORED_S: Final = 60.0  # then the pods get another chance, because the reason for their wait may have ended
+_EXPECTED_S: Final = 30.0  # after a quiet time of this length, a collision is too unlikely to be worth a placeholder
+_MOST_EXPECTED: Final = 8  # specs; each binding looks at all of them
+_REPLACED_AT_THE_END: Final = frozenset({"StatefulSet", "DaemonSet"})  # their next pod comes just as the room is free
 _MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
 _MOST_COMPARED: Final = 64  # the newest templates that are compared with each node of a placeholder
 _FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
@@ -45,7 +50,7 @@ class Template(msgspec.Struct, eq=False):
 
     Attributes:
         verdict: the message with which their scheduler has found no node for them. None if it has not tried them yet.
-        arrivals_s: when Berth saw each of them arrive.
+        arrivals_s: when Berth saw each of them arrive. It is empty for expected pods.
         newest_s: when Berth saw the last of them arrive.
         unused_s: the time for which they have left newly freed room unused, counted until *counted_s*.
         ignored_until_s: they are no rivals before this time.
@@ -70,7 +75,7 @@ class Template(msgspec.Struct, eq=False):
 
 
 class ForeignPods:
-    """The pending pods of other schedulers, grouped by their specs. The object is false if there are none."""
+    """The pending pods of other schedulers, by their specs. The object is false if none waits or is expected."""
 
     def __init__(self, parts: Parts, pace: Pace) -> None:
         self._parts = parts
@@ -80,11 +85,13 @@ class ForeignPods:
         self._tasks = parts.tasks
         self._templates: dict[Hashable, Template] = {}
         self._template_of: dict[PodUid, Template] = {}
+        self._expected: dict[bytes, Template] = {}  # by spec, the newest last
+        self._expected_until_s = 0.0
         self._at_work_s: dict[str, float] = {}  # by scheduler name: its last sign of life
         self._freed_s: dict[int | None, float] = {}  # by row: the last change that may let a further pod in
 
     def __bool__(self) -> bool:
-        return bool(self._templates)
+        return bool(self._templates) or self._tasks.now_s < self._expected_until_s
 
     def is_foreign(self, pod: Pod) -> bool:
         return pod.spec.scheduler_name not in self._parts.profiles.by_name and not isinstance(pod, StandIn)
@@ -132,6 +139,22 @@ class ForeignPods:
         if template := self._template_of.get(pod.uid):
             template.count_again()
             self._pace.has_decided(pod.spec.scheduler_name, template.arrivals_s[pod.uid])
+            if not pod.metadata.is_of_daemon_set:  # its equals go to other nodes
+                self._expect(template.sample)
+
+    def pod_ended(self, pod: PodInfo) -> None:
+        owners = pod.pod.metadata.owner_references
+        if self.is_foreign(pod.pod) and any(each.controller and each.kind in _REPLACED_AT_THE_END for each in owners):
+            self._expect(pod.on(""))
+
+    def _expect(self, sample: PodInfo) -> None:
+        now_s = self._tasks.now_s
+        key = sample.spec_template
+        self._expected.pop(key, None)
+        self._expected[key] = Template(key, sample, None, newest_s=now_s)
+        self._expected_until_s = now_s + _EXPECTED_S
+        if len(self._expected) > _MOST_EXPECTED:
+            del self._expected[next(iter(self._expected))]
 
     def is_at_work(self, scheduler_name: str) -> None:
         self._at_work_s[scheduler_name] = self._tasks.now_s
@@ -249,16 +272,19 @@ class ForeignPods:
         found = [each for each in self.waiting() if now_s >= each.ignored_until_s]
         if was_open:
             found = [each for each in found if each.verdict is None or not self._has_left_unused(each, row)]
-        if not self._would_collide(pod, free, found):
+        recent = (each for each in self._expected.values() if now_s < each.newest_s + _EXPECTED_S)
+        expected = [each for each in recent if lacks(self._cluster, free, each.sample)]
+        if not (expected or self._would_collide(pod, free, found)):
             return []
         assumed = self.unseen_on(row)
         visible = free_on(self._table, row, without=assumed)
-        found = [each for each in found if self._has_room(visible, each)]
+        found = [each for each in (*found, *expected) if self._has_room(visible, each)]
         if unknown := [each for each in found if each not in fitting][: max(0, _MOST_FILTERED - len(fitting))]:
             with as_if(self._cluster, assumed):
                 self._filter(unknown, row, profile, fitting, pod)
         found = [each for each in found if fitting.get(each, True)]  # a wait costs less than room that is given twice
-        return found if self._would_collide(pod, free, found) else []
+        waiting = [each for each in found if each.arrivals_s]
+        return found if self._would_collide(pod, free, waiting) else [each for each in found if not each.arrivals_s]
 
     def unseen_on(self, row: int) -> list[PodInfo]:
         """Return our assumed pods on a node. Other schedulers do not know them."""

@@ -26,7 +26,7 @@ _POLL_S: Final = 0.02  # so long a PreBind plugin may wait for a volume before t
 class OtherSchedulers:
     """Follows the other schedulers that use the same nodes.
 
-    The object is false while no foreign pod waits, and always in a copy of a cluster.
+    The object is false while no foreign pod waits or is expected, and always in a copy of a cluster.
     """
 
     def __init__(self, parts: Parts) -> None:
@@ -73,6 +73,7 @@ class OtherSchedulers:
         if self._foreign:
             self._foreign.room_freed(node_name, ended)
         if ended is not None:
+            self._foreign.pod_ended(ended)
             self._passed_over.pod_ended(ended)
 
     def pod_terminates(self, pod: Pod) -> None:
