@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 import yaml
 from deploy.render import CHART, HERE, RELEASES, rendered
+from docs.parts.reference import metrics
 from e2e import helm
 from testkit.builders.config import decoded, faults_of
 
@@ -514,6 +515,12 @@ def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: A
     assert all(
         len(name) <= 63 for kind, name, _ in first | second if kind in ("Deployment", "Service", "Namespace", "Job")
     )
+
+
+def test_alerts_and_dashboard_ask_only_for_metrics_that_berth_has(render):
+    asked = set(re.findall(r"\b(berth_\w+?)(?:_bucket)?\{", render(ALL_ON)))
+    assert {"berth_placeholders_refused_total", "berth_pods_refused_by_kubelet_total"} <= asked
+    assert asked <= set(re.findall(r"berth_\w+", metrics()))
 
 
 def test_the_selector_never_changes(render: Any) -> None:
