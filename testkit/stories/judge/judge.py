@@ -57,8 +57,8 @@ class Judge:
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
         self._before_marks: Snapshot | None = None
-        self._preemption: Preemption | None = None
-        self._marked: set[str] = set()  # by the preemption under way
+        self._preemptions: dict[str, Preemption] = {}  # those under way, by the uid of the preemptor
+        self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died; Kubernetes' disruption controller clears these
         self._evictions = 0
         self._changed_s = -math.inf
@@ -78,7 +78,7 @@ class Judge:
     # -- the scheduler's writes -----------------------------------------------------------------------------------
 
     def binding(self, uid: str, node: str) -> None:
-        self._end_preemption()
+        self._end_preemptions()
         snapshot = self.snapshot()
         pod = snapshot.pods[uid]
         may_be_late = self._clock() < self._changed_s + self.lag_s
@@ -121,7 +121,7 @@ class Judge:
         elif reason == "RoomGivenUp":
             self._holders.discard(uid)
         elif reason == "FailedScheduling":
-            self._end_preemption()
+            self._end_preemptions()
             self._failed_s[uid] = self._clock()
             self._failed += [uid] if "nodes are available" in note else []
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
@@ -132,32 +132,33 @@ class Judge:
         self._holders.clear()
         self._stale_marks |= self._marked
         self._segments.excuse()
-        self._preemption = None
+        self._preemptions.clear()
         self.writes_ended()
 
     def writes_ended(self) -> None:
         if self.judges_turns:
             self.note(self._segments.unfinished())
             self._segments.excuse()
-        self._end_preemption()
+        self._end_preemptions()
         self._failed.clear()
 
     def _add_victim(self, uid: str, preemptor: str) -> None:
         before = self._before_marks
-        if self._preemption is None:
+        if preemptor not in self._preemptions:
             waiting = [pod for pod in before.pods.values() if not pod.node]
             takers = [pod for pod in waiting if preemptor in (pod.uid, pod.group and pod.group.uid)]
-            self._preemption = Preemption(before, takers, [])
-        self._preemption.victims.append(before.pods[uid])
+            self._preemptions[preemptor] = Preemption(before, takers, [])
+        self._preemptions[preemptor].victims.append(before.pods[uid])
 
-    def _end_preemption(self) -> None:
-        it = self._preemption
-        if it is not None and it.takers and not any(victim.is_leaving for victim in it.victims):
+    def _end_preemptions(self) -> None:
+        for it in self._preemptions.values():
+            if not it.takers or any(victim.is_leaving for victim in it.victims):
+                continue
             others = [pod for pod in self._promised(it.before) if pod not in it.takers]
             self.note(judge_preemption(it, is_room_promised=bool(others)))
             if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 self._hurt |= {victim.group.key for victim in it.victims if victim.group}
-        self._preemption = None
+        self._preemptions.clear()
         self._before_marks = None
         self._marked.clear()
 
