@@ -40,10 +40,7 @@ def _is_of(unit: Waiting, pod: Pod) -> bool:
 
 
 def _may_preempt(unit: Waiting) -> bool:
-    """A group evicts no pods for the devices of claims."""
-    first = unit.first
-    needs_claims = first.group is not None and any(pod.has_claim for pod in first.group.members)
-    return bool(first.queue) and first.scheduler == _WITH_QUOTAS and not needs_claims
+    return bool(unit.first.queue) and unit.first.scheduler == _WITH_QUOTAS
 
 
 def _unused_reclaim(snapshot: Snapshot, unit: Waiting) -> str:
