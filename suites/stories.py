@@ -6,59 +6,50 @@ import logging
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from testkit.drivers.core_driver import name_in
-from testkit.stories.drawing import a_story
+from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.violation import Violation
-from testkit.stories.numa import with_zones
-from testkit.stories.player import played
-from testkit.stories.racks import on_racks
+from testkit.stories.player import Player, played
 from testkit.stories.shrinker import shrunk
 from testkit.stories.story import Story, read_story, text_of
+from testkit.stories.tellings import stories_of
 
 from berth.core.scheduling.instructions import RecordEvent
 
 
-def _first_violations(story: Story) -> dict[str, Violation]:
+def _first_violations(player: Player) -> dict[str, Violation]:
     """Return the first violation of each rule."""
-    violations = played(story).judge.violations
+    violations = player.judge.violations
     return {each.rule: next(it for it in violations if it.rule == each.rule) for each in violations}
 
 
 def _write_shrunk(story: Story, rule: str, path: Path) -> None:
     small = shrunk(story, rule)
-    comment = "".join(f"# {line}\n" for line in str(_first_violations(small)[rule]).splitlines())
+    comment = "".join(f"# {line}\n" for line in str(_first_violations(played(small))[rule]).splitlines())
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(comment + text_of(small), encoding="utf-8")
     print(f"  python -m suites.stories {path}", flush=True)
 
 
-def _stories_of(seed: int, *, racks_only: bool) -> Iterator[tuple[str, Story]]:
-    """Yield the story of a seed with its name. Every second one is told again on racks, every third with zones."""
-    story = a_story(seed)
-    if not racks_only:
-        yield str(seed), story
-    if racks_only or seed % 2 == 0:
-        story = on_racks(story, seed)
-        yield f"{seed}-racks", story
-    if seed % 3 == 0 and (zoned := with_zones(story, seed)) != story:
-        yield f"{seed}-numa", zoned
-
-
 def _play_seeds(options: argparse.Namespace) -> int:
     end_s = time.monotonic() + options.minutes * 60
     broken = Counter[str]()
+    excuses = Excuses()
     for seed in itertools.count(options.seed):
-        for name, story in _stories_of(seed, racks_only=options.racks_only):
-            for rule, violation in _first_violations(story).items():
+        for name, story in stories_of(seed, racks_only=options.racks_only):
+            player = played(story)
+            excuses += player.judge.excuses
+            for rule, violation in _first_violations(player).items():
                 print(f"seed {name}: {violation}", flush=True)
                 broken[rule] += 1
                 if broken[rule] <= options.shrink:
                     _write_shrunk(story, rule, options.out / f"{name}-{rule.replace(' ', '-')}.yaml")
         if time.monotonic() >= end_s:
             break
+    print(excuses)
     print(f"stories: the seeds {options.seed} to {seed} broke", dict(broken) or "no rule")
     return 1 if broken else 0
 

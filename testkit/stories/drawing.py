@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import Iterator
-from typing import Final, get_args
+from typing import Final
 
 from msgspec.structs import replace
 from testkit.stories.story import (
@@ -31,6 +31,7 @@ from testkit.stories.story import (
 
 _TURNS: Final = 14  # each brings a job or a happening; longer stories only have longer lines of waiting jobs
 _FULL_EVERY: Final = 8  # so many seeds have one story that opens with a full cluster; chance alone seldom fills it
+_SHAPES: Final[tuple[Shape, ...]] = ("plain", "batch", "plain", "deployment", "spark", "ray", "master", "mpi")
 _PAUSES: Final = ((), (Wait(0.1),), (Wait(1.0),), (Wait(3.0),), (Rest(),), (Rest(),))
 
 
@@ -49,7 +50,7 @@ class _Author:
         self._teams = [f"team-{letter}" for letter in "abcd"[: chance.choice((2, 2, 3, 4))]]
         self._guaranteed = chance.choice(((GPU,), (GPU,), (GPU,), (GPU, CPU), (CPU,)))
         self._is_tree = self._features.quotas == "Volcano" and self._odds(0.5)
-        self._shapes = chance.sample(("plain", *get_args(Shape)), chance.choice((1, 1, 2, 3, 8)))
+        self._shapes = chance.sample(_SHAPES, chance.choice((1, 1, 2, 3, 8)))
         self._priorities = chance.choice(((0,), (0, 0, 5, 9), (0, 0, 0, 5, CRITICAL)))
         self._odds_of_large = chance.choice((0.0, 0.1, 0.5))
         self._opens_full = seed % _FULL_EVERY == 0

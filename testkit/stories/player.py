@@ -1,11 +1,16 @@
 """`Player`: plays the steps of a story on the whole core. Time jumps from one timer to the next."""
 
 import logging
+import math
 import traceback
 from typing import Final, Self
+from unittest.mock import patch
 
 from testkit.stories.controller import JobController
+from testkit.stories.disruptions import DisruptionController
+from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.judge import EndlessEvictionsError, Judge
+from testkit.stories.judge.parts import Chapter, judge_parts
 from testkit.stories.judge.violation import Violation
 from testkit.stories.leader import Leader
 from testkit.stories.numa import Kubelets
@@ -28,9 +33,12 @@ from testkit.stories.story import (
     Wait,
 )
 
+from berth.core.scheduling.groups import greedy, large_groups
+
 # The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
 # five minutes after which Berth retries pods without an event.
 _QUIET_S: Final = (11.0, 70.0)
+_PART_SIZE: Final = 2  # so a gang of three has two parts
 _LEAST_STEP_S: Final = 1e-6  # time moves on even if a timer is overdue
 
 
@@ -42,6 +50,7 @@ class Player(Leader):
         self.jobs: dict[str, JobController] = {}
         self._nodes: dict[str, Node] = {}
         self._kubelets = Kubelets(self, features.numa_lag_s)
+        self._disruptions = DisruptionController(self)
         self._packs = False
         self._moved_s = 0.0
 
@@ -55,6 +64,7 @@ class Player(Leader):
             else:
                 with self.judge.outside_change():
                     self._happen(step)
+            self.judge.chapters.append(Chapter())
         return self
 
     def _happen(self, step: Step) -> None:
@@ -111,16 +121,23 @@ class Player(Leader):
         self._moved_s = self.now_s
         self._act()
         for quiet_s in _QUIET_S:
-            while self.now_s < self._moved_s + quiet_s:
-                self._advance(self._moved_s + quiet_s)
-            found = [*self.judge.at_rest(), *(Violation("audit", str(each)) for each in self.audit())]
+            while self.now_s < (end_s := self._quiet_until_s(quiet_s)):
+                self._advance(end_s)
+            excuses = Excuses()
+            found = [*self.judge.at_rest(excuses), *(Violation("audit", str(each)) for each in self.audit())]
             if not found:
-                return
+                break
         self.judge.note(found)
+        self.judge.excuses += excuses
+
+    def _quiet_until_s(self, quiet_s: float) -> float:
+        """There is no rest before the marks of a dead leader are cleared."""
+        stale_at_s = self._disruptions.wake_at_s
+        return max(self._moved_s + quiet_s, stale_at_s if stale_at_s < math.inf else 0.0)
 
     def _advance(self, at_most_s: float) -> None:
-        next_s = min(at_most_s, *(each.wake_at_s for each in (self, self._kubelets, *self.jobs.values())))
-        self.now_s = max(self.now_s + _LEAST_STEP_S, next_s)
+        actors = self, self._kubelets, self._disruptions, *self.jobs.values()
+        self.now_s = max(self.now_s + _LEAST_STEP_S, min(at_most_s, *(each.wake_at_s for each in actors)))
         self._act()
 
     def _act(self) -> None:
@@ -131,7 +148,7 @@ class Player(Leader):
             self._kubelets.work()
             self.work()
             self.judge.writes_ended()
-            has_changed = [each.work() for each in (self._kubelets, *self.jobs.values())]
+            has_changed = [each.work() for each in (self._kubelets, self._disruptions, *self.jobs.values())]
             self._forget_ended_jobs()
             if self.features.other_scheduler:
                 has_changed.append(schedule_foreign_pod(self))
@@ -153,7 +170,18 @@ class _Errors(logging.Handler):
 
 
 def played(story: Story, until: str = "") -> Player:
-    """Play a story, at most *until* this rule is broken. An exception is a violation, so that its story can shrink."""
+    """Play a story, at most *until* this rule is broken. One in parts is also played whole, to compare its gangs."""
+    if not story.features.in_parts:
+        return _played(story, until)
+    with patch.object(greedy, "PART_STEPS", _PART_SIZE), patch.object(large_groups, "_LARGE", _PART_SIZE):
+        player = _played(story, until)
+    if until in ("", "parts"):
+        player.judge.note(judge_parts(_played(story, until).judge.chapters, player.judge.chapters))
+    return player
+
+
+def _played(story: Story, until: str) -> Player:
+    """An exception is a violation, so that its story can shrink."""
     player = Player(story.features)
     errors = _Errors(player.judge)
     logger = logging.getLogger("berth")

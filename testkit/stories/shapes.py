@@ -94,6 +94,11 @@ def _mpi(job: Job, _least: int) -> Plan:
     return Plan((workers, Role("launcher", _SMALL, is_late=True, ends_job=True)))
 
 
+def _elastic(job: Job, least: int) -> Plan:
+    """A small launcher comes with its workers. The PodGroup states only how many of them all must start."""
+    return Plan((Role("launcher", _SMALL, needed=1), Role("worker", job.asked, job.size, least)))
+
+
 _SHAPES: Final[Mapping[Shape, Callable[[Job, int], Plan]]] = {
     "batch": _batch,
     "plain": _plain,
@@ -102,4 +107,5 @@ _SHAPES: Final[Mapping[Shape, Callable[[Job, int], Plan]]] = {
     "ray": _ray,
     "master": _master,
     "mpi": _mpi,
+    "elastic": _elastic,
 }

@@ -14,7 +14,7 @@ GPU: Final = "nvidia.com/gpu"
 NO_QUEUE: Final = "free"  # the namespace without a quota
 CRITICAL: Final = 2_000_000_000  # the priority of system-cluster-critical
 
-Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi"]
+Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi", "elastic"]
 Level = Literal["", "block", "rack"]
 
 
@@ -37,6 +37,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         plugin: True if a user's plugin keeps some jobs off the first node.
         other_scheduler: True if Berth shares the nodes, and so creates placeholders.
         numa_lag_s: the time that a report of a node's NUMA zones takes. With 0 there are no zones.
+        in_parts: True if gangs of three count as large, and so are placed in parts.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -54,6 +55,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     plugin: bool = False
     other_scheduler: bool = False
     numa_lag_s: int = 0
+    in_parts: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):

@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from testkit.stories.judge.room import could_start, waiting_units
 from testkit.stories.judge.snapshot import CRITICAL, Amounts, Pod, Queue, Snapshot, names, total
 from testkit.stories.judge.units import ORDERS, Order, Unit, is_covered, is_named, is_within, minimum_of, units_of
 from testkit.stories.judge.violation import Violation
@@ -12,17 +11,22 @@ from testkit.stories.judge.violation import Violation
 
 @dataclass
 class Preemption:
-    """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims."""
+    """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims.
+
+    Attributes:
+        bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
+    """
 
     before: Snapshot
     takers: Sequence[Pod]
     victims: list[Pod]
+    bound_since: Sequence[str]
 
     def __str__(self) -> str:
         return f"{names(self.takers)} evicts {names(self.victims)}"
 
 
-def judge_preemption(it: Preemption, *, is_room_promised: bool) -> Iterator[Violation]:
+def judge_preemption(it: Preemption) -> Iterator[Violation]:
     taker = it.takers[0]
     by_priority_alone = not taker.queue and taker.priority >= CRITICAL
     for queue in dict.fromkeys(victim.queue for victim in it.victims):
@@ -34,13 +38,14 @@ def judge_preemption(it: Preemption, *, is_room_promised: bool) -> Iterator[Viol
         else:
             yield from _judge_reclaim(it, queue)
     if taker.queue:
-        yield from _judge_gangs(it, is_room_promised=is_room_promised)
+        yield from _judge_gangs(it)
 
 
 def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     before = it.before
     mine, theirs = before.branches(it.takers[0].queue, giver)
-    used = total(pod for pod in before.below(mine, before.running) if pod not in it.victims)
+    earlier = (pod for pod in before.running if pod.uid not in it.bound_since)
+    used = total(pod for pod in before.below(mine, earlier) if pod not in it.victims)
     if not any(is_covered(demand, used, mine.guarantee) for demand in _demands(it.takers)):
         yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
     path = before.path(giver)
@@ -78,19 +83,12 @@ def _takes_owned(it: Preemption, giver: str, level: Queue, order: Order) -> bool
     return False
 
 
-def _judge_gangs(it: Preemption, *, is_room_promised: bool) -> Iterator[Violation]:
+def _judge_gangs(it: Preemption) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
         minimums = [minimum_of(group, group.running, order) for order in ORDERS]
         staying = Counter(_role(pod) for pod in group.running if pod not in it.victims)
         if staying and not any(Counter(map(_role, minimum)) <= staying for minimum in minimums):
             yield Violation("gang victim", f"{it}, which {group.key} needs, and leaves its other members")
-        if staying or is_room_promised or len(group.running) <= group.minimum or len(it.takers) > 1:
-            continue
-        leaving = [pod for pod in it.before.bound if pod.is_leaving]
-        spare = [[pod for pod in it.victims if pod not in minimum] + leaving for minimum in minimums]
-        units = [unit for unit in waiting_units(it.before) if unit.pods == list(it.takers)]
-        if units and all(could_start(it.before, units[0], without) for without in spare):
-            yield Violation("spare first", f"{it}, although the minimum of {group.key} could stay")
 
 
 def _role(pod: Pod) -> object:

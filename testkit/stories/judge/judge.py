@@ -8,28 +8,38 @@ Q5  Evictions end. Inside a queue, only a more important unit evicts.
 Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
-Besides, no node is overfilled, spare members go first, priority counts inside a queue, and gangs are whole at rest.
+Besides, no node is overfilled, gangs are whole at rest, and those of one queue start by priority and age. A hold keeps
+its room or quota. Spare members, pods without a budget, and less important pods are evicted first.
 On racks, no hard limit is broken, a segment starts whole, and "fits" means within the limits.
+
+What is promised to others is subtracted before a unit is said to fit. `Excuses` counts each objection that is dropped.
 """
 
 import math
 import re
-from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 from testkit.stories.judge.bindings import judge_node, judge_quota
 from testkit.stories.judge.evictions import Preemption, judge_preemption
+from testkit.stories.judge.excuses import Excuses
+from testkit.stories.judge.holds import judge_hold
+from testkit.stories.judge.order import Failure, judge_age, judge_turn
+from testkit.stories.judge.parts import Act, Chapter
+from testkit.stories.judge.promises import Promises
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
 from testkit.stories.judge.rest import judge_reported_use, judge_waiting
-from testkit.stories.judge.snapshot import REFUSED, Pod, Snapshot, names
+from testkit.stories.judge.room import Waiting, waiting_units
+from testkit.stories.judge.short_gangs import ShortGangs, concerns, lost_members
+from testkit.stories.judge.snapshot import REFUSED, Amounts, Pod, Snapshot, names, total
+from testkit.stories.judge.victims import judge_choice
 from testkit.stories.judge.violation import Violation
 
 from berth.api.json_objects import JsonObject
 
 _PREEMPTOR: Final = re.compile(r"Preempted by \S+ (\S+) on node")
-_FAILURES_PER_TURN: Final = 64  # a queue keeps its turn for woken units that differ from those that have failed
 _PACE_S: Final = 0.3  # a group that fails is tried about four times a second at most
 _MOST_EVICTIONS_PER_POD: Final = 3  # between two changes from outside; a pod may go for priority, and as a borrower
 
@@ -44,12 +54,15 @@ class Judge:
     Attributes:
         lag_s: a binding this soon after a change from outside may have been decided before it.
         judges_turns: False if attempts or bindings wait, so that the writes do not show their order.
+        chapters: what has happened in each step of the story.
     """
 
     def __init__(
         self, objects: Collection[JsonObject], clock: Callable[[], float], *, lag_s: float, judges_turns: bool
     ) -> None:
         self.violations: list[Violation] = []
+        self.excuses = Excuses()
+        self.chapters = [Chapter()]
         self.lag_s = lag_s
         self.judges_turns = judges_turns
         self._objects = objects
@@ -59,18 +72,24 @@ class Judge:
         self._before_marks: Snapshot | None = None
         self._preemptions: dict[str, Preemption] = {}  # those under way, by the uid of the preemptor
         self._marked: set[str] = set()  # by the preemptions under way
-        self._stale_marks: set[str] = set()  # by a leader that has died; Kubernetes' disruption controller clears these
+        self._stale_marks: set[str] = set()  # by a leader that has died
         self._evictions = 0
         self._changed_s = -math.inf
-        self._failed: list[str] = []  # the pods that have failed since anything else happened
+        self._failures: list[Failure] = []  # since anything else happened
         self._failed_s: dict[str, float] = {}  # the last failure of each pod
-        self._holders: set[str] = set()
+        self._bound_at_failure: dict[str, int] = {}  # how many pods had been bound by then
+        self._promises = Promises(clock)
         self._segments = SegmentStarts()
-        self._hurt: set[str] = set()  # the groups that are below their minimum through no fault of Berth
-        self._evicted_groups: set[str] = set()  # those whose eviction has begun, until they are gone or whole
+        self._short_gangs = ShortGangs()
 
     def note(self, violations: Iterable[Violation]) -> None:
         self.violations += [each._replace(text=f"{each.text} (at {self._clock():.1f} s)") for each in violations]
+
+    def _note_unless(self, excuse: str, violations: Iterable[Violation]) -> None:
+        if not excuse:
+            self.note(violations)
+        elif any(violations):
+            self.excuses.of_writes[excuse] += 1
 
     def snapshot(self) -> Snapshot:
         return Snapshot(self._objects, self._admitted)
@@ -86,18 +105,30 @@ class Judge:
         self.note(judge_limits(snapshot, pod, node))
         self._segments.binding(pod)
         self.note(judge_node(snapshot, pod, node))
-        if not may_be_late:
-            self.note(judge_quota(snapshot, pod))
-        if self.judges_turns and not (pod.group and self._clock() < self._failed_s.get(uid, -math.inf) + _PACE_S):
-            self.note(
-                _judge_turn(snapshot, pod, [snapshot.pods[each] for each in self._failed if each in snapshot.pods])
-            )
-        self._failed.clear()
+        self._note_unless("a binding was decided before a change" * may_be_late, judge_quota(snapshot, pod))
+        self._judge_holds(snapshot, pod, node)
+        self._judge_order(snapshot, pod)
+        self._failures.clear()
+        self._promises.holds_ended(pod)
+        self.chapters[-1].acts.append(Act(pod.owner, pod.name, node))
         if group := pod.group:
-            self._holders -= {member.uid for member in group.members}
-            if not group.running or len(group.running) + 1 >= group.minimum:
-                self._hurt.discard(group.key)
-                self._evicted_groups.discard(group.key)
+            self._short_gangs.binding(group)
+            if len(group.running) + 1 == group.minimum:
+                self.chapters[-1].started[group.uid] = group.key
+
+    def _judge_holds(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
+        for hold in self._promises.holds(snapshot):
+            may_be_late = self._clock() < hold.since_s + self.lag_s
+            self._note_unless(
+                "a binding was decided before a hold" * may_be_late, judge_hold(snapshot, hold, pod, node)
+            )
+
+    def _judge_order(self, snapshot: Snapshot, pod: Pod) -> None:
+        unordered = "" if self.judges_turns else "order: attempts or bindings wait"
+        is_paced = pod.group is not None and self._clock() < self._failed_s.get(pod.uid, -math.inf) + _PACE_S
+        paced = "order: the group has just failed" * is_paced
+        self._note_unless(unordered or paced, judge_turn(snapshot, pod, self._failures))
+        self._note_unless(unordered, judge_age(snapshot, pod, partial(self._promises.against, snapshot)))
 
     def marking(self, uid: str) -> None:
         """A pod gets the condition DisruptionTarget."""
@@ -107,9 +138,9 @@ class Judge:
 
     def deletion(self, uid: str) -> None:
         snapshot = self.snapshot()
-        self._failed.clear()
+        self._failures.clear()
         if group := snapshot.pods[uid].group:
-            self._evicted_groups.add(group.key)
+            self._short_gangs.eviction(group)
         self._evictions += 1
         if self._evictions > _MOST_EVICTIONS_PER_POD * len(snapshot.pods):
             raise EndlessEvictionsError(f"evictions do not end; number {self._evictions} is {snapshot.pods[uid].name}")
@@ -117,21 +148,24 @@ class Judge:
     def event(self, uid: str, reason: str, note: str) -> None:
         """An event about a pod."""
         if reason == "RoomHeld":
-            self._holders.add(uid)
+            snapshot = self.snapshot()
+            self._promises.hold_began(snapshot, snapshot.pods[uid], note)
         elif reason == "RoomGivenUp":
-            self._holders.discard(uid)
+            self._promises.holds_ended(self.snapshot().pods[uid])
         elif reason == "FailedScheduling":
             self._end_preemptions()
             self._failed_s[uid] = self._clock()
-            self._failed += [uid] if "nodes are available" in note else []
+            self._bound_at_failure[uid] = len(self._admitted)
+            self._failures.append(Failure(uid, "nodes are available" in note))
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
             self._add_victim(uid, found[1])
 
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
-        self._holders.clear()
+        self._promises.leader_died()
         self._stale_marks |= self._marked
-        self._segments.excuse()
+        self.excuses.of_writes["half a segment: the leader died"] += self._segments.excuse()
+        self.excuses.of_writes["preemption: the leader died"] += len(self._preemptions)
         self._preemptions.clear()
         self.writes_ended()
 
@@ -140,71 +174,75 @@ class Judge:
             self.note(self._segments.unfinished())
             self._segments.excuse()
         self._end_preemptions()
-        self._failed.clear()
+        self._failures.clear()
 
     def _add_victim(self, uid: str, preemptor: str) -> None:
         before = self._before_marks
         if preemptor not in self._preemptions:
-            waiting = [pod for pod in before.pods.values() if not pod.node]
-            takers = [pod for pod in waiting if preemptor in (pod.uid, pod.group and pod.group.uid)]
-            self._preemptions[preemptor] = Preemption(before, takers, [])
+            takers = [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)]
+            decided = max((self._bound_at_failure.get(pod.uid, 0) for pod in takers), default=0)
+            bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
+            self._preemptions[preemptor] = Preemption(before, takers, [], bound_since)
         self._preemptions[preemptor].victims.append(before.pods[uid])
+        self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
 
     def _end_preemptions(self) -> None:
         for it in self._preemptions.values():
             if not it.takers or any(victim.is_leaving for victim in it.victims):
+                self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            others = [pod for pod in self._promised(it.before) if pod not in it.takers]
-            self.note(judge_preemption(it, is_room_promised=bool(others)))
-            if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
-                self._hurt |= {victim.group.key for victim in it.victims if victim.group}
+            self.note(judge_preemption(it))
+            if it.takers[0].queue:
+                self._judge_choice(it)
+            else:  # as in kube-scheduler, it takes only the members in its way
+                for group in (victim.group for victim in it.victims if victim.group):
+                    self._short_gangs.excuse(group, "short gang: a pod without a queue evicted a member")
         self._preemptions.clear()
         self._before_marks = None
         self._marked.clear()
 
+    def _judge_choice(self, it: Preemption) -> None:
+        least = next((each for each in waiting_units(it.before) if each.first in it.takers), None)
+        min_resources = least.min_resources if least else Amounts()
+        unit = Waiting(list(it.takers), total(it.takers) | min_resources, min_resources)
+        found = list(judge_choice(it, unit, self._promises.against(it.before, unit)))
+        self.note(found)
+        self._note_unless("victims: other room was promised", () if found else judge_choice(it, unit, ()))
+
     # -- the others -----------------------------------------------------------------------------------------------
+
+    def mark_cleared(self, uid: str) -> None:
+        """A victim was not deleted for two minutes. Only a leader that has died may leave one."""
+        if uid not in self._stale_marks:
+            self.note([_unfinished([self.snapshot().pods[uid]])])
 
     @contextmanager
     def outside_change(self) -> Iterator[None]:
         """A user or an accident changes objects."""
-        snapshot = self.snapshot()
-        self._former |= {uid: pod.queue for uid, pod in snapshot.pods.items() if pod.queue != REFUSED}
-        before = snapshot.groups
+        before = self.snapshot()
+        self._former |= {uid: pod.queue for uid, pod in before.pods.items() if pod.queue != REFUSED}
         yield
         self._evictions = 0
         self._changed_s = self._clock()
-        self._segments.excuse()
-        for key, group in self.snapshot().groups.items():
-            has_lost = key in before and len(group.running) < len(before[key].running)
-            if has_lost or (group.is_short and key not in self._evicted_groups):
-                self._hurt.add(key)
+        after = self.snapshot()
+        for pod in lost_members(before, after):
+            self._promises.member_lost(pod)
+            self._short_gangs.excuse(pod.group, "short gang: it lost a member")
+        for group in (each for each in after.groups.values() if concerns(before, after, each)):
+            self._short_gangs.disturbed(group)
+            self.excuses.of_writes["half a segment: a change concerned it"] += self._segments.excuse(group.key)
 
-    def at_rest(self) -> Iterator[Violation]:
-        """Yield what is wrong if nothing moves any more."""
+    def at_rest(self, excuses: Excuses | None = None) -> Iterator[Violation]:
+        """Yield what is wrong if nothing moves any more. Only the caller knows if its *excuses* shall count."""
+        excuses = excuses or Excuses()
         snapshot = self.snapshot()
-        if marked := [pod for pod in snapshot.bound if pod.is_leaving and pod.uid not in self._stale_marks]:
-            yield Violation("eviction unfinished", f"{names(marked)} is marked as a victim, and stays")
-        for group in snapshot.groups.values():
-            if group.is_short and group.key not in self._hurt:
-                yield Violation("gang broken", f"{group.key} needs {group.minimum}, and runs {names(group.running)}")
+        if marked := [pod for pod in snapshot.bound if pod.is_leaving]:
+            yield _unfinished(marked)
+        yield from self._short_gangs.at_rest(snapshot, excuses)
         yield from self._segments.unfinished()
         yield from judge_reported_use(snapshot)
-        yield from judge_waiting(snapshot, self._promised(snapshot, with_nominated=False))
-
-    def _promised(self, snapshot: Snapshot, *, with_nominated: bool = True) -> list[Pod]:
-        """Return the pods for which room is set aside: by a hold, for a short gang, or by a claim's allocation."""
-        waiting = [pod for pod in snapshot.pods.values() if not pod.node]
-        promised = [it for it in waiting if it.uid in self._holders or it.devices or (with_nominated and it.nominated)]
-        return promised + [group.running[0] for group in snapshot.groups.values() if group.is_short]
+        yield from judge_waiting(snapshot, self._promises, excuses)
 
 
-def _judge_turn(snapshot: Snapshot, bound: Pod, failed: Iterable[Pod]) -> Iterator[Violation]:
-    """Each failure of its own queue gives the others one more turn."""
-    counts = Counter(queue for queue, _ in {(pod.queue, pod.group or pod) for pod in failed})
-    for queue, count in counts.items():
-        kinds = {
-            (pod.group or pod.job, pod.task) for pod in snapshot.pods.values() if pod.queue == queue and not pod.node
-        }
-        per_turn = 1 if len(kinds) == 1 else _FAILURES_PER_TURN
-        if queue and bound.queue and count > (counts[bound.queue] + 1) * per_turn:
-            yield Violation("Q6", f"{bound.name} fits, and has waited for {count} failed attempts of {queue}")
+def _unfinished(marked: Iterable[Pod]) -> Violation:
+    return Violation("eviction unfinished", f"{names(marked)} is marked as a victim, and stays")

@@ -49,9 +49,11 @@ class SegmentStarts:
         elif len(bound) == 1 or key in self._begun:
             self._begun[key] = f"{names(bound)} has started, but its segment has {pod.limits.segment_size} members"
 
-    def excuse(self) -> None:
-        """Something has happened that may stop a start halfway."""
-        self._begun.clear()
+    def excuse(self, group: str = "") -> int:
+        """Forget the starts that something may have stopped, of one *group* or of all. Returns their number."""
+        count = len(self._begun)
+        self._begun = {key: text for key, text in self._begun.items() if group and key[0] != group}
+        return count - len(self._begun)
 
     def unfinished(self) -> list[Violation]:
         return [Violation("segment broken", text) for text in self._begun.values()]

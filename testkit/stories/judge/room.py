@@ -1,7 +1,8 @@
 """Says whether a waiting unit could start. Where the rules leave a choice, the answer is no."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from testkit.stories.judge.limits import Place
 from testkit.stories.judge.racks import keeps_limits, places_of_members
@@ -25,6 +26,14 @@ class Waiting:
     @property
     def first(self) -> Pod:
         return self.pods[0]
+
+
+class Promise(NamedTuple):
+    """Room on nodes, and quota in queues, that is set aside for another unit. Its *kind* names the excuse."""
+
+    kind: str
+    on_nodes: Mapping[str, Amounts]
+    in_queues: Mapping[str, Amounts]
 
 
 def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
@@ -79,19 +88,34 @@ def unused_room(snapshot: Snapshot, level: Queue | None, staying: Sequence[Pod],
     return unused
 
 
-def could_start(snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = ()) -> bool:
-    """Say whether limits, reserves and nodes let a unit start, once the pods *without* are gone."""
+def could_start(
+    snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = (), promised: Sequence[Promise] = ()
+) -> bool:
+    """Say whether limits, reserves and nodes let a unit start beside the *promised*, and *without* some pods."""
     staying = [pod for pod in snapshot.bound if pod not in without]
     offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())
     for level in (*snapshot.path(unit.first.queue), None):
         used = total(snapshot.below(level, staying)) + idle_reserves(snapshot, level, unit.first.queue, staying)
         used += unused_room(snapshot, level, staying, unit.first.group)
+        for each in promised:
+            used += each.in_queues.get(level.name if level else "", Amounts())
         if not fits(unit.demand, used, level.limit if level else {name: offered[name] for name in unit.demand}):
             return False
-    free = {
-        node: node.offered - total(pod for pod in staying if pod.node == node.name) for node in snapshot.nodes.values()
-    }
-    return _can_place(unit.pods, free, places_of_members(snapshot, unit.first))
+    free = {}
+    for node in snapshot.nodes.values():
+        taken = total(pod for pod in staying if pod.node == node.name)
+        free[node] = node.offered - sum((each.on_nodes.get(node.name, Amounts()) for each in promised), taken)
+    members = places_of_members(snapshot, unit.first)
+    return any(
+        unit.min_resources <= sum(domain.values(), Amounts()) and _can_place(unit.pods, domain, members)
+        for domain in _domains(free, unit.first.limits.gang_depth)
+    )
+
+
+def _domains(free: dict[Node, Amounts], depth: int) -> Iterator[dict[Node, Amounts]]:
+    """Divide the nodes by a gang's hard limit. One domain must have all room that its `minResources` ask for."""
+    for place in dict.fromkeys(node.place[:depth] for node in free):
+        yield {node: left for node, left in free.items() if node.place[:depth] == place}
 
 
 def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts], members: dict[Pod, Place], start: int = 0) -> bool:

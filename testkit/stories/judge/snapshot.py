@@ -16,6 +16,7 @@ REFUSED: Final = "(refused)"  # in place of a queue that is missing, or that the
 _DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 _ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
+_FOREIGN: Final = "default-scheduler"
 _VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
 
 Amounts = Counter[str]
@@ -78,7 +79,9 @@ class Pod:
         queue: empty for a pod without one.
         lacks_group: True if it names a PodGroup that does not exist.
         devices: those that are allocated to its claim, as node and name.
+        message: why it waits. Empty before its first failure.
         is_leaving: True if it terminates, or is marked as a victim.
+        has_budget: True if a PodDisruptionBudget forbids its eviction.
     """
 
     uid: str
@@ -97,7 +100,10 @@ class Pod:
     nominated: str
     created: str
     scheduled: str
+    message: str
     is_leaving: bool
+    has_budget: bool
+    has_deadline: bool
     is_preemptable: bool
     is_picky: bool
     limits: Limits
@@ -105,6 +111,25 @@ class Pod:
     @property
     def runs(self) -> bool:
         return bool(self.node) and not self.is_leaving
+
+    @property
+    def owner(self) -> str:
+        """The uid of its group, or else its own. Events name a preemptor by it."""
+        return self.group.uid if self.group else self.uid
+
+    @property
+    def runs_with_others(self) -> bool:
+        """True if members of its group run."""
+        return bool(self.group and self.group.running)
+
+    @property
+    def was_promised(self) -> bool:
+        """True if it or another waiting member has a nomination, as after a preemption."""
+        return any(pod.nominated and not pod.node for pod in (self.group.members if self.group else [self]))
+
+    @property
+    def is_foreign(self) -> bool:
+        return self.scheduler == _FOREIGN
 
     @property
     def segment_members(self) -> list["Pod"]:
@@ -140,6 +165,8 @@ class Snapshot:
         self.queues = {queue.name: queue for queue in queues}
         self.groups = {group.key: group for group in map(_group, kinds.get("PodGroup", ()))}
         self._claims = {_key(each, each["metadata"]["name"]): each for each in kinds.get("ResourceClaim", ())}
+        budgets = (it for it in kinds.get("PodDisruptionBudget", ()) if not it["status"]["disruptionsAllowed"])
+        self._protected = {_key(each, each["spec"]["selector"]["matchLabels"]["job"]) for each in budgets}
         real = (each for each in kinds.get("Pod", ()) if not each["spec"].get("schedulingGates"))  # no placeholders
         self.pods = {each["metadata"]["uid"]: self._pod(each, admitted) for each in real}
 
@@ -200,6 +227,11 @@ class Snapshot:
             nominated=status.get("nominatedNodeName", ""),
             created=meta["creationTimestamp"],
             scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", ""),
+            message="".join(
+                it.get("message", "") for it in items(status, "conditions") if it["type"] == "PodScheduled"
+            ),
+            has_budget=_key(obj, meta["labels"].get("job", "")) in self._protected,
+            has_deadline="activeDeadlineSeconds" in spec,
             is_leaving="deletionTimestamp" in meta or "DisruptionTarget" in conditions,
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
             is_picky=_PICKY in meta["labels"],

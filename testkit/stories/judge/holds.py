@@ -1,0 +1,60 @@
+"""The rule for holds: a pod without a right to held room or held quota leaves it free."""
+
+from collections.abc import Iterator
+
+from testkit.stories.judge.promises import Hold
+from testkit.stories.judge.snapshot import Amounts, Pod, Snapshot, names, total
+from testkit.stories.judge.units import fits, is_covered
+from testkit.stories.judge.violation import Violation
+
+
+def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iterator[Violation]:
+    """Judge the binding of a pod, by the snapshot before it."""
+    if _may_pass(snapshot, hold, pod):
+        return
+    owner = names(hold.unit.pods)
+    kept = _least_demand(hold)
+    if hold.at:
+        queue = snapshot.queues[hold.at]
+        limit = {name: most for name, most in queue.limit.items() if kept[name]}
+        used = total(snapshot.below(queue, snapshot.bound))
+        if queue in snapshot.path(pod.queue) and not fits(pod.demand, used + kept, limit):
+            yield Violation("held quota", f"{pod.name} takes quota of {hold.at} that is held for {owner}")
+    elif node_name in hold.nodes:
+        for name in hold.nodes:
+            kept -= snapshot.nodes[name].offered if name != node_name else Amounts()
+        if not hold.unit.min_resources:  # else a node may keep room for pods that do not exist yet
+            kept |= _least_of(hold, 1)
+        used = total(each for each in snapshot.bound if each.node == node_name)
+        offered = {name: most for name, most in snapshot.nodes[node_name].offered.items() if kept[name]}
+        if not fits(pod.demand, used + kept, offered):
+            yield Violation("held room", f"{pod.name} takes room on {node_name} that is held for {owner}")
+
+
+def _least_demand(hold: Hold) -> Amounts:
+    return _least_of(hold, 1 if hold.unit.first.runs_with_others else len(hold.unit.pods))
+
+
+def _least_of(hold: Hold, count: int) -> Amounts:
+    """Return what any *count* of the waiting members ask for."""
+    members = hold.members
+    return Amounts({name: sum(sorted(pod.demand[name] for pod in members)[:count]) for name in total(members)})
+
+
+def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
+    """Say whether the manual may give a pod a right to what is held."""
+    holder = hold.unit.first
+    group = pod.group
+    if pod.owner == holder.owner or pod.priority > holder.priority or pod.has_deadline or pod.was_promised:
+        return True
+    if group and group.running and (group.is_short or (hold.at and group.min_resources)):
+        return True
+    if pod.priority == holder.priority and pod.created <= max(each.created for each in hold.members):
+        return True  # it has waited longer
+    if pod.queue == holder.queue:
+        return False
+    is_due = any(
+        is_covered(pod.demand, total(snapshot.below(level, snapshot.running)), level.guarantee)
+        for level in snapshot.path(pod.queue)
+    )
+    return is_due or (pod.priority == holder.priority and bool(pod.message))  # after a wait, its team may go first

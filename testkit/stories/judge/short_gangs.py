@@ -1,0 +1,63 @@
+"""`ShortGangs`: knows which gangs run below their minimum through no fault of Berth."""
+
+from collections.abc import Iterator
+
+from testkit.stories.judge.excuses import Excuses
+from testkit.stories.judge.snapshot import Group, Pod, Snapshot, names
+from testkit.stories.judge.violation import Violation
+
+
+class ShortGangs:
+    def __init__(self) -> None:
+        self._excuses: dict[str, str] = {}  # by the key of the group
+        self._evicted: set[str] = set()  # the groups whose eviction has begun, until they are gone or whole
+
+    def binding(self, group: Group) -> None:
+        if not group.running or len(group.running) + 1 >= group.minimum:
+            self._excuses.pop(group.key, None)
+            self._evicted.discard(group.key)
+
+    def eviction(self, group: Group) -> None:
+        self._evicted.add(group.key)
+
+    def excuse(self, group: Group, reason: str) -> None:
+        self._excuses[group.key] = reason
+
+    def disturbed(self, group: Group) -> None:
+        """A change may have stopped a gang that is partly bound. It excuses no eviction that stops halfway."""
+        if group.is_short and group.key not in self._evicted:
+            self._excuses.setdefault(group.key, "short gang: a change concerned it while it started")
+
+    def at_rest(self, snapshot: Snapshot, excuses: Excuses) -> Iterator[Violation]:
+        for group in (each for each in snapshot.groups.values() if each.is_short):
+            if group.key in self._excuses:
+                excuses.of_writes[self._excuses[group.key]] += 1
+            else:
+                yield Violation("gang broken", f"{group.key} needs {group.minimum}, and runs {names(group.running)}")
+
+
+def lost_members(before: Snapshot, after: Snapshot) -> list[Pod]:
+    """Return the pods that ran in a group before a change, and do so no longer."""
+    staying = {pod.uid for pod in after.running if pod.group}
+    return [pod for pod in before.running if pod.group and pod.uid not in staying]
+
+
+def concerns(before: Snapshot, after: Snapshot, group: Group) -> bool:
+    """Say whether a change may take the room or the quota of the members that a *group* has yet to bind."""
+    old = before.groups.get(group.key)
+    if old is None or not group.members:
+        return False
+    first = group.members[0]
+    if old.manifest["spec"] != group.manifest["spec"] or {it.uid for it in old.members} != {
+        it.uid for it in group.members
+    }:
+        return True
+    if before.nodes.keys() - after.nodes.keys() or _bounds(before, first) != _bounds(after, first):
+        return True
+    new = (pod for uid, pod in after.pods.items() if uid not in before.pods)
+    return any(pod.priority > first.priority or pod.is_foreign for pod in new)
+
+
+def _bounds(snapshot: Snapshot, pod: Pod) -> object:
+    """The limits of a pod's queue and its ancestors, and all room that is never lent."""
+    return [it.limit for it in snapshot.path(pod.queue)], [it.reserved for it in snapshot.queues.values()]
