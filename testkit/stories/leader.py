@@ -131,6 +131,8 @@ class Leader(GroupSimulation):
                     self._answers_s.pop(call_id, None)
                 case RecordEvent(regarding=Pod() as pod):
                     self.judge.event(pod.uid, instruction.reason, instruction.note)
+                case RecordEvent(regarding=other):
+                    self.judge.group_event(other.uid, instruction.reason, instruction.note)
 
     # -- the API server -------------------------------------------------------------------------------------------
 

@@ -14,12 +14,14 @@ class Preemption:
     """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims.
 
     Attributes:
+        leaving: the pods whose room becomes free anyway. The mark of a leader that has died is no such promise.
         bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
     """
 
     before: Snapshot
     takers: Sequence[Pod]
     victims: list[Pod]
+    leaving: list[Pod]
     bound_since: Sequence[str]
 
     def __str__(self) -> str:

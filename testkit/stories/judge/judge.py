@@ -19,14 +19,13 @@ import math
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import Final
 
 from testkit.stories.judge.bindings import judge_node, judge_quota
 from testkit.stories.judge.evictions import Preemption, judge_preemption
 from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.holds import judge_hold
-from testkit.stories.judge.order import Failure, judge_age, judge_turn
+from testkit.stories.judge.order import Failure, GangStarts, judge_turn
 from testkit.stories.judge.parts import Act, Chapter
 from testkit.stories.judge.promises import Promises
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
@@ -79,6 +78,7 @@ class Judge:
         self._failed_s: dict[str, float] = {}  # the last failure of each pod
         self._bound_at_failure: dict[str, int] = {}  # how many pods had been bound by then
         self._promises = Promises(clock)
+        self._starts = GangStarts(self._promises.against)
         self._segments = SegmentStarts()
         self._short_gangs = ShortGangs()
 
@@ -88,7 +88,7 @@ class Judge:
     def _note_unless(self, excuse: str, violations: Iterable[Violation]) -> None:
         if not excuse:
             self.note(violations)
-        elif any(violations):
+        elif list(violations):
             self.excuses.of_writes[excuse] += 1
 
     def snapshot(self) -> Snapshot:
@@ -107,7 +107,7 @@ class Judge:
         self.note(judge_node(snapshot, pod, node))
         self._note_unless("a binding was decided before a change" * may_be_late, judge_quota(snapshot, pod))
         self._judge_holds(snapshot, pod, node)
-        self._judge_order(snapshot, pod)
+        self._judge_order(snapshot, pod, node)
         self._failures.clear()
         self._promises.holds_ended(pod)
         self.chapters[-1].acts.append(Act(pod.owner, pod.name, node))
@@ -123,12 +123,12 @@ class Judge:
                 "a binding was decided before a hold" * may_be_late, judge_hold(snapshot, hold, pod, node)
             )
 
-    def _judge_order(self, snapshot: Snapshot, pod: Pod) -> None:
+    def _judge_order(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
         unordered = "" if self.judges_turns else "order: attempts or bindings wait"
         is_paced = pod.group is not None and self._clock() < self._failed_s.get(pod.uid, -math.inf) + _PACE_S
         paced = "order: the group has just failed" * is_paced
         self._note_unless(unordered or paced, judge_turn(snapshot, pod, self._failures))
-        self._note_unless(unordered, judge_age(snapshot, pod, partial(self._promises.against, snapshot)))
+        self._note_unless(unordered, self._starts.binding(snapshot, pod, node))
 
     def marking(self, uid: str) -> None:
         """A pod gets the condition DisruptionTarget."""
@@ -154,11 +154,16 @@ class Judge:
             self._promises.holds_ended(self.snapshot().pods[uid])
         elif reason == "FailedScheduling":
             self._end_preemptions()
+            self._promises.attempt_failed(uid, note)
             self._failed_s[uid] = self._clock()
             self._bound_at_failure[uid] = len(self._admitted)
             self._failures.append(Failure(uid, "nodes are available" in note))
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
             self._add_victim(uid, found[1])
+
+    def group_event(self, uid: str, reason: str, note: str) -> None:
+        if reason == "FailedScheduling":
+            self._promises.attempt_failed(uid, note)
 
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
@@ -174,6 +179,7 @@ class Judge:
             self.note(self._segments.unfinished())
             self._segments.excuse()
         self._end_preemptions()
+        self._starts.writes_ended()
         self._failures.clear()
 
     def _add_victim(self, uid: str, preemptor: str) -> None:
@@ -182,7 +188,8 @@ class Judge:
             takers = [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)]
             decided = max((self._bound_at_failure.get(pod.uid, 0) for pod in takers), default=0)
             bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
-            self._preemptions[preemptor] = Preemption(before, takers, [], bound_since)
+            leaving = [pod for pod in before.bound if pod.is_leaving and pod.uid not in self._stale_marks]
+            self._preemptions[preemptor] = Preemption(before, takers, [], leaving, bound_since)
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
 

@@ -19,9 +19,11 @@ class Failure(NamedTuple):
 
 
 def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> Iterator[Violation]:
-    """Each failure of its own queue gives the others one more turn."""
+    """Each failure of its own queue gives the others one more turn. A group that fails as before writes no event."""
     failed = [(snapshot.pods[uid], lacks_nodes) for uid, lacks_nodes in failures if uid in snapshot.pods]
     own = {pod.owner for pod, _ in failed if pod.queue == bound.queue}
+    told = (it for it in waiting_units(snapshot) if it.first.group and it.first.message) if failed else ()
+    own |= {it.first.owner for it in told if it.first.queue == bound.queue and not could_start(snapshot, it)}
     counts = Counter(queue for queue, _ in {(pod.queue, pod.owner) for pod, lacks_nodes in failed if lacks_nodes})
     for queue, count in counts.items():
         kinds = {
@@ -32,15 +34,38 @@ def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> I
             yield Violation("Q6", f"{bound.name} fits, and has waited for {count} failed attempts of {queue}")
 
 
-def judge_age(snapshot: Snapshot, bound: Pod, promised: Callable[[Waiting], Sequence[Promise]]) -> Iterator[Violation]:
-    """No gang starts while a gang of its queue fits that is older or more important."""
-    if not (bound.queue and bound.group) or bound.group.running or bound.was_promised:
-        return
-    for unit in waiting_units(snapshot):
-        first = unit.first
-        if first.queue != bound.queue or first.group in (None, bound.group) or first.runs_with_others:
-            continue
-        is_older = max(pod.created for pod in first.group.members) < min(pod.created for pod in bound.group.members)
-        goes_first = first.priority > bound.priority or (first.priority == bound.priority and is_older)
-        if goes_first and could_start(snapshot, unit, promised=promised(unit)):
-            yield Violation("age", f"{bound.name} starts before {names(unit.pods)}, which goes first, and fits")
+class GangStarts:
+    """The rule of age: no gang takes the place of one in its queue that is older or more important."""
+
+    def __init__(self, promised: Callable[[Snapshot, Waiting], Sequence[Promise]]) -> None:
+        self._promised = promised
+        self._passed: dict[str, set[str]] = {}  # for each gang that is being bound, the owners that fitted before
+
+    def binding(self, snapshot: Snapshot, pod: Pod, node: str) -> Iterator[Violation]:
+        group = pod.group
+        if not (group and pod.queue):
+            return
+        if not group.running:
+            ahead = () if pod.was_promised else (it for it in waiting_units(snapshot) if _goes_first(snapshot, it, pod))
+            fitting = (it for it in ahead if could_start(snapshot, it, promised=self._promised(snapshot, it)))
+            self._passed[group.uid] = {each.first.owner for each in fitting}
+        if len(group.running) + 1 == group.minimum and (passed := self._passed.pop(group.uid, None)):
+            taken = Promise("", {node: pod.demand}, {queue.name: pod.demand for queue in snapshot.path(pod.queue)})
+            for unit in waiting_units(snapshot):
+                if unit.first.owner in passed and not could_start(snapshot, unit, promised=[taken]):
+                    yield Violation("age", f"{group.key} takes the place of {names(unit.pods)}, which goes first")
+
+    def writes_ended(self) -> None:
+        self._passed.clear()
+
+
+def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod) -> bool:
+    """A gang is surely older if its PodGroup and all its members are."""
+    first = unit.first
+    if first.queue != pod.queue or first.group in (None, pod.group) or first.runs_with_others:
+        return False
+    if first.priority != pod.priority:
+        return first.priority > pod.priority
+    groups = list(snapshot.groups.values())
+    has_older_members = max(it.created for it in first.group.members) < min(it.created for it in pod.group.members)
+    return has_older_members and groups.index(first.group) < groups.index(pod.group)

@@ -1,7 +1,7 @@
 """`Promises`: follows the room and the quota that are set aside for waiting pods.
 
-Events say who has a hold, and a pod's condition names the held nodes. Nothing says how a gang is divided among them. So
-an excuse assumes the most that each node may keep, and an objection the least.
+Events say who has a hold, and on which nodes. Nothing says how a gang is divided among them. So an excuse assumes the
+most that each node may keep, and an objection the least.
 """
 
 import re
@@ -20,7 +20,11 @@ _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
 
 @dataclass(eq=False)
 class Hold:
-    """What is held for the *unit* of a pod or a gang: the limit of the queue *at*, or else room on *nodes*."""
+    """What is held for the *unit* of a pod or a gang: the limit of the queue *at*, or else room on *nodes*.
+
+    Attributes:
+        since_s: the time since which it is held there.
+    """
 
     unit: Waiting
     at: str
@@ -39,7 +43,7 @@ class Promises:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._held: dict[tuple[str, str], float] = {}  # the start, by owner and by the queue of the limit, if any
+        self._held: dict[tuple[str, str], tuple[str, float]] = {}  # nodes and start, by owner and `Hold.at`
         self._lost: list[tuple[float, Pod]] = []  # members, with the time of their loss
 
     def hold_began(self, snapshot: Snapshot, pod: Pod, note: str) -> None:
@@ -47,7 +51,18 @@ class Promises:
         at = found[1] if (found := _QUOTA.match(note)) else ""
         rivals = {each.owner for each in snapshot.pods.values() if at or each.queue == pod.queue}
         self._held = {key: each for key, each in self._held.items() if key[1] != at or key[0] not in rivals}
-        self._held[pod.owner, at] = self._clock()
+        self._held[pod.owner, at] = "", self._clock()
+        if not at:
+            self.attempt_failed(pod.owner, note)
+
+    def attempt_failed(self, owner: str, note: str) -> None:
+        """The event of each failure names the nodes that are held now."""
+        if (owner, "") not in self._held:
+            return
+        if not (found := _ROOM.search(note)):
+            del self._held[owner, ""]
+        elif found[1] != self._held[owner, ""][0]:
+            self._held[owner, ""] = found[1], self._clock()
 
     def holds_ended(self, pod: Pod) -> None:
         self._held = {key: each for key, each in self._held.items() if key[0] != pod.owner}
@@ -61,13 +76,10 @@ class Promises:
 
     def holds(self, snapshot: Snapshot) -> Iterator[Hold]:
         units = list(waiting_units(snapshot)) if self._held else []
-        for (owner, at), since_s in self._held.items():
-            own = [unit for unit in units if unit.first.owner == owner]
-            if own and at:
-                yield Hold(own[0], at, (), since_s)
-            elif own and (found := _ROOM.search(own[0].first.message)):
-                nodes = snapshot.nodes if found[1].endswith(" more") else found[1].split(", ")
-                yield Hold(own[0], "", [name for name in nodes if name in snapshot.nodes], since_s)
+        for (owner, at), (named, since_s) in self._held.items():
+            if unit := next((each for each in units if each.first.owner == owner), None):
+                nodes = snapshot.nodes if named.endswith(" more") else named.split(", ")
+                yield Hold(unit, at, [name for name in nodes if name in snapshot.nodes], since_s)
 
     def against(self, snapshot: Snapshot, unit: Waiting, *, with_nominated: bool = True) -> list[Promise]:
         """Return the most that may be set aside for others, and that a unit may not use."""

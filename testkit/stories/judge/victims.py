@@ -15,11 +15,13 @@ from testkit.stories.judge.violation import Violation
 
 def judge_choice(it: Preemption, unit: Waiting, promised: Sequence[Promise]) -> Iterator[Violation]:
     """Judge a preemption for a *unit* of all its takers, since a gang makes room for as many members as it can."""
-    leaving = [pod for pod in it.before.bound if pod.is_leaving]
 
     def would_do(victims: Callable[[Order], list[Pod]]) -> bool:
-        return all(could_start(it.before, unit, victims(order) + leaving, promised) for order in ORDERS)
+        return all(could_start(it.before, unit, victims(order) + it.leaving, promised) for order in ORDERS)
 
+    if would_do(lambda _: []):
+        yield Violation("needless eviction", f"{it}, although there is room without them")
+        return
     if any(pod.has_budget for pod in it.victims) and would_do(lambda order: _harmless(it, unit, order)):
         yield Violation("budget", f"{it}, although pods without a disruption budget would do")
     if len({pod.queue for pod in it.victims}) == 1:
