@@ -39,7 +39,7 @@ def _play_seeds(options: argparse.Namespace) -> int:
     broken = Counter[str]()
     excuses = Excuses()
     for seed in itertools.count(options.seed):
-        for name, story in stories_of(seed, racks_only=options.racks_only):
+        for name, story in stories_of(seed, racks_only=options.racks_only, all_in_parts=options.in_parts):
             player = played(story)
             excuses += player.judge.excuses
             for rule, violation in _first_violations(player).items():
@@ -72,6 +72,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--seed", type=int, default=1, help="of the first story")
     parser.add_argument("--minutes", type=float, default=10, help="with 0, only the first story is played")
     parser.add_argument("--racks-only", action="store_true", help="play each story on racks, and none without")
+    parser.add_argument("--in-parts", action="store_true", help="play each story with gangs in parts, too")
     parser.add_argument("--shrink", type=int, default=2, metavar="COUNT", help="how many failures of a rule get a file")
     parser.add_argument("--out", type=Path, default=Path("build/stories"), help="the folder for these files")
     options = parser.parse_args(words)

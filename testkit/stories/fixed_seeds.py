@@ -1,17 +1,39 @@
-"""The seeds that the tests play. `STORY_SEEDS=500` plays more of them."""
+"""The stories that the tests play. `STORY_SEEDS=500` plays more of them."""
 
 import os
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Final
 
 from testkit.stories.drawing import a_story
 from testkit.stories.player import played
 from testkit.stories.racks import on_racks
+from testkit.stories.story import Story, read_story
+from testkit.stories.tellings import in_parts, with_launchers
 
 FIXED_SEEDS: Final = range(1, 1 + int(os.environ.get("STORY_SEEDS", "6")))
+RACK_SEEDS: Final = FIXED_SEEDS[1::6]
+PART_SEEDS: Final = FIXED_SEEDS[1::7]
+FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
 
-def check_seed(seed: int, *, has_racks: bool = False) -> None:
-    story = a_story(seed)
-    violations = played(on_racks(story, seed) if has_racks else story).judge.violations
-    command = f"make stories SEED={seed} MINUTES=0{' ARGS=--racks-only' * has_racks}"
-    assert not violations, f"{violations[0]}\nTo shrink the story: {command}"
+def story_of(seed: int, *, has_racks: bool = False, has_parts: bool = False) -> Story:
+    """The gangs of a story in parts have launchers, unless it is on racks."""
+    story = on_racks(a_story(seed), seed) if has_racks else a_story(seed)
+    return in_parts(story if has_racks else with_launchers(story)) if has_parts else story
+
+
+def tested_stories() -> Iterator[tuple[str, Story]]:
+    """Yield the stories of the tests with their names, the cheapest first. Those with NUMA zones are left out."""
+    yield from ((path.name, read_story(path)) for path in FOUND)
+    yield from ((f"seed {seed}", story_of(seed)) for seed in FIXED_SEEDS)
+    yield from ((f"seed {seed} on racks", story_of(seed, has_racks=True)) for seed in RACK_SEEDS)
+    for seed in PART_SEEDS:
+        yield f"seed {seed} in parts", story_of(seed, has_parts=True)
+        yield f"seed {seed} on racks, in parts", story_of(seed, has_racks=True, has_parts=True)
+
+
+def check_seed(seed: int, *, has_racks: bool = False, has_parts: bool = False) -> None:
+    violations = played(story_of(seed, has_racks=has_racks, has_parts=has_parts)).judge.violations
+    options = " ".join(["--racks-only"] * has_racks + ["--in-parts"] * has_parts)
+    assert not violations, f'{violations[0]}\nTo shrink the story: make stories SEED={seed} MINUTES=0 ARGS="{options}"'

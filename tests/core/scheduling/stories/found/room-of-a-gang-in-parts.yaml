@@ -1,0 +1,8 @@
+# parts: a gang needs the whole node, and a younger pod comes between its parts.
+features: {"in_parts": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"cpu": 5}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"cpu": 5}}
+- {"do": "Job", "name": "gang", "team": "team-a", "asked": {"cpu": 1}, "size": 5}
+- {"do": "Job", "name": "young", "team": "team-a", "asked": {"cpu": 1}, "shape": "plain"}
+- {"do": "Rest"}
