@@ -70,7 +70,11 @@ class SharedNodes(DrivenCluster):
         return super().apply(write)
 
     def _create(self, write_id, pod):
-        priority = self.listed[pod.metadata.annotations["berth.dev/placeholder-for"]].spec.priority
+        mirrored = self.listed[pod.metadata.annotations["berth.dev/placeholder-for"]]
+        name = pod.spec.priority_class_name
+        priority = next(
+            it.spec.priority for it in (mirrored, *self.listed.values()) if it.spec.priority_class_name == name
+        )
         metadata = replace(pod.metadata, uid=f"placeholder-{self.versions}")
         admitted = self.admit(replace(pod, metadata=metadata, spec=replace(pod.spec, priority=priority)))
         if isinstance(admitted, WriteResult):

@@ -281,6 +281,15 @@ def test_no_room_is_kept_against_a_pod_that_may_come_if(cpus, quiet_s):
     assert after_foreign_binding(cpus).run(quiet_s).add(a_pod("own", cpu="1")).run().writes == [BindPod]
 
 
+@pytest.mark.parametrize(("priority", "is_kept_off"), [(9, True), (2_000_000_000, False)], ids=["a user's", "critical"])
+def test_room_that_is_being_bound_is_kept_against_the_priority_of_recent_pods(priority, is_kept_off):
+    fields = {"is_tried": False, "priority": priority, "spec": {"priority_class_name": "high"}}
+    world = SharedNodes(1, 1).add(theirs("earlier", **fields)).they_bind("earlier", "n1")
+    world.add(a_pod("own", cpu="1")).run().add(theirs("next", **fields))
+    assert world.they_may_bind("next", "n2") != is_kept_off
+    assert (world.run(0.45).node_of("own"), world.kept()) == ("n2", [])
+
+
 def test_the_next_pod_of_a_stateful_set_is_expected_when_the_last_has_ended():
     old = theirs("db-0", on="n1")
     owners = (OwnerReference(kind="StatefulSet", uid="db", controller=True),)

@@ -13,6 +13,7 @@ import zlib
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -22,7 +23,13 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status, error, unschedulable
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.beside.foreign_pods import ForeignPods, Template, exclude_each_other, has_valid_requests
+from berth.core.scheduling.beside.foreign_pods import (
+    ForeignPods,
+    Template,
+    exclude_each_other,
+    has_valid_requests,
+    needs_devices,
+)
 from berth.core.scheduling.beside.one_node import as_if, run_on_node
 from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace
 from berth.core.scheduling.beside.placeholders import Placeholders, Reason
@@ -34,6 +41,7 @@ _GIVE_WAY_S: Final = 0.3  # an idle kube-scheduler binds within some tens of mil
 _JITTER_MS: Final = 200
 _POLL_S: Final = 0.1  # a foreign pod on the node itself ends the wait at once
 _POLL_SHARE: Final = 0.1  # of the time waited so far, if that is more; hundreds of pods may wait on a busy machine
+_HIGHEST_USER_PRIORITY: Final = 1_000_000_000  # the system's classes may need a quota, which placeholders lack
 
 _REJECTER: Final = "OtherScheduler"  # in place of a plugin's name, in the log and in metrics
 _FILLED: Final = unschedulable("node(s) were filled by another scheduler meanwhile").by(_REJECTER)
@@ -111,7 +119,7 @@ class BindingWait:
             if tasks.now_s + 1e-6 < nominate_at_s:
                 poll_s = min(poll_s, nominate_at_s - tasks.now_s)
             elif waiter.nominated_s == math.inf:
-                self._nominate(waiter)
+                self._nominate(waiter, rivals)
             if not await waiter.wait.pause(poll_s):
                 break
             if waiter.newcomers and not (status := self._judge(waiter)).ok:
@@ -121,13 +129,18 @@ class BindingWait:
                 self._foreign.left_unused(rivals, row)
         return self._judge(waiter)
 
-    def _nominate(self, waiter: _Waiter) -> None:
+    def _nominate(self, waiter: _Waiter, rivals: list[Template]) -> None:
         pod = waiter.pod
         name = pod.pod.spec.node_name
         waiter.nominated_s = self._tasks.now_s
         if not nomination_elsewhere(self._cluster, pod):
             self._tasks.emit(Write(0, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
-        self._placeholders.keep(pod, name, Reason.CONTESTED)
+        # Its room is given away, so a pod that is still to come must not take it, whatever its priority. But a binding
+        # that may wait long must not keep out a higher priority.
+        expected = (it.sample for it in rivals if not it.arrivals_s and it.sample.priority <= _HIGHEST_USER_PRIORITY)
+        highest = max([pod, *expected], key=lambda each: each.priority)
+        may_wait = pod.volumes or needs_devices(self._cluster, pod) or self._cluster.group_of(pod.pod)
+        self._placeholders.keep(pod if may_wait else _with_priority_of(highest, pod), name, Reason.CONTESTED)
 
     def _is_open(self, waiter: _Waiter) -> bool:
         """Say whether other schedulers can see no nomination on a pod's node that could keep their pods off."""
@@ -195,6 +208,11 @@ class BindingWait:
                 is_filled = status.plugin in profile.checking(Checks.RESOURCES, Checks.HOST_PORTS)
                 return _FILLED if is_filled else status
         return SUCCESS
+
+
+def _with_priority_of(other: PodInfo, pod: PodInfo) -> PodInfo:
+    spec = replace(pod.pod.spec, priority=other.priority, priority_class_name=other.pod.spec.priority_class_name)
+    return PodInfo(replace(pod.pod, spec=spec), pod.rules)
 
 
 def nomination_elsewhere(cluster: Cluster, pod: PodInfo) -> str:

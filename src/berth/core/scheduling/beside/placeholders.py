@@ -236,8 +236,8 @@ class Placeholders:
         if self._is_stopping or not self._namespace or not (scheduler_name or self._existing):
             return None
         name = placeholder_name(pod.pod, node_name)
-        if kept := self._kept.get(name):
-            return kept
+        if kept := self._kept.get(name):  # a higher priority than the pod's own lasts only while the pod is assumed
+            return kept if kept.pod.priority <= pod.priority else None
         if inherited := self._existing.get(name):
             scheduler_name = inherited.spec.scheduler_name
         if not (scheduler_name and has_valid_requests(pod)):
