@@ -171,8 +171,8 @@ class PreemptionPolicy(Protocol):
     def victims_key(self, pod: PodInfo) -> Hashable | None:
         """Return a key that is equal for pods that may evict the same pods, or None if there is no such key."""
 
-    def num_served(self, members: Sequence[PodInfo], needed: int) -> int:
-        """Return for how many of a group's first *members* victims are sought. At least *needed* must fit."""
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        """Return those of a group's *members* for which victims are sought. The *needed* ones must fit."""
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         """Say why the policy offered *preemptor* too few victims. There is no text if priorities are the cause."""
@@ -195,9 +195,9 @@ class PriorityPolicy:
     def victims_key(self, pod: PodInfo) -> Hashable | None:
         return pod.priority
 
-    def num_served(self, members: Sequence[PodInfo], needed: int) -> int:
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
         del needed
-        return len(members)
+        return members
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         del preemptor

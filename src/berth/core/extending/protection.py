@@ -83,8 +83,8 @@ class ProtectingPolicy:
         """Forbid caching, because the answers depend on the time and on the user's code."""
         del pod
 
-    def num_served(self, members: Sequence[PodInfo], needed: int) -> int:
-        return self._base.num_served(members, needed)
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        return self._base.served(members, needed)
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         return self._base.explain_failure(preemptor)

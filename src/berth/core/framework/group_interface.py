@@ -184,6 +184,10 @@ class Domains(NamedTuple):
     size: int
 
 
+ChooseMembers = Callable[[Sequence[PodInfo], Sequence[PodInfo]], Sequence[PodInfo]]
+"""Gets all members and the needed ones, and returns those to make room for."""
+
+
 class UnfitGroup(Protocol):
     """A group that did not fit. Its methods see the cluster as it is at the call, and leave it unchanged.
 
@@ -219,8 +223,8 @@ class UnfitGroup(Protocol):
     def spend(self, steps: int) -> None:
         """Add the plugin's own work to `steps`."""
 
-    def serve_only(self, count: int) -> None:
-        """Leave out all but the first *count* members, and the rest of their segments. A composite group keeps all."""
+    def serve_only(self, choose: ChooseMembers) -> None:
+        """Leave out the members that are neither chosen nor in their segments. A composite group keeps all."""
 
     def shapes(self) -> list[MemberShape]:
         """Return the members grouped by equal specs, for the most frequent specs only."""

@@ -7,8 +7,9 @@ down. Pods in backoff count too, or a queue would lose free room because it has 
 Example: of 16 GPUs, A and B are guaranteed 8 each. A uses 12, and both want one more. B is due, and goes first until it
 has 8. C has no guarantee, and has never borrowed. So it goes before A, which borrows 4.
 
-A queue whose unit finds no room loses its turn. It is back once another queue has placed a unit, all have lost their
-turns, or one of its own units is woken. So a queue full of pods that fit nowhere delays another by one attempt.
+A queue's *turn* is its position in this order. If its unit finds no room, the queue sits out the present *round*, so a
+queue full of pods that fit nowhere delays another by one attempt. A new round begins when a unit is placed, or when all
+queues sit out. A queue also comes back if one of its own units is woken.
 """
 
 from collections import Counter, defaultdict
@@ -16,17 +17,16 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, Self
 
 from berth.api.meta import PodKey
-from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.quotas import SYSTEM_CRITICAL, Quotas, Unit
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.namespace_order import FAILURES_PER_TURN, NamespaceOrder, PlainOrder
+from berth.core.queueing.namespace_order import FAILURES_PER_ROUND, NamespaceOrder, PlainOrder
 from berth.core.queueing.order import SortKey, Standing
 
-PodsToPlace = Callable[[QueueEntry], Sequence[PodInfo]]
+NeededPods = Callable[[QueueEntry], Sequence[PodInfo]]
 """Returns the pods of an entry that must be placed together."""
 
 # If events come faster than attempts, queues that they wake would pass the others for ever. A few restarts of a round
@@ -66,14 +66,25 @@ class Place(NamedTuple):
         return None
 
 
+class _Rank(NamedTuple):
+    """The position of a unit among those of the sibling queues. The lesser goes first.
+
+    The *share* with the unit only breaks ties. If jobs fill the cluster, the greater weight would else always win.
+    """
+
+    borrows: bool
+    standing: float
+    share: float
+
+
 class _Line:
     """The entries of one queue that can be popped.
 
     Attributes:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
-        untried: the specs of woken entries that have not failed in this turn. The queue keeps its turn for them.
+        untried: the specs of woken entries that have not failed in this round. The queue stays in it for them.
         is_mixed: one of these is not the spec of the first entry.
-        failures: the failed attempts in this turn.
+        failures: the failed attempts in this round.
     """
 
     __slots__ = ("failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
@@ -93,10 +104,10 @@ class _Line:
 class FairOrder:
     """An `Order` with one line for each queue. A pop ranks only the lines whose head or use has changed."""
 
-    def __init__(self, quotas: Quotas, sort_key: SortKey, pods_to_place: PodsToPlace) -> None:
+    def __init__(self, quotas: Quotas, sort_key: SortKey, needed_pods: NeededPods) -> None:
         self._quotas = quotas
         self._sort_key = sort_key
-        self._pods_to_place = pods_to_place
+        self._needed_pods = needed_pods
         self._lines: dict[QuotaQueue | None, _Line] = {}
         self._line_of: dict[PodKey, _Line] = {}
         # For the root and each inner queue: the best line of each child, by the child's standing.
@@ -105,7 +116,7 @@ class FairOrder:
         self._step = quotas.pasts.step
         self._namespaces_version = quotas.pasts.version
         self._stale: dict[_Line, None] = {}
-        self._passed: dict[_Line, None] = {}  # they have lost their turn in this round
+        self._sitting_out: dict[_Line, None] = {}
         self._comebacks = Counter[QuotaQueue | None]()
         self._has_placed = False  # the last popped entry was not rejected
 
@@ -155,24 +166,25 @@ class FairOrder:
     # -- turns ----------------------------------------------------------------------------------------------------
 
     def peek(self) -> QueueEntry | None:
-        line = self._line_with_turn()
+        line = self._next_line()
         return None if line is None else line.order.peek()
 
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
-        return _urgency(entry, unit), *(self._rank(unit, at) for at in (reversed(unit.queue.path) if unit else (None,)))
+        levels = reversed(unit.queue.path) if unit else (None,)
+        return _urgency(entry, unit), *(self._rank(unit, at) for at in levels)
 
     def is_due(self, entry: QueueEntry) -> bool:
         unit = self._unit_of(entry)
         return unit is None or any(self._quotas.is_due(unit, at) for at in unit.queue.path)
 
-    def _line_with_turn(self) -> _Line | None:
+    def _next_line(self) -> _Line | None:
         if self._has_placed or self._best_line() is None:
             self._begin_round()
         return self._best_line()
 
     def pop(self) -> QueueEntry | None:
-        line = self._line_with_turn()
+        line = self._next_line()
         if line is None or (entry := line.order.pop()) is None:
             return None
         self.remove(entry.key)
@@ -187,15 +199,15 @@ class FairOrder:
         line.order.note_rejection(entry)
         line.untried.discard(_spec_of(entry))
         line.failures += 1
-        if not line.untried or line.failures >= FAILURES_PER_TURN:
-            self._pass(line)
+        if not line.untried or line.failures >= FAILURES_PER_ROUND:
+            self._sit_out(line)
 
     def note_waking(self, entry: QueueEntry) -> None:
         line = self._line_of[entry.key]
         line.untried.add(_spec_of(entry))
-        if line in self._passed and self._comebacks[line.queue] < _COMEBACKS_PER_ROUND:
+        if line in self._sitting_out and self._comebacks[line.queue] < _COMEBACKS_PER_ROUND:
             self._comebacks[line.queue] += 1
-            del self._passed[line]
+            del self._sitting_out[line]
 
     def play(self, waiting: Iterable[QueueEntry]) -> Iterator[Turn]:
         """Add entries to an empty order, and yield their queues in the order in which they would be tried."""
@@ -207,24 +219,25 @@ class FairOrder:
             entries[self._line_of[entry.key]].append(entry)
         while (line := self._best_line()) is not None:
             keys = tuple(entry.key for entry in sorted(entries[line], key=line.order.position))
-            yield Turn(line.queue.name if line.queue else "", *self._claim(line.unit, line.queue), keys)
-            self._pass(line)
+            rank = self._rank(line.unit, line.queue)
+            yield Turn(line.queue.name if line.queue else "", not rank.borrows, rank.share, keys)
+            self._sit_out(line)
 
-    def _pass(self, line: _Line) -> None:
+    def _sit_out(self, line: _Line) -> None:
         line.untried.clear()
         line.failures = 0
-        self._passed[line] = None
+        self._sitting_out[line] = None
         self._stale[line] = None
 
     def _begin_round(self) -> None:
-        self._stale |= self._passed
-        self._passed.clear()
+        self._stale |= self._sitting_out
+        self._sitting_out.clear()
         self._comebacks.clear()
 
     # -- ranking --------------------------------------------------------------------------------------------------
 
     def _best_line(self) -> _Line | None:
-        """Return the line whose turn it is, after ranking all that has changed."""
+        """Return the line that goes first, after ranking all that has changed."""
         quotas = self._quotas
         changed = quotas.changed_since(self._mark)
         self._mark = quotas.mark()
@@ -261,7 +274,7 @@ class FairOrder:
 
     def _rank_line(self, line: _Line) -> None:
         parent = (line.queue and line.queue.parent) or self._quotas.root
-        head = None if line in self._passed else line.order.peek()
+        head = None if line in self._sitting_out else line.order.peek()
         if head is None:
             self._children[parent].remove(line)
         else:
@@ -269,8 +282,8 @@ class FairOrder:
             line.urgency = _urgency(head, line.unit)
             line.is_mixed = bool(line.untried) and any(spec != _spec_of(head) for spec in line.untried)
             line.tie_break = -head.sort_info.priority, head.initial_attempt_timestamp_s or head.timestamp_s
-            self._children[parent].put(line, line, self._standing(line, line.queue))
-        if not (line.size or line in self._passed):
+            self._children[parent].put(line, line, self._sort_key_at(line, line.queue))
+        if not (line.size or line in self._sitting_out):
             del self._lines[line.queue]
         self._rank_branches(parent)
 
@@ -281,40 +294,29 @@ class FairOrder:
             if best is None:
                 self._children[queue.parent].remove(queue)
             else:
-                self._children[queue.parent].put(queue, best, self._standing(best, queue))
+                self._children[queue.parent].put(queue, best, self._sort_key_at(best, queue))
 
-    def _standing(self, line: _Line, at: QuotaQueue | None) -> tuple[int, bool, float, float, tuple[int, float]]:
+    def _sort_key_at(self, line: _Line, at: QuotaQueue | None) -> tuple[int, _Rank, tuple[int, float]]:
         """Return the sort key of a line among the siblings of the queue *at*.
 
         In a mixed line, it is open which unit fits. So its share counts without the first, or a huge pod would keep its
         whole queue behind the others.
         """
-        borrows, standing, share = self._rank(line.unit, at)
+        rank = self._rank(line.unit, at)
         if at is not None and line.is_mixed:
-            share = self._quotas.share_of(at)
-        return line.urgency, borrows, standing, share, line.tie_break
+            rank = rank._replace(share=self._quotas.share_of(at))
+        return line.urgency, rank, line.tie_break
 
-    def _rank(self, unit: Unit | None, at: QuotaQueue | None) -> tuple[bool, float, float]:
-        """Return if a unit would borrow, the standing of the queue *at* if that counts, and its share with the unit.
-
-        The size of the unit only breaks ties. If jobs fill the cluster, the greater weight would else always win.
-        """
-        is_due, share = self._claim(unit, at)
-        if is_due or at is None or not self._quotas.pasts.half_life_s:
-            return not is_due, 0.0, share
-        return True, self._quotas.standing((at.name, "")), share
-
-    def _claim(self, unit: Unit | None, at: QuotaQueue | None) -> tuple[bool, float]:
-        """Return if a unit is due, and its share. Without a queue, it is always due."""
-        if unit is None:
-            return True, 0.0
-        return self._quotas.is_due(unit, at), self._quotas.share(unit, at)
+    def _rank(self, unit: Unit | None, at: QuotaQueue | None) -> _Rank:
+        """Rank a unit at one level of the tree. Without a queue, it never borrows."""
+        if unit is None or at is None:
+            return _Rank(False, 0.0, 0.0)
+        borrows = not self._quotas.is_due(unit, at)
+        standing = self._quotas.standing((at.name, "")) if borrows and self._quotas.pasts.half_life_s else 0.0
+        return _Rank(borrows, standing, self._quotas.share(unit, at))
 
     def _unit_of(self, entry: QueueEntry) -> Unit | None:
-        try:
-            return self._quotas.unit_of(self._pods_to_place(entry))
-        except QuantityError:  # its attempt reports this
-            return None
+        return self._quotas.unit_of(self._needed_pods(entry))
 
 
 def _urgency(entry: QueueEntry, unit: Unit | None) -> int:

@@ -11,19 +11,20 @@ from typing import Any, Final
 
 from berth.api.meta import PodKey
 from berth.api.requests import PODS
+from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.quotas.quotas import QuotaQueue, Quotas
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import QueueSortOrder, SortKey
 
-# Failures after which a queue or a namespace loses its turn in any case. With fewer, some pods that fit nowhere would
+# Failures after which a queue or a namespace sits out a round in any case. With fewer, some pods that fit nowhere would
 # cost it all room that is ever freed. So many delay the next one by some tens of milliseconds.
-FAILURES_PER_TURN: Final = 64
+FAILURES_PER_ROUND: Final = 64
 
 
 class PlainOrder(QueueSortOrder):
-    """The order of the QueueSort plugin, which keeps the entries that may cut their backoff short itself."""
+    """The order of the QueueSort plugin, in which a failure costs no place. It keeps its own entries in backoff."""
 
     def __init__(self, sort_key: SortKey) -> None:
         self._early: KeyedHeap[PodKey, QueueEntry] = KeyedHeap()
@@ -39,6 +40,11 @@ class PlainOrder(QueueSortOrder):
     def use_sort_key(self, sort_key: SortKey) -> None:
         super().use_sort_key(sort_key)
         self._early.reorder(self._early_position)
+
+    def _since_s(self, entry: QueueEntry) -> float:
+        """Return the start of a wait. After a restart only the pod's creation tells it, and that has whole seconds."""
+        since_s = entry.initial_attempt_timestamp_s or entry.timestamp_s
+        return min(since_s, seconds_of(entry.info.pod.metadata.creation_timestamp, since_s) + 1)
 
     def _early_position(self, entry: QueueEntry) -> tuple[float, object]:
         return entry.backoff_expiration_s, self._sort_key(entry.info, entry.timestamp_s)
@@ -98,12 +104,12 @@ class NamespaceOrder:
     def position(self, entry: QueueEntry) -> tuple[Any, ...]:
         namespace = entry.info.pod.metadata.namespace
         is_incumbent = isinstance(entry, GroupEntry) and entry.incumbent_age is not None
-        turns_lost = self._failures.get(namespace, 0) // FAILURES_PER_TURN
+        rounds_out = self._failures.get(namespace, 0) // FAILURES_PER_ROUND
         standing = self._quotas.standing((self._queue.name, namespace)) if len(self._orders) > 1 else 0.0
         return (
             -entry.sort_info.priority,
             not is_incumbent,
-            turns_lost,
+            rounds_out,
             standing,
             self._orders[namespace].position(entry),
         )

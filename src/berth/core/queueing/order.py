@@ -83,7 +83,7 @@ class QueueSortOrder:
         if isinstance(entry, GroupEntry):
             self._groups.put(entry.key, entry, self.position(entry))
         else:
-            self._pods.put(entry.key, entry, self._sort_key(entry.info, entry.timestamp_s))
+            self._pods.put(entry.key, entry, self._sort_key(entry.info, self._since_s(entry)))
 
     def add_early(self, entry: QueueEntry) -> None:
         """Do nothing, because *peek_early* knows these entries."""
@@ -97,7 +97,7 @@ class QueueSortOrder:
         group = self._groups.peek()
         if group is None:
             return pod or self._peek_early()
-        if pod is not None and self._is_turn_of(pod, group):
+        if pod is not None and self._may_pass(pod, group):
             return pod
         pod = pod or self._peek_early()
         return pod if pod is not None and self.position(pod) < self.position(group) else group
@@ -107,7 +107,7 @@ class QueueSortOrder:
         if group is None:
             return self._pods.pop() or self._peek_early()
         entry = self.peek() or group
-        if entry.key in self._pods and self._is_turn_of(entry, group):
+        if entry.key in self._pods and self._may_pass(entry, group):
             self._failures = _FAILURES_IN_A_ROW - 1
         self.remove(entry.key)
         return entry
@@ -129,19 +129,22 @@ class QueueSortOrder:
     def use_sort_key(self, sort_key: SortKey) -> None:
         if sort_key != self._sort_key:
             self._sort_key = sort_key
-            self._pods.reorder(lambda entry: sort_key(entry.info, entry.timestamp_s))
+            self._pods.reorder(lambda entry: sort_key(entry.info, self._since_s(entry)))
             self._groups.reorder(self.position)
 
     def position(self, entry: QueueEntry) -> tuple[Any, float]:
         """Return the sort key, and a number that breaks ties: groups by their arrival, then pods."""
         if not isinstance(entry, GroupEntry):
-            return self._sort_key(entry.info, entry.timestamp_s), math.inf
+            return self._sort_key(entry.info, self._since_s(entry)), math.inf
         if entry.incumbent_age is None:
-            return self._sort_key(entry.sort_info, entry.timestamp_s), entry.root.arrival
+            return self._sort_key(entry.sort_info, self._since_s(entry)), entry.root.arrival
         created_s, arrival = entry.incumbent_age
         return self._sort_key(entry.sort_info, _LONG_AGO_S + created_s), arrival
 
-    def _is_turn_of(self, pod: QueueEntry, group: GroupEntry) -> bool:
+    def _since_s(self, entry: QueueEntry) -> float:
+        return entry.timestamp_s
+
+    def _may_pass(self, pod: QueueEntry, group: GroupEntry) -> bool:
         """Return True if a new pod may pass a woken group, because many groups have just failed."""
         if self._failures < _FAILURES_IN_A_ROW or pod.attempts or group.incumbent_age:
             return False

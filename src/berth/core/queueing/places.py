@@ -17,7 +17,7 @@ from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.backoff import BackoffQueue
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.fair_order import FairOrder, PodsToPlace, Turn
+from berth.core.queueing.fair_order import FairOrder, NeededPods, Turn
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import Order, QueueSortOrder, SortKey
@@ -49,14 +49,14 @@ class Places:
         observer: QueueObserver,
         *,
         quotas: Quotas,
-        pods_to_place: PodsToPlace,
+        needed_pods: NeededPods,
     ) -> None:
         self.settings = settings
         self._clock = clock
         self._observer = observer
         self.sort_key = sort_key
         self._quotas = quotas
-        self._pods_to_place = pods_to_place
+        self._needed_pods = needed_pods
         self.active: dict[PodKey, QueueEntry] = {}
         self.backoff = BackoffQueue(settings, clock, sort_key)
         self.unschedulable = UnschedulableEntries()
@@ -90,7 +90,7 @@ class Places:
         return self._quotas.is_on, self._quotas.pasts.half_life_s, self.sort_key
 
     def _fair_order(self) -> FairOrder:
-        return FairOrder(self._quotas, self.sort_key, self._pods_to_place)
+        return FairOrder(self._quotas, self.sort_key, self._needed_pods)
 
     # -- questions ------------------------------------------------------------------------------------------------
 

@@ -24,7 +24,7 @@ from typing import Any, Final
 from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.groups import Form
+from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import (
@@ -97,7 +97,7 @@ class SchedulingQueue:
         self.held_room = HeldRoom(self.rooms, clock)
         self.groups = GroupAdmission(groups, self.rooms, self.held_room, self.reports, clock, self.get)
         self._places = Places(
-            settings, sort_key_of(profiles), clock, observer, quotas=cluster.quotas, pods_to_place=self._pods_to_place
+            settings, sort_key_of(profiles), clock, observer, quotas=cluster.quotas, needed_pods=self.needed_pods
         )
         self._moves = Moves(self._places, self.groups, groups, clock, observer)
         self._waking = Waking(self._places, self._moves, self.groups, self.in_flight, behaviours)
@@ -401,12 +401,11 @@ class SchedulingQueue:
             return [each.info for each in self.groups.members_of(entry)]
         return entry.members if entry else ()
 
-    def _pods_to_place(self, entry: QueueEntry) -> Sequence[PodInfo]:
-        """Return a pod, or the members that a group needs for its minimum. A tree of groups counts with all."""
+    def needed_pods(self, entry: QueueEntry) -> Sequence[PodInfo]:
+        """Return a pod, or the members that a group needs now."""
         if not isinstance(entry, GroupEntry):
             return entry.members
-        members = [each.info for each in self.groups.members_of(entry)]
-        return members if entry.root.form is Form.COMPOSITE else members[: max(1, entry.root.missing)]
+        return needed_of_tree(self.groups.members_by_group(entry))
 
     def counts(self) -> dict[str, int]:
         """Return the number of single pods in each part, without those that wait for a resize."""

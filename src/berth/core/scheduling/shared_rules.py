@@ -1,12 +1,13 @@
 """The constants and pure functions that tools and metrics take from the core, so that they agree with it."""
 
+from berth.core.cluster.slots import free_amounts
 from berth.core.queueing.queue import BACKOFF, UNSCHEDULABLE
 from berth.core.queueing.rooms.kept_room import KEPT_S
 from berth.core.queueing.rooms.room_texts import held_for_it_text, kept_room_text
 from berth.core.scheduling.audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.audit import OUTDATED as AUDIT_OUTDATED
-from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec, free_amounts, shape_of
+from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec, shape_of
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
 from berth.core.scheduling.nodes.diagnosis import left_out
 from berth.core.scheduling.nodes.score_cache import draw

@@ -9,11 +9,10 @@ from functools import cached_property
 from typing import Protocol
 
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, Groups
+from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.tree import QuotaQueue
-from berth.core.cluster.topology.segments import first_few
 
 
 class _Quotas(Protocol):
@@ -49,13 +48,8 @@ class GangMinimum:
 
     @cached_property
     def due_levels(self) -> tuple[QuotaQueue, ...]:
-        needed = list[PodInfo]()
-        for group, members in self._by_group.items():
-            needed += first_few(group, [each for each in members if each.uid not in group.placed], group.missing)
-        try:
-            return self._quotas.due_levels_of(needed)
-        except QuantityError:
-            return ()  # the gang's own attempt reports the fault
+        waiting = {group: [it for it in pods if it.uid not in group.placed] for group, pods in self._by_group.items()}
+        return self._quotas.due_levels_of(needed_of_tree(waiting))
 
     @cached_property
     def _by_group(self) -> dict[Group, list[PodInfo]]:

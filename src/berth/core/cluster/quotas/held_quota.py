@@ -11,13 +11,12 @@ from typing import NamedTuple, Protocol
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pod_ends import longest_run_s, seconds_of
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.hold_turn import HoldTurn
 from berth.core.cluster.quotas.limits import Refusal
+from berth.core.cluster.quotas.overtaking import Overtaking
 from berth.core.cluster.quotas.quotas import Demand, Excess, QuotaQueue, Quotas, Unit
 
 Precedence = tuple[float, ...]
@@ -56,7 +55,7 @@ class HeldQuota(NamedTuple):
     leaf: str
     precedence: Precedence
     lent_until_s: float | None
-    turn: HoldTurn
+    overtaking: Overtaking
 
 
 class _Cluster(Protocol):
@@ -109,10 +108,7 @@ class HeldQuotas:
 
     def refusal(self, pods: Sequence[PodInfo], now_s: float) -> Refusal | None:
         """Return a refusal if one pod, or the needed members of a gang, would take quota that is held."""
-        try:
-            unit = self._quotas.unit_of(pods) if self.by_queue else None
-        except QuantityError:  # the attempt reports that, and places nothing
-            return None
+        unit = self._quotas.unit_of(pods) if self.by_queue else None
         if unit is None:
             return None
         for at in unit.queue.path:
@@ -140,10 +136,12 @@ class HeldQuotas:
         if unit.queue.name != held.leaf and self._quotas.is_due(unit):
             return True
         has_own = self.is_for(first.uid)  # on another level of the tree; two equals must not block each other
-        own = self.by_queue[self._queue_of[first.uid]].turn if has_own else None
+        own = self.by_queue[self._queue_of[first.uid]].overtaking if has_own else None
         since_s = waits_since_s(unit.pods, now_s)
-        if (by_turn := held.turn.lets_pass(unit.pods, since_s, own, in_question=self._cluster.in_question)) is not None:
-            return by_turn
+        if (
+            by_team := held.overtaking.lets_pass(unit.pods, since_s, own, in_question=self._cluster.in_question)
+        ) is not None:
+            return by_team
         precedence = precedence_of_waiting(unit.pods, now_s)
         return precedence < held.precedence or (has_own and precedence == held.precedence)
 

@@ -6,7 +6,6 @@ Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for the two re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from berth.api.quantity import QuantityError
 from berth.api.requests import quantity_text
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.quotas import Excess, Quotas, Rule
@@ -54,10 +53,7 @@ def refusal_of(quotas: Quotas, pods: Sequence[PodInfo]) -> Refusal | None:
     """Return the reason why one pod, or the needed members of one gang, may not start. None if they may."""
     if refusal := access_refusal(quotas, pods):
         return refusal
-    try:
-        unit = quotas.unit_of(pods)
-    except QuantityError:  # the attempt reports that, and places nothing
-        return None
+    unit = quotas.unit_of(pods)
     if unit is None:
         return None
     excess = quotas.over_limit(unit)

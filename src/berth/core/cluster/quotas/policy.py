@@ -23,15 +23,13 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import compress
+from itertools import compress, islice
 from typing import Final, NamedTuple, Protocol
 
 import numpy as np
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
-from berth.api.requests import PODS
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Indices, Mask
 from berth.core.cluster.nodes import NodeTable
@@ -50,12 +48,14 @@ from berth.core.cluster.quotas.loans import Loans, exceeded_by, substitutes
 from berth.core.cluster.quotas.ownership import PlacedUnit
 from berth.core.cluster.quotas.quotas import QuotaQueue, Unit
 from berth.core.cluster.quotas.shortfall import Cache, shortfall_of
+from berth.core.cluster.slots import free_amounts
 from berth.core.cluster.stand_ins import gives_way
 
 # Borrowed units have the ranks below this one, and the pods of the own queue those from it on. It is far above the
 # least rank, so that the sum of ranks still prefers fewer victims.
 _LEAST_OWN_RANK: Final = -(2**30)
 _ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
+_MOST_SERVED_SPECS: Final = 16  # each reads all members; the others get an attempt once these run
 _OTHER, _OWN, _TERMINATING = range(3)
 
 
@@ -133,21 +133,31 @@ class QuotaPolicy(PriorityPolicy):
         self._follow_changes()
         return pod.priority, self._quotas.queue_of(pod.pod), self._tree_version
 
-    def num_served(self, members: Sequence[PodInfo], needed: int) -> int:
-        """Serve only the members that the guarantee covers, if it covers the minimum. Over a limit, the minimum."""
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        """Serve the needed members, and as many further ones as keep them due and within their limits.
 
-        def due_at(count: int) -> tuple[QuotaQueue, ...]:
-            return self._quotas.due_levels_of(members[:count])
+        If the group needs only one member, any that is due will do.
+        """
+        quotas = self._quotas
+        if quotas.goes_by_priority(members[0].pod):
+            return members
+        specs: dict[bytes, list[PodInfo]] = {}
+        for member in members:
+            specs.setdefault(member.spec_template, []).append(member)
+        if len(needed) == 1 and not quotas.due_levels_of(needed):
+            needed = next((equals[:1] for equals in specs.values() if quotas.due_levels_of(equals[:1])), needed)
+        levels = quotas.due_levels_of(needed)
+        served = {each.uid: each for each in needed}
 
-        def is_over(count: int) -> bool:
-            unit = self._quotas.unit_of(members[:count])
-            return unit is not None and self._quotas.over_limit(unit) is not None
+        def are_too_many(further: list[PodInfo], count: int) -> bool:
+            unit = quotas.unit_of([*served.values(), *further[:count]])
+            return unit is not None and bool(quotas.over_limit(unit) or (levels and quotas.due_levels(unit) != levels))
 
-        if self._quotas.goes_by_priority(members[0].pod):
-            return len(members)
-        levels = due_at(needed)
-        more = range(needed + 1, len(members) + 1)
-        return needed + bisect_left(more, True, key=lambda n: is_over(n) or (bool(levels) and due_at(n) != levels))
+        for equals in islice(specs.values(), _MOST_SERVED_SPECS):
+            further = [each for each in equals if each.uid not in served]
+            count = bisect_left(range(1, len(further) + 1), True, key=partial(are_too_many, further))
+            served.update((each.uid, each) for each in further[:count])
+        return [each for each in members if each.uid in served]
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         if self._quotas.goes_by_priority(preemptor.pod.pod):
@@ -198,17 +208,8 @@ class QuotaPolicy(PriorityPolicy):
         table = self._cluster.table
         is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
         is_unsure[[row for row in map(table.row_of, self._cluster.nominations.nodes()) if row is not None]] = True
-        lacks = {}
-        for resource, amount in unit.demand.items():
-            index = table.resource_index(resource)
-            if resource == PODS:
-                free = table.allowed_pods - table.pod_count
-            elif index is None:  # the devices of a class
-                free = np.zeros_like(table.pod_count)
-            else:
-                free = table.allocatable[index] - table.requested[index]
-            lacks[resource] = is_unsure | (free < float(amount))
-        return lacks
+        rows = np.arange(len(table.live))
+        return {name: is_unsure | (free_amounts(table, name, rows) < float(it)) for name, it in unit.demand.items()}
 
     def _lenders(self, unit: Unit) -> list[_Lender]:
         """Return the branches from which a unit may reclaim.
@@ -305,10 +306,7 @@ class QuotaPolicy(PriorityPolicy):
         return self._last_due[1]
 
     def _unit_of(self, pod: Pod) -> Unit | None:
-        try:
-            return self._quotas.unit_of([self._cluster.info(pod)])
-        except QuantityError:
-            return None  # its own attempt reports the fault
+        return self._quotas.unit_of([self._cluster.info(pod)])
 
     def _follow_changes(self) -> None:
         """Advance the versions in the keys. A nominated pod is due until its queue exceeds a guarantee."""

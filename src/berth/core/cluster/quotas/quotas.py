@@ -16,6 +16,7 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.api.quantity import QuantityError
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX
 from berth.api.requests import PODS, quantity_text
 from berth.core.cluster.changelog import Mark
@@ -154,16 +155,18 @@ class Quotas(Accounts):
         return loads
 
     def unit_of(self, pods: Sequence[PodInfo]) -> Unit | None:
-        """Return the unit of the *pods* that are in the queue of the first. None if that has no queue.
+        """Return the unit of the *pods* that are in the queue of the first.
 
-        Raises:
-            QuantityError: a request is no quantity.
+        It is None if that has no queue, or if a request is no quantity. The attempt reports that, and places nothing.
         """
         queue = self._routes.queue_of(pods[0].pod) if pods else None
         if queue is None:
             return None
         members = (pods[0],) if len(pods) == 1 else tuple(each for each in pods if self.queue_of(each.pod) is queue)
-        loads = self._loads_of(members)
+        try:
+            loads = self._loads_of(members)
+        except QuantityError:
+            return None
         return Unit(queue, members, loads, demand_of(loads))
 
     def over_limit(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:

@@ -103,11 +103,6 @@ def with_whole_segments(group: Group, members: Sequence[PodInfo], chosen: Sequen
     return tuple(found.values())
 
 
-def first_few(group: Group, members: Sequence[PodInfo], count: int) -> tuple[PodInfo, ...]:
-    """Return the first *count* members, or more if their segments need more."""
-    return with_whole_segments(group, members, in_order(group, members)[:count])
-
-
 def _valid_segments(group: Group, members: Sequence[PodInfo]) -> list[Segment]:
     with suppress(TopologyError):  # the group's attempt reports it
         return segments_of(group, members)

@@ -101,7 +101,7 @@ class GroupEvaluator:
 
     def _plan(self, group: UnfitGroup, awaited: Sequence[PodInfo]) -> GroupPostFilterResult:
         self._ranking.catch_up(group.progress)
-        group.serve_only(self._policy.num_served(group.members, group.needed))
+        group.serve_only(self._policy.served)
         preemptor = Preemptor.of_group(group.members, group.priority, self._clock())
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
         for ranks in self._policy.rank_victims(preemptor, pods).and_last_resort():

@@ -21,7 +21,7 @@ _MOVES_PER_STEP: Final = 32  # a step is the work of an ordinary cycle; moving o
 _MOST_STEPS: Final = 3000  # bounds the wait of other pods; each member adds three, for its own checks
 
 
-class Unit(msgspec.Struct, eq=False):
+class VictimUnit(msgspec.Struct, eq=False):
     """Pods that are evicted together.
 
     Attributes:
@@ -48,7 +48,7 @@ class Removal:
     def __init__(self, cluster: Cluster, group: UnfitGroup) -> None:
         self.cluster = cluster
         self._group = group
-        self._off: dict[Unit, None] = {}
+        self._off: dict[VictimUnit, None] = {}
         self._claims = cluster.device_claims if cluster.evictions_free_devices(group.members[0].pod) else None
 
     def __enter__(self) -> Self:
@@ -61,12 +61,12 @@ class Removal:
         if self._claims:
             self._claims.is_hiding = False
 
-    def take_only(self, units: Iterable[Unit]) -> None:
+    def take_only(self, units: Iterable[VictimUnit]) -> None:
         wanted = dict.fromkeys(units)
         self.put_back([unit for unit in self._off if unit not in wanted])
         self.take([unit for unit in wanted if unit not in self._off])
 
-    def take(self, units: Sequence[Unit]) -> None:
+    def take(self, units: Sequence[VictimUnit]) -> None:
         for unit in units:
             self._off[unit] = None
             for pod in unit.pods:
@@ -75,7 +75,7 @@ class Removal:
                     self._claims.hide_consumer(pod.uid)
         self._group.spend(2 * sum(len(unit.pods) for unit in units) // _MOVES_PER_STEP)
 
-    def put_back(self, units: Sequence[Unit]) -> None:
+    def put_back(self, units: Sequence[VictimUnit]) -> None:
         for unit in units:
             del self._off[unit]
             for pod in unit.pods:
@@ -84,7 +84,9 @@ class Removal:
                     self._claims.show_consumer(pod.uid)
 
 
-def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: GroupFit) -> list[Unit] | None:
+def reprieve(
+    removal: Removal, group: UnfitGroup, units: Sequence[VictimUnit], fit: GroupFit
+) -> list[VictimUnit] | None:
     """Return the *units* that must go so that the members of *fit* still fit, or None if the search takes too long.
 
     Earlier units are reprieved first.
@@ -112,8 +114,8 @@ def reprieve(removal: Removal, group: UnfitGroup, units: Sequence[Unit], fit: Gr
 
 
 def _victims_beside_members(
-    removal: Removal, group: UnfitGroup, units: Sequence[Unit], members: Sequence[PodInfo], last_step: int
-) -> list[Unit] | None:
+    removal: Removal, group: UnfitGroup, units: Sequence[VictimUnit], members: Sequence[PodInfo], last_step: int
+) -> list[VictimUnit] | None:
     """Put back each unit, unless it makes a member fail on one of the unit's own nodes."""
     cluster = removal.cluster
     victims = []

@@ -31,7 +31,7 @@ from berth.core.cluster.preemption_policy import Allowance
 from berth.core.cluster.topology.tree import by_domain, rows_of
 from berth.core.framework.group_interface import Domains, GroupFit, UnfitGroup
 from berth.core.framework.preemption.dry_run import Budgets
-from berth.core.framework.preemption.group_reprieve import Removal, Unit, reprieve
+from berth.core.framework.preemption.group_reprieve import Removal, VictimUnit, reprieve
 from berth.core.framework.preemption.pick_node import RANK_OFFSET, losses_of
 from berth.core.framework.preemption.victim_units import VictimUnits, select_units
 from berth.core.framework.status import Status, unschedulable
@@ -61,7 +61,7 @@ class VictimPlan(msgspec.Struct, frozen=True, eq=False):
     """One way to make room: if the *units* are evicted, the *members* pass all filters on the nodes that they name."""
 
     members: tuple[PodInfo, ...]
-    units: Sequence[Unit]
+    units: Sequence[VictimUnit]
     loss: Loss
 
 
@@ -248,7 +248,7 @@ class VictimSearch:
 
     # -- units ----------------------------------------------------------------------------------------------------
 
-    def _units_on(self, nodes: Indices) -> list[Unit]:
+    def _units_on(self, nodes: Indices) -> list[VictimUnit]:
         """Return the units that have a pod on *nodes*, the least important first."""
         units = self._units
         ranked = self._units.ranked
@@ -262,11 +262,13 @@ class VictimSearch:
             for index in covered[is_in[covered]].tolist():
                 budgets.setdefault(index, []).append(number)
         node_positions = self._node_positions.min(axis=0).argsort(kind="stable").argsort()[pods.nodes]
-        found: dict[object, Unit] = {}
+        found: dict[object, VictimUnit] = {}
         for index in indices.tolist():
             pod = pods.pod(index)
             membership = units.memberships[pods.by_family().classes.item(index)]
-            new = Unit(membership, ranked.ranks.item(index), ranked.starts_us.item(index), node_positions.item(index))
+            new = VictimUnit(
+                membership, ranked.ranks.item(index), ranked.starts_us.item(index), node_positions.item(index)
+            )
             unit = found.setdefault(membership.whole or index, new)
             unit.pods.append(pod)
             unit.is_likely |= self._is_likely.item(index)
@@ -275,7 +277,7 @@ class VictimSearch:
                 unit.budgets += budgets.get(index, ())
         return list(found.values())
 
-    def _violations(self, units: Iterable[Unit]) -> dict[Unit, int]:
+    def _violations(self, units: Iterable[VictimUnit]) -> dict[VictimUnit, int]:
         """Count the pods of each unit that exceed a budget, if the units are evicted in this order."""
         left = [allowed for allowed, _ in self._covering]
         found = {}
@@ -287,21 +289,21 @@ class VictimSearch:
             found[unit] = min(excess, unit.running)
         return found
 
-    def _ordered(self, units: Sequence[Unit], ceiling: int, *, packs: bool) -> list[Unit]:
+    def _ordered(self, units: Sequence[VictimUnit], ceiling: int, *, packs: bool) -> list[VictimUnit]:
         """Sort the units by their loss, smallest first. With *packs*, prefer to empty few nodes and break few gangs."""
         units = sorted(units, key=lambda it: (not (packs or it.is_likely), it.rank, it.node_position))
         violations = self._violations(units)
         breaking = _breaking(units)
         gang_sizes = Counter(unit.membership.gang for unit in breaking for _ in unit.pods)
 
-        def loss(unit: Unit) -> tuple[bool, bool, int, tuple[int | str, ...]]:
+        def loss(unit: VictimUnit) -> tuple[bool, bool, int, tuple[int | str, ...]]:
             gang = unit.membership.gang if unit in breaking else None
             harm = () if gang is None else (-gang_sizes[gang], gang.key) if packs else (unit.rank, len(unit.pods))
             return unit.running > 0, violations[unit] > 0, max(unit.rank, ceiling), harm
 
         return sorted(units, key=loss)
 
-    def _allowed(self, units: list[Unit]) -> list[Unit]:
+    def _allowed(self, units: list[VictimUnit]) -> list[VictimUnit]:
         """Return the units that the policy's allowance covers, if they are evicted in this order."""
         if self._allowance is None:
             return units
@@ -324,7 +326,7 @@ class VictimSearch:
             if packed != spread:
                 self._try_order(packed, rows, len(plan.members))
 
-    def _try_order(self, order: list[Unit], rows: Rows, wanted: int) -> VictimPlan | None:
+    def _try_order(self, order: list[VictimUnit], rows: Rows, wanted: int) -> VictimPlan | None:
         """Make a plan that takes off as few of the first units in *order* as needed.
 
         Cheap bounds give the least number of units. Only if that number is too small are real placements bisected.
@@ -343,7 +345,7 @@ class VictimSearch:
                 high, fit = self._narrow(order, rows, high, widest)
         return self._plan(order[:high], fit)
 
-    def _narrow(self, order: list[Unit], rows: Rows, too_few: int, fit: GroupFit) -> tuple[int, GroupFit]:
+    def _narrow(self, order: list[VictimUnit], rows: Rows, too_few: int, fit: GroupFit) -> tuple[int, GroupFit]:
         enough = len(order)
         while enough - too_few > 1 and not self._must_stop():
             middle = (too_few + enough) // 2
@@ -355,11 +357,11 @@ class VictimSearch:
                 too_few = middle
         return enough, fit
 
-    def _most_without(self, order: list[Unit], rows: Rows, count: int) -> int:
+    def _most_without(self, order: list[VictimUnit], rows: Rows, count: int) -> int:
         self._removal.take_only(order[:count])
         return self._group.most(rows)
 
-    def _fit_without(self, units: list[Unit], rows: Rows) -> GroupFit:
+    def _fit_without(self, units: list[VictimUnit], rows: Rows) -> GroupFit:
         self._removal.take_only(units)
         return self._group.place(rows)
 
@@ -372,7 +374,7 @@ class VictimSearch:
             self._failure = fit.status
         self._plan(units, fit)
 
-    def _plan(self, units: list[Unit], fit: GroupFit) -> VictimPlan | None:
+    def _plan(self, units: list[VictimUnit], fit: GroupFit) -> VictimPlan | None:
         if not fit.status.ok or (victims := reprieve(self._removal, self._group, units[::-1], fit)) is None:
             return None
         plan = VictimPlan(fit.members, victims, self._loss(fit, [unit for unit in victims if unit.running]))
@@ -380,7 +382,7 @@ class VictimSearch:
             self._best = plan
         return plan
 
-    def _loss(self, fit: GroupFit, units: Sequence[Unit]) -> Loss:
+    def _loss(self, fit: GroupFit, units: Sequence[VictimUnit]) -> Loss:
         highest = max((unit.rank for unit in units), default=-RANK_OFFSET)
         return Loss(
             len(self._group.members) - len(fit.members),
@@ -393,7 +395,7 @@ class VictimSearch:
         )
 
 
-def _breaking(units: Iterable[Unit]) -> set[Unit]:
+def _breaking(units: Iterable[VictimUnit]) -> set[VictimUnit]:
     """Return the units that leave a gang below its minimum, if all *units* are evicted in this order."""
     lost = Counter[Group]()
     found = set()

@@ -18,7 +18,7 @@ from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Group
-from berth.core.cluster.min_resources import needs_min_resources
+from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal, access_refusal, refusal_of
@@ -96,12 +96,9 @@ class CapacityScheduling:
         return unresolvable(refusal.explanation)  # without the pod's name, so that tools can list equal pods together
 
     def pre_place(self, group: Group, members: Sequence[PodInfo], needed: int, rows: Rows) -> Status:
-        """Check the *needed* members together. If it is open which of them will be placed, PreFilter checks each."""
+        """Check the needed members together. PreFilter checks each further one."""
         del rows
-        is_open = len(members) > needed and any(each.spec_template != members[0].spec_template for each in members)
-        if not members or (is_open and not needs_min_resources(group, members)):
-            return SUCCESS
-        if (refusal := refusal_of(self._quotas, members[: 1 if is_open else needed])) is None:
+        if not members or (refusal := refusal_of(self._quotas, needed_members(group, members, needed))) is None:
             return SUCCESS
         # A gang that awaits its victims must reach PostFilter too, which keeps its nominations.
         may_go_on = may_preempt(self._cluster, refusal) or awaits_only_victims(self._cluster, refusal)

@@ -146,6 +146,9 @@ class GroupAdmission:
     def members_of(self, entry: GroupEntry) -> list[QueueEntry]:
         return self.members.in_order(self._tree(entry.root.key))
 
+    def members_by_group(self, entry: GroupEntry) -> dict[Group, list[PodInfo]]:
+        return {group: [each.info for each in self.members.in_order([group])] for group in self._tree(entry.root.key)}
+
     def entry_of(self, pod: Pod) -> GroupEntry | None:
         """Return the entry of the tree in which a pod waits."""
         group = self._groups.of(pod) if pod.key in self.members.group_of else None

@@ -55,6 +55,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         incumbent_age: the `Group.age` of the oldest group in the tree that has bound members, but too few.
         is_admitted: it has enough members for an attempt.
         has_changed: its members or objects have changed since its last attempt.
+        goes_whole: its next attempt must not pause; see `large_groups`.
         has_advanced: its attempt has placed a member for the first time.
         has_yielded: since its last attempt, it has let a group of a better rank go first; see `Pace`.
         retry: what its last attempt has left it waiting for.
@@ -79,6 +80,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     is_admitted: bool = False
     is_in_flight: bool = False
     has_changed: bool = False
+    goes_whole: bool = False
     has_advanced: bool = False
     has_yielded: bool = False
     retry: Retry = Retry.AT_ONCE

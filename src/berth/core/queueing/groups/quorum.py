@@ -11,8 +11,8 @@ import msgspec
 
 from berth.api.pod import Pod
 from berth.core.cluster.group_forms import CUSTOM_FORMS
-from berth.core.cluster.group_tasks import absent_members
 from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait, WaitReason
+from berth.core.cluster.needed_members import absent_members
 
 PATIENCE_S: Final = 30.0  # controllers create pods sooner, so a group that has run waits no longer for further members
 

@@ -9,7 +9,6 @@ import math
 from collections.abc import Callable
 from functools import partial
 
-from berth.api.quantity import QuantityError
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
@@ -74,8 +73,5 @@ class DuePods:
         levels = [each for each in queue.path if among is None or each in among] if queue else []
         if not levels or self._cluster.nominations.node_of(pod.uid):
             return False
-        try:
-            unit = quotas.unit_of([pod])
-        except QuantityError:
-            return False  # no attempt can place it
+        unit = quotas.unit_of([pod])
         return unit is not None and any(quotas.is_due(unit, each) for each in levels)

@@ -6,18 +6,17 @@ nodes for more than 16 would stay empty. So 16 are marked. If other pods of the 
 Only equal units share the room below a limit. Otherwise a pod that no new node can help would keep nodes from others.
 """
 
-import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
 
 import msgspec
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
-from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import refusal_of
 from berth.core.cluster.quotas.quotas import Quotas
 from berth.core.cluster.quotas.tree import QuotaQueue
+from berth.core.cluster.slots import UNLIMITED, slots_in_queue
 
 _Units = dict[PodUid, Sequence[PodInfo]]  # by the uid of the first pod, oldest first
 
@@ -49,10 +48,7 @@ class Marks:
         """Note that a unit has found no node. Returns True if the limits have room for it beside its marked equals."""
         for pod in pods:
             self.remove(pod.uid)
-        try:
-            unit = self._quotas.unit_of(pods)
-        except QuantityError:  # no limit can be applied to it
-            return True
+        unit = self._quotas.unit_of(pods)
         if unit is None:
             return True
         key = unit.queue, frozenset(unit.demand.items()), frozenset(map(_wishes, pods))
@@ -109,19 +105,14 @@ class Marks:
             pods = equals.marked[uid] = equals.unmarked.pop(uid)
             self._wake(pods[0].pod)
 
-    def _room(self, pods: Sequence[PodInfo]) -> float:
+    def _room(self, pods: Sequence[PodInfo]) -> int:
         """Return the number of such units that the limits would let start."""
         if refusal_of(self._quotas, pods):
             return 0
         leaf = self._quotas.queue_of(pods[0].pod)
         demand = self._quotas.demand_of(pods)
-        counts = (
-            (limit - queue.booked.amounts.get(resource, 0)) // demand[resource]
-            for queue in (leaf.path if leaf else ())
-            for resource, limit in queue.spec.limit.items()
-            if demand.get(resource)
-        )
-        return max(1, min(counts, default=math.inf))  # one does fit, though its promise or its claims may be booked
+        slots = min((slots_in_queue(queue, demand) for queue in (leaf.path if leaf else ())), default=UNLIMITED)
+        return max(1, slots)  # one does fit, though its promise or its claims may be booked
 
     def _watch(self, equals: _Equals, leaf: QuotaQueue | None) -> None:
         for queue in equals.watched:

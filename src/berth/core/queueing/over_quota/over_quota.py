@@ -1,8 +1,10 @@
 """`OverQuota`: follows the checks of quotas after each event, and wakes the pods that a change of quotas may help.
 
-No queueing hint does that, because it would look at each of thousands of equal pods whenever one pod ends. Three parts
-find the pods: `RefusedUnits` those that fit below their limit, `Marks` those whose condition must change, and `DuePods`
-those that may reclaim.
+No queueing hint does that, because it would look at each of thousands of equal pods whenever one pod ends. Instead:
+
+1. During an event, the plugin notes in `QuotaChecks` which pods it has let pass, gated, or refused in their cycle.
+2. `settle` then hands the gated and refused ones to `RefusedUnits`, which wakes them once they fit below their limit.
+3. `Marks` wakes the pods whose condition must change, and `DuePods` those that may reclaim. `News` tells gated pods.
 """
 
 from collections.abc import Callable, Sequence
@@ -12,6 +14,7 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
+from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.limits import Refusal
 from berth.core.cluster.quotas.shortfall import awaits_only_victims, may_preempt
@@ -21,9 +24,10 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.over_quota.due_pods import DuePods
 from berth.core.queueing.over_quota.marks import Marks
+from berth.core.queueing.over_quota.news import News
 from berth.core.queueing.over_quota.refused import RefusedUnits
 from berth.core.queueing.places import Places
-from berth.core.queueing.reports import ReportKind, Reports
+from berth.core.queueing.reports import Reports
 from berth.core.queueing.waking import Waking
 
 _EQUALS_FILL_LIMIT: Final = "No node is requested for it: equal pods that wait already fill the limit of its queue."
@@ -51,7 +55,7 @@ class OverQuota:
         self._places = places
         self._moves = moves
         self._waking = waking
-        self._reports = reports
+        self._news = News(reports)
         self._clock = clock
         self._refused = RefusedUnits(cluster, places, moves, self._wake, clock)
         self._marks = Marks(cluster.quotas, self._wake)
@@ -60,7 +64,6 @@ class OverQuota:
         self._recheck_at_s = 0.0
         self._moved: list[Pod] = []
         self._tried_with: dict[PodUid, object] = {}  # by the first pod of a unit: what its last attempt could evict
-        self._told: dict[PodUid, Refusal] = {}  # the last refusal that each gated pod was told
         self._quotas.moves.follow(self._pod_moved)
 
     # -- waking ---------------------------------------------------------------------------------------------------
@@ -70,7 +73,10 @@ class OverQuota:
         checks = self._checks
         is_busy = bool(self._refused or self._marks or self._moved or checks.gated or checks.refused)
         if is_busy or self._held.by_queue or self._held.changed:
-            self._follow_changes()
+            self._follow_pods()
+            self._follow_quotas()
+            self._follow_time()
+            self._follow_holds()
             self._take_refusals()
             self._refused.follow_woken()
             self._take_refusals()  # of the woken pods
@@ -94,7 +100,8 @@ class OverQuota:
             self._places.reposition(entry)
         self._moved.append(pod)
 
-    def _follow_changes(self) -> None:
+    def _follow_pods(self) -> None:
+        """Forget the pods that have got a node, and check again those that have changed their queue."""
         for uid in self._checks.passed:
             if self._cluster.is_assumed(uid):
                 self.forget(uid)
@@ -102,6 +109,8 @@ class OverQuota:
             pod = self._moved.pop()
             self.forget(pod.uid)
             self._wake(pod)
+
+    def _follow_quotas(self) -> None:
         changed = () if self._mark is None else self._quotas.changed_since(self._mark)
         self._mark = self._quotas.mark()
         if changed is None:
@@ -110,18 +119,22 @@ class OverQuota:
         else:
             self._refused.follow_use(changed)
             self._marks.follow_use(changed)
+
+    def _follow_time(self) -> None:
+        """Check each second what changes without an event for the queue, such as the standings of teams."""
         if self._clock() >= self._recheck_at_s:
             self._recheck_at_s = self._clock() + _RECHECK_S
             self._refused.follow_cluster()
-            for queue in [at for at, held in self._held.by_queue.items() if held.turn.has_rivals]:
-                self._refused.follow_hold(queue)  # the turn changes without an event
+            for queue in [at for at, held in self._held.by_queue.items() if held.overtaking.has_rivals]:
+                self._refused.follow_hold(queue)
             self._wake_preemptors()
+
+    def _follow_holds(self) -> None:
         while self._held.changed:
             queue, _ = self._held.changed.popitem()
             self._refused.follow_hold(queue)
-            for each in self._refused.pods_at(queue):
-                if (told := self._told.get(each.uid)) and not told.held:  # once, and not for each later hold
-                    self._reports.add(ReportKind.OVER_QUOTA, each.uid, each.key)
+            for pod in self._refused.pods_at(queue):
+                self._news.hold_changed(pod)
 
     def _wake_preemptors(self) -> None:
         """Wake the units that could preempt by now, for example because another pod took the quota that was freed."""
@@ -135,10 +148,10 @@ class OverQuota:
                 self._wake(pod.pod)
 
     def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:
-        has_changed = self._tried_with.get(refusal.pods[0].uid) != self._running(refusal)
+        has_changed = self._tried_with.get(refusal.pods[0].uid) != self._evictable(refusal)
         return has_changed and self._places.backoff.expiration_s(entry) <= self._clock()
 
-    def _running(self, refusal: Refusal) -> object:
+    def _evictable(self, refusal: Refusal) -> object:
         """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes."""
         own = self._quotas.queue_of(refusal.pods[0].pod)
         table = self._cluster.table
@@ -154,7 +167,7 @@ class OverQuota:
             self._held.release_for(uid)
             self._marks.remove(uid)
             self._tried_with.pop(uid, None)
-            self._forget_telling(uid)
+            self._news.forget(uid)
 
     def reset(self) -> None:
         """Forget all pods, because new profiles will check each of them again."""
@@ -163,7 +176,7 @@ class OverQuota:
         self._checks.clear()
         self._moved.clear()
         if self._quotas.reader is None:
-            self._told.clear()
+            self._news.told.clear()
             for queue in list(self._held.by_queue):
                 self._held.release(queue)
 
@@ -187,15 +200,15 @@ class OverQuota:
         for uid, refusal in gated:
             self._marks.remove(uid)
             self._refused.add(refusal)
-            if self._is_news(refusal):
-                self._reports.add(ReportKind.OVER_QUOTA, uid, refusal.pods[0].key)
+            self._news.refused(refusal)
 
     def _keep_after_cycle(self, refusal: Refusal) -> None:
+        """Keep a unit that a cycle has refused, once all its pods are back in the scheduling queue."""
         entries = [self._moves.entry_of(pod.key) for pod in refusal.pods]
         pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
         if len(pods) == len(entries):
             lasting = self._refused.refusal(pods)
-            self._tried_with[pods[0].uid] = self._running(refusal)
+            self._tried_with[pods[0].uid] = self._evictable(refusal)
             self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
         elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
             self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims
@@ -206,32 +219,31 @@ class OverQuota:
         """Return True if a quota has refused the pod in its present attempt, so that no new node would help it."""
         return uid in self._checks.refused and not self._checks.refused[uid].is_for_lack_of_nodes
 
-    def unmarked(self, pods: Sequence[PodInfo], needed: int = 1) -> dict[PodUid, str]:
-        """Note that the attempt of these *pods* has failed. The first *needed* of them can only start together.
+    def unmarked(self, pods: Sequence[PodInfo], missing: int = 0) -> dict[PodUid, str]:
+        """Note that the attempt of these *pods* has failed. Their gang is *missing* so many of them.
 
         Returns those that must not be marked Unschedulable, each with a remark for its message, if it needs one.
         """
         if not (self._quotas.is_on and self._moves.enforces_quotas(pods[0].pod)):
             return {}
         for pod in pods:
-            self._forget_telling(pod.uid)
-        remarks: dict[PodUid, str] = {}
-        for unit in (pods[:needed], *((pod,) for pod in pods[needed:])):
-            uids = [pod.uid for pod in unit]
-            if refusal := next(filter(None, map(self._checks.refused.get, uids)), None):
-                remark = ""
-                for uid in uids:
-                    self._marks.remove(uid)
-                if refusal.is_for_lack_of_nodes:
-                    continue
-            elif self._marks.may_mark(unit):
-                continue
-            else:
-                remark = _EQUALS_FILL_LIMIT
-            if len(unit) > 1:  # further members wait for the gang
-                return dict.fromkeys((pod.uid for pod in pods), remark)
-            remarks[uids[0]] = remark
-        return remarks
+            self._news.forget(pod.uid)
+        group = self._cluster.group_of(pods[0].pod)
+        needed = needed_members(group, pods, missing) if group and missing else ()
+        if needed and (remark := self._why_unmarked(needed)) is not None:
+            return dict.fromkeys((pod.uid for pod in pods), remark)  # further members wait for the gang
+        uids = {pod.uid for pod in needed}
+        remarks = ((pod.uid, self._why_unmarked((pod,))) for pod in pods if pod.uid not in uids)
+        return {uid: remark for uid, remark in remarks if remark is not None}
+
+    def _why_unmarked(self, unit: Sequence[PodInfo]) -> str | None:
+        """Return None if a new node may help a unit. Otherwise return a remark, which is empty after a refusal."""
+        refusal = next(filter(None, (self._checks.refused.get(pod.uid) for pod in unit)), None)
+        if refusal is None:
+            return None if self._marks.may_mark(unit) else _EQUALS_FILL_LIMIT
+        for pod in unit:
+            self._marks.remove(pod.uid)
+        return None if refusal.is_for_lack_of_nodes else ""
 
     # -- reports --------------------------------------------------------------------------------------------------
 
@@ -239,18 +251,9 @@ class OverQuota:
         """Return the present refusal of a gated pod if it is new to the pod. The caller must tell it."""
         entry = self._moves.entry_of(key)
         refusal = self._refused.refusal((entry.info,)) if entry and entry.gated else None
-        if refusal is None or not self._is_news(refusal):
+        if refusal is None or not self._news.is_new(refusal):
             return None
         if self._cluster.nominations.node_of(refusal.pods[0].uid) and awaits_only_victims(self._cluster, refusal):
             return None
-        self._told[refusal.pods[0].uid] = refusal._replace(pods=())
+        self._news.told[refusal.pods[0].uid] = refusal._replace(pods=())
         return refusal
-
-    def _is_news(self, refusal: Refusal) -> bool:
-        """Say whether a pod has not been told this reason yet. Other numbers alone are no news."""
-        told = self._told.get(refusal.pods[0].uid)
-        return told is None or told.reason != refusal.reason
-
-    def _forget_telling(self, uid: PodUid) -> None:
-        self._told.pop(uid, None)
-        self._reports.drop(ReportKind.OVER_QUOTA, uid)

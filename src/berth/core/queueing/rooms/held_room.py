@@ -17,7 +17,7 @@ from typing import Final
 from berth.api.meta import PodUid
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.hold_turn import HoldTurn
+from berth.core.cluster.quotas.overtaking import Overtaking
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -33,7 +33,7 @@ class Hold(Room, eq=False, kw_only=True):
     Attributes:
         quota_queue: the name of its team's queue, or empty.
         since_s: the start of the hold.
-        turn: says which other teams go before it.
+        overtaking: says which other teams pass it.
         members: the pods that it is held for. For room, each has its node.
         is_due: the guarantee of the queue covers these members.
         waiting: all pods of the entry, also those beyond its minimum.
@@ -41,13 +41,13 @@ class Hold(Room, eq=False, kw_only=True):
         fewest_awaited: their lowest number so far. A lower one is progress.
         lent_until_s: pods that end by then may use the room. None if no awaited pod has a known end.
         step_at_s: then the stand-ins must lend for a shorter time.
-        rests_until_s: it needs no search before this time, unless the cluster changes.
+        idle_until_s: it needs no search before this time, unless the cluster changes.
     """
 
     entry: QueueEntry
     quota_queue: str
     since_s: float
-    turn: HoldTurn
+    overtaking: Overtaking
     members: Sequence[PodInfo] = ()
     is_due: bool = False
     waiting: frozenset[PodUid] = frozenset()
@@ -55,7 +55,7 @@ class Hold(Room, eq=False, kw_only=True):
     fewest_awaited: float = math.inf
     lent_until_s: float | None = None
     step_at_s: float = math.inf
-    rests_until_s: float = 0.0
+    idle_until_s: float = 0.0
 
     def is_for(self, pod: PodInfo) -> bool:
         return pod.uid in self.waiting
@@ -90,7 +90,7 @@ class HeldRoom:
     def open_for(self, entry: QueueEntry, *, in_question: bool = False) -> None:
         """Open an entry's own hold, and the holds of its priority that it goes before and that no guarantee covers.
 
-        The turn of the teams decides that. Where it does not, a group goes before later holds. Otherwise, the small
+        The teams' standings decide that. Where they do not, a group goes before later holds. Otherwise, the small
         holds of other queues would never leave a large gang all the nodes that it needs.
         """
         if own := self._by_owner.get(entry.key):
@@ -98,11 +98,11 @@ class HeldRoom:
         if (wait := entry.room_wait) is None:
             return
         pods = entry.members or (entry.info,)  # a group has members only during its attempt
-        own_turn = own.turn if own else None
+        own_overtaking = own.overtaking if own else None
         for hold in self:
             if hold.is_due or hold.entry.info.priority != entry.info.priority:
                 continue
-            passes = hold.turn.lets_pass(pods, wait.since_s, own_turn, in_question=in_question)
+            passes = hold.overtaking.lets_pass(pods, wait.since_s, own_overtaking, in_question=in_question)
             if passes or (passes is None and entry.is_group and hold.precedence > wait.precedence):
                 self._rooms.open(hold)
 

@@ -12,6 +12,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import slots_on_nodes
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.reports import ReportKind, Reports
 from berth.core.queueing.rooms.rooms import Room, Rooms
@@ -84,16 +85,10 @@ def _index_of(key: object, rooms: Rooms, table: NodeTable) -> _Index:
 
 def _with_room(table: NodeTable, rows: Rows, pod: PodInfo) -> Indices:
     """Return the indices of those *rows* that have the pod's requests free."""
-    has_room = np.ones(len(rows), dtype=np.bool_)
     try:
-        requests = {name: asked for name, asked in pod.asked.items() if asked}
+        return np.flatnonzero(slots_on_nodes(table, rows, {name: asked for name, asked in pod.asked.items() if asked}))
     except QuantityError:  # its attempt has reported that
         return rows[:0]
-    for name, asked in requests.items():
-        if (index := table.resource_index(name)) is None:
-            return rows[:0]
-        has_room &= table.allocatable[index, rows] - table.requested[index, rows] >= asked
-    return np.flatnonzero(has_room)
 
 
 def _suits(table: NodeTable, row: int, pod: PodInfo) -> bool:

@@ -8,7 +8,6 @@ preemption and of claims, and its texts could drift.
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from itertools import islice
 from typing import Final
 
 import msgspec
@@ -19,6 +18,7 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Groups, GroupWait
+from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import GroupPostFilterResult
@@ -164,10 +164,11 @@ class Questions:
         return entry.info if entry and entry.pod is pod else self.cluster.info(pod)
 
     def needed_with(self, pod: Pod) -> list[PodInfo]:
-        """Return a waiting pod, and after it the other members that its gang needs for its minimum."""
+        """Return a waiting pod, and after it the other members that its gang needs."""
         group = self.cluster.group_of(pod)
-        others = (each for each in (group.waiting() if group else ()) if each.uid != pod.uid)
-        return list(map(self.info, (pod, *islice(others, max(0, group.missing - 1) if group else 0))))
+        needed = needed_members(group, list(map(self.info, group.waiting()))) if group and group.missing else ()
+        others = [each for each in needed if each.uid != pod.uid]
+        return [self.info(pod), *(others if len(others) < len(needed) else others[:-1])]
 
     def turns(self) -> list[Turn]:
         """Return the queues of teams in the order in which they get free room. This sorts all waiting pods."""

@@ -355,7 +355,8 @@ class Evictions:
         self._terminating.pop(info.uid, None)
         pod = self._cluster.pending(info.pod) or info.pod
         note = f"Nomination for node {node_name} given up: {reason}"
-        self._queue.reports.add(ReportKind.NOMINATION_GIVEN_UP, pod.uid, (pod, note))
+        if self._has_led:  # a standby would send it when it leads, however much later
+            self._queue.reports.add(ReportKind.NOMINATION_GIVEN_UP, pod.uid, (pod, note))
         self._retry_elsewhere(info)
 
     def _retry_elsewhere(self, info: PodInfo) -> None:

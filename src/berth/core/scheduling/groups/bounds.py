@@ -1,9 +1,6 @@
 """`Bounds`: the most members that could fit on some nodes, found without placing any.
 
 A bound is never too low. So a bound below the group's minimum proves that no search can succeed.
-
-For example, each member requests 4 CPUs, and three nodes have 9, 6 and 3 CPUs free. The nodes have 2, 1 and 0 slots, so
-a gang of four is refused without a search.
 """
 
 from collections.abc import Iterable, Sequence
@@ -16,10 +13,12 @@ from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from berth.api.pod_affinity import AffinityTerm
+from berth.api.requests import PODS
 from berth.core.cluster.columns import ABSENT, Amounts, Indices, Rows, distinct
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import UNLIMITED, free_amounts, slots_on_nodes
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import run_pre_filter
@@ -32,7 +31,6 @@ from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_f
 MAX_SHAPES: Final = 16  # each costs a run of the filters; the members of rarer shapes count as fitting
 MAX_TERMS: Final = 4  # per list of a pod's affinity terms; a pod may have thousands
 MAX_REQUIREMENTS: Final = 8  # per term; each is matched against every member
-_UNLIMITED: Final = 2**31  # slots; more than any group has members, yet a sum over all nodes fits in 64 bits
 _ROUNDING: Final = 1 + 1e-9  # sums are floats, because they may exceed 64 bits
 
 
@@ -73,15 +71,6 @@ def by_spec(members: Iterable[PodInfo]) -> list[list[PodInfo]]:
     return sorted(found.values(), key=len, reverse=True)
 
 
-def free_amounts(table: NodeTable, resource: str, rows: Rows) -> Amounts:
-    """Return the unrequested amount of *resource* on each of *rows*, as int64. No amount is negative."""
-    index = table.resource_index(resource)
-    if index is None:
-        return np.zeros(len(rows), dtype=np.int64)
-    free: Amounts = np.maximum(table.allocatable[index][rows] - table.requested[index][rows], 0)
-    return free
-
-
 def overcommitted_resource(table: NodeTable, node_name: str, resources: Iterable[str]) -> str:
     """Return the first of *resources* of which the node's pods request more than it has, or an empty text."""
     if (row := table.row_of(node_name)) is not None:
@@ -103,14 +92,11 @@ def names_of_rejecting(profile: Profile, results: NDArray[np.int32]) -> set[str]
 
 
 def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: Rows) -> Shape:
-    """Count the slots on *rows* for *members* with equal specs.
-
-    If a plugin fails, the slots are unlimited. The search then meets the same error, and reports it.
-    """
+    """Count the slots on *rows* for *members* with equal specs. If a plugin fails, the slots are unlimited."""
     shape = Shape(members, np.zeros(len(table.live), dtype=np.int64))
     state = CycleState()
     sample = members[0]
-    shape.slots[rows] = _UNLIMITED
+    shape.slots[rows] = UNLIMITED
     spec_filters = profile.checking(*SPEC_CHECKS)
     pre_filters = tuple(each for each in profile.pre_filter if each.name in spec_filters)
     filters = [each for each in numbered_filters(profile) if each[1].name in spec_filters]
@@ -118,16 +104,14 @@ def shape_of(profile: Profile, table: NodeTable, members: list[PodInfo], rows: R
         return shape
     try:
         results = run_filters(filters, state, sample, NodeView(rows))
-    except CycleError:
+    except CycleError:  # the search meets the same error, and reports it
         return shape
     shape.plugins = names_of_rejecting(profile, results)
-    slots = np.where(results == FEASIBLE, _UNLIMITED, 0)
+    slots = np.where(results == FEASIBLE, UNLIMITED, 0)
     if name := profile.filter_for.get(Checks.RESOURCES):
         shape.plugins.add(name)
         shape.requests = counted_requests(profile, state)
-        slots = np.minimum(slots, np.maximum(table.allowed_pods[rows] - table.pod_count[rows], 0))
-        for resource, amount in shape.requests.items():
-            slots = np.minimum(slots, free_amounts(table, resource, rows) // amount)
+        slots = np.minimum(slots, slots_on_nodes(table, rows, {**shape.requests, PODS: 1}))
     if sample.host_ports and (name := profile.filter_for.get(Checks.HOST_PORTS)):
         shape.plugins.add(name)
         slots = np.minimum(slots, 1)
@@ -183,7 +167,7 @@ class Bounds:
         for plugin in profile.slot_counters if len(rows) else ():
             with suppress(PluginError):  # the greedy run reports it, if it concerns a member
                 slots = plugin.member_slots(shape.members, rows, progress, counts_all=counts_all)
-                enough = _UNLIMITED if counts_all else len(shape.members)
+                enough = UNLIMITED if counts_all else len(shape.members)
                 if slots is not None and (slots < np.minimum(shape.slots[rows], enough)).any():
                     shape.slots[rows] = np.minimum(shape.slots[rows], slots)
                     shape.plugins.add(plugin.name)

@@ -16,12 +16,13 @@ from msgspec.structs import replace
 from berth.api.requests import quantity_text
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import free_amounts
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import histogram
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import Bounds, Shape, counted_requests, free_amounts
+from berth.core.scheduling.groups.bounds import Bounds, Shape, counted_requests
 from berth.core.scheduling.groups.decision import Cause, Leaf
 
 _MAX_DETAIL: Final = 400  # characters; a pod may name thousands of resources

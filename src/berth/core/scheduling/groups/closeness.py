@@ -140,7 +140,7 @@ class Closeness:
             self._near.add(chosen if segment is None else chosen[:0])
             nodes.update(zip((each.uid for each in own), map(self._table.name, chosen.tolist()), strict=False))
         # The others could take the proposed room. But they go first if some may be left out: a job needs its launcher.
-        is_all_needed = leaf.min_count - leaf.scheduled >= len(members)
+        is_all_needed = leaf.missing >= len(members)
         planned = {spec for size in self._sizes for spec in size.specs}
         members.sort(key=lambda each: (-each.priority, (each.spec_template in planned) != is_all_needed))
         return replace(leaf, members=tuple(members), proposals=Proposals(nodes, partial(self._closest, distances)))

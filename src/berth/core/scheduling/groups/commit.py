@@ -113,8 +113,8 @@ class GroupCommits:
         failures = self._end_leaf(root, decision)
         leaf = decision.leaf
         rejected = [member for _, member, failure in failures if failure.status.rejected]
-        needed = 1 if root.status.ok and decision.status.ok else max(1, leaf.min_count - leaf.scheduled)
-        remarks = self._parts.queue.over_quota.unmarked(rejected, needed) if rejected else {}
+        missing = 0 if root.status.ok and decision.status.ok else leaf.missing
+        remarks = self._parts.queue.over_quota.unmarked(rejected, missing) if rejected else {}
         return [(group, member, failure.for_quota(remarks.get(member.uid))) for group, member, failure in failures]
 
     def _end_leaf(self, root: RootDecision, decision: Decision) -> list[tuple[Group, PodInfo, Failure]]:

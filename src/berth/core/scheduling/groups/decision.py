@@ -1,15 +1,17 @@
 """The input and the result of a group's cycle, as values."""
 
-from collections.abc import Callable, Mapping
-from typing import Final, NamedTuple
+from collections.abc import Callable, Iterable, Mapping
+from typing import Final, NamedTuple, Self
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.meta import PodUid
 from berth.core.cluster.groups import Group
+from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.status import Status
+from berth.core.framework.status import SUCCESS, Status
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.rest import Rest
@@ -47,6 +49,14 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     min_count: int
     proposals: Proposals | None = None
     is_segment: bool = False
+
+    @property
+    def missing(self) -> int:
+        return max(0, self.min_count - self.scheduled)
+
+    def with_needed_members(self) -> "Leaf":
+        """Return the leaf without the members that it can start without."""
+        return replace(self, members=needed_members(self.group, self.members, self.missing))
 
 
 class Assignment(msgspec.Struct, frozen=True, eq=False):
@@ -112,6 +122,11 @@ class Decision(msgspec.Struct, frozen=True, eq=False):
     method: str = GREEDY
     limiting_plugins: frozenset[str] = frozenset()
     before_post_filter: Status | None = None
+
+    @classmethod
+    def of_part(cls, leaf: Leaf, assignments: Iterable[Assignment]) -> Self:
+        """Return the decision of a search that has paused. Callers must keep these members, as after a success."""
+        return cls(leaf, SUCCESS, tuple(assignments))
 
     @property
     def rejecting_plugins(self) -> frozenset[str]:

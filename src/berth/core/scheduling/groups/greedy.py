@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
+import msgspec
 import numpy as np
 from msgspec.structs import replace
 
@@ -48,9 +49,9 @@ MAX_STEPS: Final = 12_000
 _MAX_S: Final = 1.0  # steps do not count the work inside plugins, and all other pods wait
 MAX_MEMBERS: Final = 25_000  # each part of an attempt reads all members once, and other pods wait for that too
 PART_STEPS: Final = 4000  # a run pauses after these; see `large_groups`
-_PART_S: Final = 0.6  # or this long after its cycle began; the rest of a second is for the start of the binding cycles
+_PART_S: Final = 0.6  # or this long after its cycle began; the start of the binding cycles makes it a second
 _LEAST_PART_S: Final = 0.2  # of placing, or a slow machine would spend nearly all its time on reading the members
-_ENOUGH_STEPS: Final = 2000  # members beyond the minimum then wait for the next attempt, so that other pods get a turn
+_ENOUGH_STEPS: Final = 2000  # members beyond the minimum then wait for the next attempt, so that other pods go on
 _THINGS_PER_STEP: Final = 50  # this many containers, labels or volumes cost about as much as an ordinary pod
 _AFFINITY_BYTES_PER_STEP: Final = 2000  # so does this much affinity
 _UNCACHED_ROWS_PER_STEP: Final = 2000  # so does filtering this many nodes without cached results
@@ -61,6 +62,17 @@ class Position(NamedTuple):
 
     steps: int
     time_s: float
+
+
+class _Run(msgspec.Struct):
+    """The results of a greedy run so far. A failure in *full* holds for all later members of that spec."""
+
+    assigned: list[Assignment]
+    states: dict[PodUid, CycleState]
+    failures: dict[PodUid, Failure] = {}
+    full: dict[bytes, Failure] = {}
+    first_lack: tuple[PodInfo, str] | None = None
+    error: Status | None = None
 
 
 class Greedy:
@@ -163,44 +175,48 @@ class Greedy:
         """Try the members in *order*, after the assignments *before*. If too few fit, this run is undone."""
         mark = self.trial.mark()
         start = self.position()
-        assigned = list(before)
-        failures = dict[PodUid, Failure]()
-        states = {each.member.uid: each.state for each in before}
-        full: dict[bytes, Failure] = {}  # by spec: a failure that holds for the later members too
-        status = self.feasible(leaf, len(assigned), len(order), 0)
-        lack = None
+        run = _Run(list(before), {each.member.uid: each.state for each in before})
+        status = self.feasible(leaf, len(before), len(order), 0)
         is_scored = not (pick or leaf.proposals)
         shortlist = Shortlist(self._finder) if is_scored and needs_shortlist(len(order), len(rows)) else None
         for tried, member in enumerate(order, 1):
-            has_enough = status.ok and assigned and (self.steps - start.steps > _ENOUGH_STEPS or self.is_long(start))
-            if has_enough or not (status.ok or status.code is Code.WAIT):
+            if not (status.ok or status.code is Code.WAIT):
                 break
-            if assigned and not leaf.is_segment and not status.ok and self.pauses(start, rows):
-                return Decision(leaf, SUCCESS, tuple(assigned))
-            if self.must_end or leaf.min_count - leaf.scheduled > MAX_MEMBERS:
+            if run.assigned and status.ok and self._has_done_enough(start):
+                break
+            if run.assigned and not status.ok and not leaf.is_segment and self.pauses(start, rows):
+                return Decision.of_part(leaf, run.assigned)
+            if self.must_end or leaf.missing > MAX_MEMBERS:
                 self.trial.undo_to(mark)
                 return _too_large(leaf, MAX_STEPS + self._size)
-            if member.spec_template in full:
-                failures[member.uid] = full[member.spec_template]
+            if member.spec_template in run.full:
+                run.failures[member.uid] = run.full[member.spec_template]
             else:
-                states[member.uid], outcome = self.place(
-                    member, rows, pick, alternative, shortlist, proposals=leaf.proposals
+                self._note(
+                    run, member, *self.place(member, rows, pick, alternative, shortlist, proposals=leaf.proposals)
                 )
-                if isinstance(outcome, Assignment):
-                    assigned.append(outcome)
-                else:
-                    lack = lack or (member, lack_of_member(self.profile, self.table, states[member.uid], outcome))
-                    failures[member.uid] = _without_nodes(outcome)
-                    if not outcome.status.rejected:
-                        status = error(f"failed to schedule other pod from a pod group: {outcome.status.message}")
-                        break
-                    if is_rejected_by(outcome, self.profile.checking(*SPEC_CHECKS)):
-                        full[member.spec_template] = failures[member.uid]
-            status = self.feasible(leaf, len(assigned), len(order) - tried, len(failures))
-        if not (status := self.final(status, len(assigned))).ok:
+            status = run.error or self.feasible(leaf, len(run.assigned), len(order) - tried, len(run.failures))
+        if not (status := self.final(status, len(run.assigned))).ok:
             self.trial.undo_to(mark)
-        cause = cause_of_member(leaf, len(assigned), *lack) if lack and status.code is not Code.ERROR else None
-        return Decision(leaf, status, tuple(assigned), failures, states, cause)
+        has_cause = status.code is not Code.ERROR
+        cause = cause_of_member(leaf, len(run.assigned), *run.first_lack) if run.first_lack and has_cause else None
+        return Decision(leaf, status, tuple(run.assigned), run.failures, run.states, cause)
+
+    def _has_done_enough(self, start: Position) -> bool:
+        """Say whether the members beyond the minimum should wait for the next attempt."""
+        return self.steps - start.steps > _ENOUGH_STEPS or self.is_long(start)
+
+    def _note(self, run: _Run, member: PodInfo, state: CycleState, outcome: Assignment | Failure) -> None:
+        run.states[member.uid] = state
+        if isinstance(outcome, Assignment):
+            run.assigned.append(outcome)
+            return
+        run.first_lack = run.first_lack or (member, lack_of_member(self.profile, self.table, state, outcome))
+        run.failures[member.uid] = _without_nodes(outcome)
+        if not outcome.status.rejected:
+            run.error = error(f"failed to schedule other pod from a pod group: {outcome.status.message}")
+        elif is_rejected_by(outcome, self.profile.checking(*SPEC_CHECKS)):
+            run.full[member.spec_template] = run.failures[member.uid]
 
     def feasible(self, leaf: Leaf, num_assigned: int, remaining: int, num_failed: int) -> Status:
         """Run PlacementFeasible. Wait means that the remaining members decide."""
@@ -327,7 +343,7 @@ def _without_nodes(failure: Failure) -> Failure:
 
 
 def _too_large(leaf: Leaf, most_steps: int) -> Decision:
-    is_final = leaf.min_count - leaf.scheduled > MAX_MEMBERS
+    is_final = leaf.missing > MAX_MEMBERS
     limit = f"{MAX_MEMBERS} members" if is_final else f"{most_steps} steps and {_MAX_S:g} s per attempt"
     sentence = f"placing {leaf.min_count} members exceeds the limit of {limit}"
     cause = Cause("size", sentence, leaf.scheduled, leaf.min_count, is_proven=False)

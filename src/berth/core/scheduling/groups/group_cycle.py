@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, GroupKey
+from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Code, Status, error, unresolvable, unschedulable
 from berth.core.framework.unfinished import Progress, Unfinished
@@ -27,7 +28,7 @@ from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, De
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.group_tree import failed_tree, invalid_tree
-from berth.core.scheduling.groups.large_groups import ready_for_parts, rest_of, with_cause_for_size
+from berth.core.scheduling.groups.large_groups import must_go_whole, ready_for_parts, rest_of, with_cause_for_size
 from berth.core.scheduling.groups.member_checks import disagreement
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
@@ -165,7 +166,7 @@ class GroupCycles:
         tie_breaker = entry.consecutive_errors_count  # so the same cluster gives the same message in each attempt
         with GroupSearch(finder, self._parts.cluster, entry.members, tie_breaker, attempt.progress) as search:
             last_round = self._rounds.get(entry.root.key)
-            since_s = attempt.run_start_s
+            since_s = None if entry.goes_whole else attempt.run_start_s
             cycle = GroupCycle(search, entry.root, leaves, last_round, attempt.progress, parts_since_s=since_s)
             if isinstance(extenders, GroupConsultation):
                 configured = self._parts.profiles.config.extenders
@@ -177,6 +178,7 @@ class GroupCycles:
             decision, result = _decide(attempt, entry, cycle, recorder)
             if decision.status.ok:
                 search.keep()
+            entry.goes_whole = must_go_whole(decision, was_whole=entry.goes_whole, has_parts=attempt.has_parts)
         if extenders is not None:
             extenders.forget()  # the bindings keep the consultation, and may take long
         return decision, result if result is not None and result.status.ok else None
@@ -231,10 +233,11 @@ def refusal_of(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecis
 def _behind_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecision | None:
     """Return a failed decision if the group would take quota that is held for another unit."""
     plugin = parts.profiles.by_name[entry.profile].quota_plugin
-    if plugin is None:
+    if plugin is None or not parts.cluster.held_quota.by_queue:
         return None
-    needed = [pod for leaf in leaves for pod in leaf.members[: max(1, leaf.min_count - leaf.scheduled)]]
-    if (refusal := parts.queue.over_quota.held_refusal(needed)) is None:
+    if (
+        refusal := parts.queue.over_quota.held_refusal(needed_of_tree({it.group: it.members for it in leaves}))
+    ) is None:
         return None
     status = unresolvable(refusal.message(f"PodGroup {name_of(entry.root)}")).by(plugin.name)
     return _failed(leaves, status, Cause("room", status.message, leaves[0].scheduled, leaves[0].min_count))

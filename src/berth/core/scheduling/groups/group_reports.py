@@ -260,7 +260,7 @@ class GroupReports:
         return report
 
     @property
-    def _rest_s(self) -> float:
+    def _pause_s(self) -> float:
         return min(max(_REST_S, _REST_PER_GROUP_S * len(self._reports)), _CHECK_S)
 
     def _is_current(self, report: _Report) -> bool:
@@ -272,7 +272,7 @@ class GroupReports:
         for each, delta in ((old, -1), (cause, 1)):
             if each is not None:
                 self._parts.observer.group_waits(each.kind, delta)
-        if cause and (old is None or old.kind != cause.kind or self._tasks.now_s >= report.said_at_s + self._rest_s):
+        if cause and (old is None or old.kind != cause.kind or self._tasks.now_s >= report.said_at_s + self._pause_s):
             report.wait.wake()
 
     async def _publish(self, report: _Report) -> None:
@@ -285,8 +285,8 @@ class GroupReports:
                 await self._write(report, condition)
             elif is_over and condition is None:
                 break
-            is_busy = condition or self._tasks.now_s < report.said_at_s + self._rest_s
-            await report.wait.pause(self._rest_s if is_busy else _CHECK_S)
+            is_busy = condition or self._tasks.now_s < report.said_at_s + self._pause_s
+            await report.wait.pause(self._pause_s if is_busy else _CHECK_S)
         self._set_cause(report, None)
         if self._reports.get(group.key) is report:
             del self._reports[group.key]

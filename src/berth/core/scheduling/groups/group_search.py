@@ -105,7 +105,7 @@ class GroupSearch:
 
     def needed(self, leaf: Leaf) -> int:
         """Return the number of queued members that must fit."""
-        return max(1, leaf.min_count - leaf.scheduled) if self.finder.profile.placement_feasible else 1
+        return max(1, leaf.missing) if self.finder.profile.placement_feasible else 1
 
     def consult(self, extenders: GroupConsultation, configured: Sequence[Extender], leaves: Sequence[Leaf]) -> None:
         """Use the answers of the extenders. If there is no room anyway, they are not asked. Raises `Unanswered`."""

@@ -33,7 +33,7 @@ class Subtree(msgspec.Struct, frozen=True, eq=False):
     @property
     def missing(self) -> int:
         """The least number of further members that the group needs to reach its minimum."""
-        return max(0, self.whole.min_count - self.whole.scheduled)
+        return self.whole.missing
 
     def walk(self) -> Iterator["Subtree"]:
         yield self

@@ -3,6 +3,7 @@
 For example, a gang has 10,000 members. The first cycle of its attempt places 4000, and then pauses. These keep their
 nodes and pass Permit, but do not enter PreBind. Other pods get a turn. The second cycle places 4000 more, and the third
 the rest. Only then are all bound. If a later cycle finds too few nodes, all members are released.
+The next attempt then tries the gang as a whole, so that it can preempt.
 
 A cycle cannot take back the parts before it. So it pauses only if all members seem to fit, and the hardest go first.
 
@@ -21,6 +22,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.core.cluster.columns import Rows
+from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import unresolvable
 from berth.core.scheduling.groups.bounds import by_spec, shape_of
@@ -46,8 +48,8 @@ def ready_for_parts(search: GroupSearch, leaves: Sequence[Leaf]) -> Sequence[Lea
         sample = shape.members[0]
         found = search.greedy.find(sample, rows)[1]
         slots[sample.spec_template] = shape.slots[rows].sum().item()
-        has_pod_rules = sample.affinity_terms.required or sample.pod.spec.topology_spread_constraints or sample.volumes
-        if isinstance(found, Found) and not has_pod_rules:
+        has_pod_rules = sample.affinity_terms.required or sample.pod.spec.topology_spread_constraints
+        if isinstance(found, Found) and not has_pod_rules and all(it.volumes == sample.volumes for it in shape.members):
             spare -= max(0, len(shape.members) - shape.slots[found.rows].sum().item())
             if spare < 0:
                 return _lack(leaf, shape.slots[found.rows].sum().item(), sample, found, len(rows))
@@ -73,11 +75,16 @@ def with_cause_for_size(decision: RootDecision, cause: Cause) -> RootDecision:
     return replace(decision, status=status, leaves=leaves)
 
 
+def must_go_whole(decision: RootDecision, *, was_whole: bool, has_parts: bool) -> bool:
+    """Say whether a gang's next attempt must not pause: it has failed in parts, and has not proved too large since."""
+    is_too_large = decision.cause is not None and decision.cause.kind == "size"
+    return decision.status.rejected and (has_parts or was_whole) and not is_too_large
+
+
 def rest_of(search: GroupSearch, part: RootDecision, rows: Rows) -> Rest:
     """Describe the members that a gang must still place on *rows*. The most frequent spec stands for all of them."""
-    placed = {each.member.uid for each in part.assignments}
-    left = [each for each in search.members if each.uid not in placed]
-    needed = sum(max(0, each.leaf.min_count - each.leaf.scheduled) for each in part.leaves) - len(placed)
-    sample = by_spec(left or search.members)[0][0]
+    leaves = (each.leaf for each in part.leaves)
+    needed = needed_of_tree({it.group: [pod for pod in it.members if pod.uid not in it.group.placed] for it in leaves})
+    sample = by_spec(needed or search.members)[0][0]
     shape = shape_of(search.finder.profile, search.cluster.table, [sample], rows)
-    return Rest(sample, max(1, needed), shape.requests, np.flatnonzero(shape.slots))
+    return Rest(sample, len(needed), shape.requests, np.flatnonzero(shape.slots), search.cluster.quotas.unit_of(needed))

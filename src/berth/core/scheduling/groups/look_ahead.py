@@ -23,9 +23,10 @@ from berth.api.meta import PodUid
 from berth.api.pod_affinity import matches_all
 from berth.core.cluster.columns import ABSENT, Mask
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import free_amounts
 from berth.core.framework.traits import SPEC_CHECKS, Checks
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import MAX_TERMS, Bounds, Shape, free_amounts, short_terms
+from berth.core.scheduling.groups.bounds import MAX_TERMS, Bounds, Shape, short_terms
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.decision import Assignment, Decision
 from berth.core.scheduling.groups.greedy import Greedy, is_rejected_by

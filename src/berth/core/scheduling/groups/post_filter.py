@@ -18,9 +18,11 @@ from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.node_view import MovablePods, WhatIf
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor
-from berth.core.cluster.topology.segments import first_few
+from berth.core.cluster.slots import slots_on_nodes
+from berth.core.cluster.topology.segments import with_whole_segments
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import (
+    ChooseMembers,
     GroupFit,
     GroupPostFilterResult,
     MemberShape,
@@ -38,7 +40,6 @@ from berth.core.scheduling.groups.bounds import (
     Bounds,
     by_spec,
     counted_requests,
-    free_amounts,
     names_of_rejecting,
     overcommitted_resource,
     repel_each_other,
@@ -105,10 +106,12 @@ class GroupWhatIf:
     def spend(self, steps: int) -> None:
         self.search.spend(steps)
 
-    def serve_only(self, count: int) -> None:
-        if count < len(self.members) and len(self._leaves) == 1:
-            self.members = list(first_few(self.leaves[0], self.members, count))
-            self._leaves = [replace(self._leaves[0], members=tuple(self.members))]
+    def serve_only(self, choose: ChooseMembers) -> None:
+        leaf, *others = self._leaves
+        served = leaf.members if others else choose(leaf.members, leaf.with_needed_members().members)
+        if len(served) < len(leaf.members):
+            self.members = list(with_whole_segments(leaf.group, leaf.members, served))
+            self._leaves = [replace(leaf, members=tuple(self.members))]
             self._specs = by_spec(self.members)
 
     @cached_property
@@ -160,13 +163,9 @@ class GroupWhatIf:
             return slots
         requests = self._requests[members[0].spec_template] = counted_requests(self._profile, state)
         promised = self.search.finder.nominated.amounts_against(members[0], rows, requests)
-        for resource, amount in requests.items():
-            free = free_amounts(self._table, resource, rows)
-            shares = what_if.pods.weights(partial(_negated_share, resource), by_family=True)
-            slots = np.minimum(
-                slots, np.maximum(what_if.track_total(free, shares) - promised.get(resource, 0), 0) // amount
-            )
-        return slots
+        shares = {name: what_if.pods.weights(partial(_negated_share, name), by_family=True) for name in requests}
+        freed = {name: what_if.track_total(np.zeros(len(rows), dtype=np.int64), shares[name]) for name in requests}
+        return slots_on_nodes(self._table, rows, requests, freed=freed, taken=promised).clip(max=slots)
 
     def may_repel(self, pod: PodInfo) -> bool:
         claims = self._claims.intersection(each.persistent_volume_claim for each in pod.volumes)
@@ -182,9 +181,9 @@ class GroupWhatIf:
         self.spend(len(bounds.shapes))
         for shape in bounds.shapes:
             promised = self.search.finder.nominated.amounts_against(shape.members[0], rows, shape.requests)
-            for resource, amounts in promised.items():
-                left = np.maximum(free_amounts(self._table, resource, rows) - amounts, 0)
-                shape.slots[rows] = np.minimum(shape.slots[rows], left // shape.requests[resource])
+            if promised:
+                left = slots_on_nodes(self._table, rows, shape.requests, taken=promised)
+                shape.slots[rows] = np.minimum(shape.slots[rows], left)
         return int(bounds.most([rows]).item())
 
     def place(self, rows: Rows) -> GroupFit:

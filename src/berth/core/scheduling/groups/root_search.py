@@ -17,10 +17,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.core.cluster.columns import Rows
-from berth.core.cluster.group_tasks import first_members
 from berth.core.cluster.groups import Group, GroupKey
+from berth.core.cluster.needed_members import unplaced_by_task
 from berth.core.cluster.topology.limits import TopologyError
-from berth.core.cluster.topology.segments import Segment, first_few, in_order, segments_of, with_whole_segments
+from berth.core.cluster.topology.segments import Segment, segments_of
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
 from berth.core.scheduling.groups.causes import cause_of_bounds, unproven
@@ -93,11 +93,7 @@ class _Run:
         self, tree: Subtree, segments: Sequence[Segment], closeness: Closeness | None, rows: Rows
     ) -> RootDecision:
         search = self._search
-        leaf = tree.whole
-        if self.first:
-            leaf = replace(leaf, members=first_few(leaf.group, leaf.members, tree.missing))
-        else:
-            leaf = by_tasks(leaf)
+        leaf = tree.whole.with_needed_members() if self.first else by_tasks(tree.whole)
         if segments:
             segments = segments if leaf is tree.whole else segments_of(leaf.group, leaf.members)
             decision = SegmentSearch(search, tree_of(search.finder.profile), leaf, segments, closeness).place(rows)
@@ -185,13 +181,11 @@ class _Run:
 
 
 def by_tasks(leaf: Leaf) -> Leaf:
-    """Return a group with only the members that its attempts try, if its tasks have minimums."""
-    group = leaf.group
-    if not group.spec.task_minimums:
+    """Return a leaf for an attempt. While its tasks lack members, the needed ones are placed first, all or none."""
+    if not unplaced_by_task(leaf.group):
         return leaf
-    first = first_members(group, in_order(group, leaf.members))
-    members = with_whole_segments(group, leaf.members, first)
-    return replace(leaf, members=members, min_count=leaf.min_count + len(members) - len(first))
+    needed = leaf.with_needed_members()
+    return replace(needed, min_count=max(leaf.min_count, leaf.scheduled + len(needed.members)))
 
 
 def _refused(profile: Profile, tree: Subtree, sentence: str) -> RootDecision:

@@ -20,7 +20,7 @@ from berth.core.cluster.topology.limits import Limit
 from berth.core.cluster.topology.segments import Segment
 from berth.core.cluster.topology.tree import Level, NetworkTree, by_domain, in_domains_of, rows_of
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.status import SUCCESS, Code, Status, unresolvable
+from berth.core.framework.status import Code, Status, unresolvable
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.causes import unproven
 from berth.core.scheduling.groups.closeness import Closeness
@@ -73,7 +73,7 @@ class SegmentSearch:
         for segment in complete:
             is_short = len(assigned) < search.needed(leaf) or +lacking
             if assigned and is_short and search.greedy.pauses(start, rows):
-                return Decision(leaf, SUCCESS, tuple(assigned))
+                return Decision.of_part(leaf, assigned)
             if not is_short and search.greedy.is_long(start):
                 break
             if (key := _key_of(segment)) in failed:

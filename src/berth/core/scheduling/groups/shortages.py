@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.quotas import Unit
-from berth.core.cluster.topology.segments import first_few
 from berth.core.framework.status import Code
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
@@ -37,11 +36,11 @@ class _Shortage:
         self._entry = entry
         self._inputs = finder, entry.tried
         self._until_s = parts.tasks.now_s + _REPEATED_S
-        self._needed = max(1, leaf.min_count - leaf.scheduled) if finder.profile.placement_feasible else 1
+        self._needed = max(1, leaf.missing) if finder.profile.placement_feasible else 1
         specs = by_spec(leaf.members)
         self._shapes = [(counts.of(finder, each[0], priority), each[0], len(each)) for each in specs[:MAX_SHAPES]]
         self._uncounted = sum(map(len, specs[MAX_SHAPES:]))
-        self._minimum = first_few(leaf.group, leaf.members, self._needed)
+        self._minimum = leaf.with_needed_members().members
         self._unit = parts.cluster.quotas.unit_of(self._minimum)
         self._fitting = self._count_fitting()
         self._plugins = decision.obstacles.union(*(slots.plugins for slots, _, _ in self._shapes))
@@ -117,6 +116,7 @@ class Shortages:
             any(profile.traits[each.name].is_users for each in preempting)
             or (profile.quota_plugin and profile.quota_plugin.name in decision.rejecting_plugins)
             or entry.root.spec.task_minimums
+            or (profile.quota_plugin and not entry.root.missing and len(by_spec(entry.members)) > 1)  # any may be due
             or any(each.is_large for each in entry.members)
             or self._is_nominated(entry.members)
         ):

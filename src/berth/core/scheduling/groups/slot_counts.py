@@ -19,6 +19,7 @@ from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Mask, Rows, grown
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import slots_on_nodes
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.victim_units import group_priorities
 from berth.core.framework.run import run_pre_filter
@@ -27,7 +28,6 @@ from berth.core.scheduling.groups.bounds import counted_requests, names_of_rejec
 from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, run_filters
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
-_UNLIMITED: Final = 2**31  # slots; more than any group has members, yet a sum over all nodes fits in 64 bits
 _CACHED_PRIORITIES: Final = 64  # few clusters have more PriorityClasses
 
 
@@ -135,17 +135,9 @@ class SlotCount:
             self._requests = counted_requests(profile, state)
             self.plugins.add(resources)
 
-    def _count(self, rows: Rows, freed: dict[str, Amounts], promised: dict[str, Amounts]) -> int:
-        table = self._table
-        slots = np.full(len(rows), _UNLIMITED)
-        for name, amount in self._requests.items():
-            if (index := table.resource_index(name)) is not None:
-                taken = (
-                    table.requested[index][rows] - freed[name][rows] if name in freed else table.requested[index][rows]
-                )
-                free = np.maximum(table.allocatable[index][rows] - taken, 0)
-                slots = np.minimum(slots, (np.maximum(free - promised[name], 0) if promised else free) // amount)
-        return int(slots.sum())
+    def _count(self, rows: Rows, victims: dict[str, Amounts], promised: dict[str, Amounts]) -> int:
+        freed = {name: amounts[rows] for name, amounts in victims.items() if name in self._requests}
+        return int(slots_on_nodes(self._table, rows, self._requests, freed=freed, taken=promised).sum())
 
 
 class SlotCounts:

@@ -1,8 +1,8 @@
 """`LifeCycle`: the rules by which room or quota is held for a gang or a pod, and is given up.
 
 1. *Waiting.* An entry waits for the configured time. That counts from the creation of its pods, so a new leader holds
-   the same room again. Each queue has one hold of each kind. It goes to the highest priority, then to the team whose
-   turn it is (see `HoldTurn`), then to the longest wait.
+   the same room again. Each queue has one hold of each kind. It goes to the highest priority, then to the team with
+   the lower standing (see `Overtaking`), then to the longest wait.
 2. *Searching.* A search finds the running pods that must end first. In a large cluster, it pauses for other pods.
 3. *Holding.* The search is repeated at intervals. The hold makes progress if it awaits fewer pods than ever.
 4. *Given up.* Without progress, the hold ends, and no hold awaits these pods again. The entry's next hold has more
@@ -18,7 +18,7 @@ from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.hold_turn import HoldTurn
+from berth.core.cluster.quotas.overtaking import Overtaking
 from berth.core.config.types import HeldRoomSettings
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.framework.status import PluginError
@@ -149,10 +149,10 @@ class LifeCycle:
             while True:
                 start_s = stopwatch()
                 is_done = all(stopwatch() < start_s + SLICE_S for _ in steps)
-                rest_s = self._budgets.charge(namespace, stopwatch() - start_s)
+                pause_s = self._budgets.charge(namespace, stopwatch() - start_s)
                 if is_done:
                     break
-                await self._tasks.sleep_until(self._tasks.now_s + rest_s)
+                await self._tasks.sleep_until(self._tasks.now_s + pause_s)
         finally:
             wait.is_searching = False
             wait.has_paused = True
@@ -203,7 +203,7 @@ class LifeCycle:
             entry=entry,
             quota_queue=queue.name if queue else "",
             since_s=self._tasks.now_s,
-            turn=HoldTurn(self._parts.cluster.quotas, claim.pods[0].pod, self._wait_s(is_gang=claim.is_gang)),
+            overtaking=Overtaking(self._parts.cluster.quotas, claim.pods[0].pod, self._wait_s(is_gang=claim.is_gang)),
         )
 
     def _follow_progress(self, hold: Hold, wait: HoldWait, awaited: Sequence[PodInfo]) -> float | None:
@@ -217,7 +217,7 @@ class LifeCycle:
         if last_s is not None and hold.lent_until_s is not None:
             last_s = min(last_s, hold.lent_until_s)
         hold.awaited = awaited
-        is_set_back = hold.turn.follow_search(awaited)  # a wait for the turn is no lack of progress
+        is_set_back = hold.overtaking.follow_search(awaited)  # a wait for other teams is no lack of progress
         if is_set_back or len(awaited) < hold.fewest_awaited:
             hold.fewest_awaited = len(awaited)
             patience_s = max(self._settings.give_up_after.seconds, hold.since_s - wait.first_held_s if awaited else 0)
@@ -242,8 +242,8 @@ class LifeCycle:
 
 
 def _goes_before(claim: Claim, rival: Hold) -> bool:
-    by_turn = rival.turn.lets_pass(claim.pods, claim.wait.since_s, None, in_question=False)
-    return claim.wait.precedence < rival.precedence if by_turn is None else by_turn
+    by_team = rival.overtaking.lets_pass(claim.pods, claim.wait.since_s, None, in_question=False)
+    return claim.wait.precedence < rival.precedence if by_team is None else by_team
 
 
 def _end_s(pod: PodInfo) -> float:

@@ -1,7 +1,7 @@
 """`RoomHolding`: lets room on nodes gather for a gang or a pod that smaller ones keep waiting.
 
 Each failed attempt advances the claim of its entry. The entry gets such an attempt when the next step is to be taken.
-While the cluster does not change, a hold rests: its search would find the same plan, so the entry gets no attempt.
+While the cluster does not change, a hold is idle: its search would find the same plan, so the entry gets no attempt.
 
 No room is held for a single pod if the end of one other pod would free all that it asks for, nor for a gang that an
 extender has rejected.
@@ -26,9 +26,9 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
 from berth.core.scheduling.holding.life_cycle import SEARCH_PERIOD_S, Claim, LifeCycle, Plan
-from berth.core.scheduling.holding.room_search import RoomSearch, is_waiting_gang, needed_pods
+from berth.core.scheduling.holding.room_search import RoomSearch, is_waiting_gang
 
-_AFTER_CHANGE_S: Final = 1.0  # then a resting hold searches; the pods of one job end within so short a time
+_AFTER_CHANGE_S: Final = 1.0  # then an idle hold searches; the pods of one job end within so short a time
 
 
 class RoomHolding:
@@ -46,14 +46,14 @@ class RoomHolding:
         self._seen: object = None  # the state of the cluster at the last review
 
     def review(self) -> None:
-        """End the rest of all holds if the cluster or any room has changed."""
+        """Wake all idle holds if the cluster or any room has changed."""
         seen = self._cluster.objects_seen, self._queue.rooms.version
         if seen == self._seen:
             return
         self._seen = seen
         for hold in self._held:
-            if hold.rests_until_s:
-                hold.rests_until_s = min(hold.rests_until_s, self._parts.tasks.now_s + _AFTER_CHANGE_S)
+            if hold.idle_until_s:
+                hold.idle_until_s = min(hold.idle_until_s, self._parts.tasks.now_s + _AFTER_CHANGE_S)
                 self.plan_attempt(hold.entry)
 
     # -- attempts -------------------------------------------------------------------------------------------------
@@ -85,19 +85,19 @@ class RoomHolding:
         """Give an unschedulable entry an attempt when its claim takes the next step."""
         if entry.room_wait is not None:
             hold = self._held.of(entry.key)
-            self._queue.wake_at(entry, max(entry.room_wait.wake_at_s, hold.rests_until_s if hold else 0.0))
+            self._queue.wake_at(entry, max(entry.room_wait.wake_at_s, hold.idle_until_s if hold else 0.0))
 
     def _advance(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> str:
         """Advance the claim of an entry that has found no room, and return a remark for its message, if any."""
         if own := self._held.of(entry.key):
-            own.rests_until_s = 0.0  # if it is too early for a search, the cause of this attempt must get one later
+            own.idle_until_s = 0.0  # if it is too early for a search, the cause of this attempt must get one later
         is_gang = isinstance(entry, GroupEntry) and is_waiting_gang(self._parts, entry)
         if self._life_cycle.is_off(is_gang=is_gang) or EXTENDER in rejecting:  # the search cannot ask extenders
             entry.room_wait = None
             self.release(entry)
         else:
             entry.room_wait = entry.room_wait or HoldWait.of(entry.members, self._parts.tasks.now_s)
-            claim = Claim(entry, needed_pods(self._parts, entry), entry.room_wait, is_gang)
+            claim = Claim(entry, self._queue.needed_pods(entry), entry.room_wait, is_gang)
             self._life_cycle.advance(self, claim, partial(self._queue.activate, [entry.pod]))
         if not self._held:
             return ""
@@ -160,9 +160,9 @@ class RoomHolding:
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place
         quotas = self._cluster.quotas
-        unit = quotas.unit_of(needed_pods(self._parts, hold.entry))
+        unit = quotas.unit_of(self._queue.needed_pods(hold.entry))
         self._held.put(hold, plan.members, lent_until_s, is_due=unit is not None and quotas.is_due(unit))
-        hold.rests_until_s = min(self._search.valid_until_s(hold.entry), hold.until_s)
+        hold.idle_until_s = min(self._search.valid_until_s(hold.entry), hold.until_s)
         return held_for_it_text(hold)
 
     def release(self, entry: QueueEntry) -> None:

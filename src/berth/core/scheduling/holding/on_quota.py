@@ -56,7 +56,9 @@ class QuotaHolding:
     def _advance(self, entry: QueueEntry, pods: Sequence[PodInfo]) -> None:
         group = self._cluster.group_of(pods[0].pod)
         is_gang = group is not None and group.missing > 0
-        if self._life_cycle.is_off(is_gang=is_gang):
+        if is_gang:  # its minimum or its members may have changed
+            pods = self._parts.queue.needed_pods(entry)
+        if not pods or self._life_cycle.is_off(is_gang=is_gang):
             self.release(entry)
             return
         entry.quota_wait = entry.quota_wait or HoldWait.of(pods, self._parts.tasks.now_s)
@@ -100,12 +102,12 @@ class QuotaHolding:
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         at = cast("QuotaQueue", place)
-        if self._holds.get(at) is not hold:
+        if self._holds.get(at) is not hold or [it.uid for it in hold.members] != [it.uid for it in plan.members]:
             self._held.release(at)
         self._holds[at] = hold
         hold.members = plan.members
         hold.lent_until_s = lent_until_s
-        held = HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s, hold.turn)
+        held = HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s, hold.overtaking)
         self._held.put(at, held)
         return f"quota of the queue {at.name} is held for it. It awaits the end of {len(hold.awaited)} pod(s)"
 

@@ -25,10 +25,9 @@ from berth.core.cluster.columns import Amounts, Indices
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
-from berth.core.cluster.topology.segments import first_few
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.dry_run import Budgets
-from berth.core.framework.preemption.group_reprieve import Removal, Unit, reprieve
+from berth.core.framework.preemption.group_reprieve import Removal, VictimUnit, reprieve
 from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
 from berth.core.framework.preemption.pick_node import pick_candidate
 from berth.core.framework.preemption.ranking import Ranking
@@ -65,7 +64,7 @@ class _Victims(NamedTuple):
     """
 
     members: Sequence[PodInfo]
-    units: Sequence[Unit]
+    units: Sequence[VictimUnit]
     beside: set[PodUid]
     slots_elsewhere: int
     search_at_s: float
@@ -249,7 +248,7 @@ class RoomSearch:
         greedy.planned = {}
         return earlier._replace(members=fit.members, units=needed, beside=self._beside(needed)) if needed else None
 
-    def _beside(self, units: Sequence[Unit]) -> set[PodUid]:
+    def _beside(self, units: Sequence[VictimUnit]) -> set[PodUid]:
         table = self._cluster.table
         awaited = {pod.uid: table.row_of(pod.pod.spec.node_name) for unit in units for pod in unit.pods}
         return {uid for row in set(awaited.values()) if row is not None for uid in table.pods(row)} - awaited.keys()
@@ -272,22 +271,15 @@ def _own_inputs(entry: QueueEntry) -> object:
     return entry.uid, entry.pod.spec, entry.pod.metadata.labels, entry.pod.metadata.annotations
 
 
-def needed_pods(parts: Parts, entry: QueueEntry) -> Sequence[PodInfo]:
-    """Return the pods of an entry for which room would be held."""
-    if not isinstance(entry, GroupEntry):
-        return entry.members
-    return [pod for leaf in _needed_leaves(parts, entry) for pod in leaf.members]
-
-
 def _needed_leaves(parts: Parts, entry: GroupEntry) -> list[Leaf]:
-    """Return the PodGroups of an entry with only the members that their minimums need, or else with one member each."""
-    least = 0 if is_waiting_gang(parts, entry) else 1
-    leaves = leaves_of(parts, entry)
-    counts = {each: max(least, each.min_count - each.scheduled) for each in leaves}
-    return [replace(each, members=first_few(each.group, each.members, counts[each])) for each in leaves]
+    """Return the PodGroups of an entry, each with only its needed members."""
+    needed = {pod.uid for pod in parts.queue.needed_pods(entry)}
+    return [
+        replace(it, members=tuple(pod for pod in it.members if pod.uid in needed)) for it in leaves_of(parts, entry)
+    ]
 
 
 def is_waiting_gang(parts: Parts, entry: GroupEntry) -> bool:
     """Return True if the entry is or has a gang that lacks its minimum. Other members wait like single pods."""
-    short = (it for it in leaves_of(parts, entry) if it.members and it.min_count > it.scheduled)
+    short = (it for it in leaves_of(parts, entry) if it.members and it.missing)
     return any(entry.root.spec.is_gang or each.group.spec.is_gang for each in short)

@@ -11,8 +11,8 @@ pods wait, and all of it otherwise. Of the namespaces that have time left in the
 the best standing goes next, and then the one with the least debt.
 
 A large gang also waits for slices between its parts; see `large_groups`. Its placed members keep their room. The queue
-gets no time while its first entry could take room that the other members need. After each part, slices pause briefly
-even if the queue is empty, so that the process can read its watches and send its requests.
+gets no time while its first entry could take room or quota that the other members need. After each part, slices pause
+briefly even if the queue is empty, so that the process can read its watches and send its requests.
 """
 
 import logging
@@ -105,9 +105,9 @@ class WaitingAttempts:
             return True
         if self._extenders.calls_under_way and not self.lines.keys() >= self._extenders.answering_soon():
             return False  # no pod overtakes one that is about to get its answer, unless others wait for it already
-        if self._is_pausing:
+        if self._is_pausing or not self._by_namespace:
             return self._queue.has_work() and not self._queue_must_wait()
-        return bool(self._by_namespace) or self._queue.has_work()
+        return True
 
     def _has_answer(self) -> bool:
         """Return True if an attempt has got its answer from an extender, or may ask for it now."""
@@ -122,9 +122,8 @@ class WaitingAttempts:
         return self._observer.stopwatch() >= self._next_slice_s or not self._queue.has_work() or self._queue_must_wait()
 
     def _queue_must_wait(self) -> bool:
-        """Return True if the first entry of the queue could take room that a gang needs for its further parts."""
-        rests = list(self._rests.values())
-        return bool(rests) and endangers(self._parts.cluster.table, self._queue.next_pods(), rests)
+        """Return True if the first entry of the queue could take what a gang needs for its further parts."""
+        return bool(self._rests) and endangers(self._parts.cluster, self._queue.next_pods(), list(self._rests.values()))
 
     def resume(self) -> Attempt | None:
         """Take out the next attempt whose wait is over. Returns None after a slice that has not finished its work."""

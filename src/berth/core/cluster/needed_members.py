@@ -1,0 +1,72 @@
+"""`needed_members`: says which of a group's waiting members must start together. All other code asks here.
+
+For example, a gang has a launcher, and 8 workers in segments of 4. With the minimum 5, it needs the launcher and one
+segment. With the minimum 6, it needs all nine.
+
+Volcano's ``minTaskMember`` gives each task a minimum of its own, so that further workers cannot make up for a server.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from berth.api.quantity import QuantityError
+from berth.api.volcano import task_of
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.ranks import has_devices, rank_of
+from berth.core.cluster.topology.segments import in_order, with_whole_segments
+
+
+def needed_members(group: Group, members: Sequence[PodInfo], missing: int | None = None) -> tuple[PodInfo, ...]:
+    """Return the waiting *members* that a PodGroup needs now: those that it is *missing*, and at least one."""
+    count = max(1, group.missing if missing is None else missing)
+    if count >= len(members):
+        return tuple(members)
+    of_tasks = unplaced_by_task(group)
+    of_any_task = count - of_tasks.total()
+    chosen = []
+    for member in in_order(group, _by_need(members)):
+        if of_tasks and of_tasks[task := task_of(member.pod.metadata)]:
+            of_tasks[task] -= 1
+            chosen.append(member)
+        elif of_any_task > 0:
+            of_any_task -= 1
+            chosen.append(member)
+    return with_whole_segments(group, members, chosen)
+
+
+def needed_of_tree(members: Mapping[Group, Sequence[PodInfo]]) -> list[PodInfo]:
+    """Return the needed members of several PodGroups. Those that have their minimum count only if all do."""
+    short = [group for group, waiting in members.items() if waiting and group.missing]
+    return [pod for group in short or members for pod in needed_members(group, members[group])]
+
+
+def _by_need(members: Sequence[PodInfo]) -> Sequence[PodInfo]:
+    """Sort by priority. Then comes a launcher, which is alone in its role and its requests, and then the smallest."""
+    if all(each.spec_template == members[0].spec_template for each in members):
+        return members
+    try:
+        sizes = [(has_devices(each), *sorted(each.asked.items())) for each in members]
+    except QuantityError:  # the group's attempt reports that
+        return members
+    roles = [rank_of(each.pod.metadata).role for each in members]
+    counts = Counter((*roles, *sizes))
+    keys = [
+        (-member.priority, counts[role] > 1 or counts[size] > 1, size)
+        for member, role, size in zip(members, roles, sizes, strict=True)
+    ]
+    return [members[index] for index in sorted(range(len(members)), key=keys.__getitem__)]
+
+
+def absent_members(group: Group) -> Counter[str]:
+    """Return, by task, how many members must be created before the gang can start."""
+    unplaced = unplaced_by_task(group)
+    return unplaced - Counter(task_of(pod.metadata) for pod in group.waiting()) if unplaced else unplaced
+
+
+def unplaced_by_task(group: Group) -> Counter[str]:
+    """Return, by task, how many members must still get a node. Tasks do not matter once the gang has started."""
+    if not group.spec.task_minimums or group.runs or group.may_stay_short or not group.missing:
+        return Counter()
+    placed = Counter(task_of(each.pod.metadata) for each in group.scheduled_members())
+    return Counter(group.spec.task_minimums) - placed

@@ -1,0 +1,49 @@
+"""Counts *slots*: how many equal pods fit, on each node or below the limits of a queue.
+
+For example, each pod requests 4 CPUs. Three nodes have 9, 6 and 3 CPUs free, so they have 2, 1 and 0 slots. If the
+pods' queue has 10 CPUs left, it has 2 slots.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+
+from berth.api.requests import PODS
+from berth.core.cluster.columns import Amounts, Rows
+from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.quotas.tree import QuotaQueue
+
+UNLIMITED: Final = 2**31  # more than any group has members, yet a sum over all nodes fits in 64 bits
+_NONE: Final[Mapping[str, int]] = {}
+_Changes = Mapping[str, Amounts | int]
+
+
+def free_amounts(table: NodeTable, resource: str, rows: Rows, freed: Amounts | int = 0) -> Amounts:
+    """Return the unrequested amount of *resource* on each of *rows*, as int64. No amount is negative."""
+    index = table.resource_index(resource)
+    if resource == PODS:
+        free = table.allowed_pods[rows] - table.pod_count[rows]
+    elif index is None:
+        free = np.zeros(len(rows), dtype=np.int64)
+    else:
+        free = table.allocatable[index][rows] - table.requested[index][rows]
+    return np.maximum(free + freed, 0)
+
+
+def slots_on_nodes(
+    table: NodeTable, rows: Rows, requests: Mapping[str, int], *, freed: _Changes = _NONE, taken: _Changes = _NONE
+) -> Amounts:
+    """Return the slots of each of *rows*, if some amounts were *freed* there, and others *taken*."""
+    slots = np.full(len(rows), UNLIMITED)
+    for name, amount in requests.items():
+        free = free_amounts(table, name, rows, freed.get(name, 0))
+        slots = np.minimum(slots, (free - np.minimum(taken.get(name, 0), free)) // amount)
+    return slots
+
+
+def slots_in_queue(queue: QuotaQueue, demand: Mapping[str, int], taken: Mapping[str, int] = _NONE) -> int:
+    """Return the slots below the limit of one queue, if further amounts were *taken* from it."""
+    booked = queue.booked.amounts
+    left = {name: limit - booked.get(name, 0) - taken.get(name, 0) for name, limit in queue.spec.limit.items()}
+    return min((max(0, left[name]) // demand[name] for name in left if demand.get(name)), default=UNLIMITED)

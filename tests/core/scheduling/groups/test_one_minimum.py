@@ -1,0 +1,160 @@
+"""Quotas, held quota, preemption and the order of a queue agree on the members that a gang needs."""
+
+import itertools
+
+import pytest
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.live.manifests import a_node, a_pod
+from testkit.live.pod_groups import BuiltInGroups, members
+from testkit.live.quotas import a_quota, quota_profile
+from testkit.live.volume_claims import BOUND, a_claim, a_volume
+
+from berth.api.json_objects import merge_patch
+from berth.core.scheduling.core_events import Answered
+from berth.core.scheduling.extenders.extender_calls import FilterReply
+from berth.core.scheduling.groups import greedy, large_groups
+
+FORM = BuiltInGroups()
+LIMIT = 6
+
+
+@pytest.fixture(params=["whole", "in parts", "in parts without a count beforehand"])
+def _placing(request, monkeypatch):
+    if request.param != "whole":
+        monkeypatch.setattr(greedy, "PART_STEPS", 3)
+    if request.param == "in parts":
+        monkeypatch.setattr(large_groups, "_LARGE", 2)
+
+
+def workers(count=LIMIT, name="gang", **fields):
+    return members(FORM, name, count, cpu="1", **fields)
+
+
+def a_limited_team():
+    simulation = GroupSimulation("1.37", config={"heldRoom": {"forGangsAfter": "5s"}}, **quota_profile())
+    simulation.put(a_node("wide", cpu="32"), a_quota("default", None, {"cpu": LIMIT}))
+    return simulation
+
+
+class Stream:
+    """Jobs of one CPU that keep a team at its limit. Each second the oldest of the running ones ends, and one comes."""
+
+    def __init__(self):
+        self.simulation = a_limited_team()
+        self._jobs = (a_pod(f"job-{number:03}", cpu="1") for number in itertools.count())
+        self.simulation.put(*itertools.islice(self._jobs, LIMIT + 2))
+        self.simulation.run(1)
+
+    def play(self, seconds):
+        """Return the number of the gang's members that are bound afterwards."""
+        for _ in range(seconds):
+            if running := self.simulation.bound("job"):
+                self.simulation.delete(a_pod(min(running)))
+                self.simulation.put(next(self._jobs))
+            self.simulation.run(1)
+        return len(self.simulation.bound("gang"))
+
+
+def with_launcher(minimum, cpu):
+    return [FORM.group("gang", minimum), FORM.join(a_pod("gang-launcher", cpu=cpu), "gang"), *workers(LIMIT - 1)]
+
+
+def in_segments(minimum):
+    annotations = {"berth.dev/segment-size": str(LIMIT // 2)}
+    return [merge_patch(FORM.group("gang", minimum), {"metadata": {"annotations": annotations}}), *workers()]
+
+
+GANGS = {
+    "equal members": ([FORM.group("gang", LIMIT), *workers()], LIMIT),
+    "a spare member": (with_launcher(LIMIT - 1, "1"), LIMIT - 1),
+    "a small launcher": (with_launcher(LIMIT, "500m"), LIMIT),
+    "a small launcher and a spare member": (with_launcher(LIMIT - 1, "500m"), LIMIT - 1),
+    "segments": (in_segments(LIMIT), LIMIT),
+    "a minimum inside of a segment": (in_segments(LIMIT - 2), LIMIT),
+}
+
+
+@pytest.mark.usefixtures("_placing")
+@pytest.mark.parametrize(("objects", "needed"), GANGS.values(), ids=GANGS)
+def test_held_quota_gathers_for_a_gang_with(objects, needed):
+    stream = Stream()
+    stream.simulation.put(*objects)
+    assert stream.play(20) >= needed
+
+
+def test_held_quota_grows_with_the_minimum():
+    stream = Stream()
+    stream.simulation.put(FORM.group("gang", 2), *workers())
+    stream.simulation.run(8)
+    stream.simulation.put(FORM.group("gang", LIMIT))
+    assert stream.play(60) == LIMIT
+
+
+@pytest.mark.usefixtures("_placing")
+@pytest.mark.parametrize(("size", "started"), [(LIMIT, 0), (LIMIT - 1, 1)], ids=["it needs all", "one CPU is spare"])
+def test_a_younger_pod_gets_only_the_quota_that_a_gang_leaves(size, started):
+    simulation = a_limited_team()
+    simulation.put(FORM.group("gang", size), *workers(size))
+    simulation.deliver_all()
+    simulation.now_s += 1
+    simulation.put(a_pod("young", cpu="1"))
+    simulation.run(1)
+    assert (len(simulation.bound("gang")), len(simulation.bound("young"))) == (size, started)
+
+
+@pytest.mark.usefixtures("_placing")
+def test_a_gang_evicts_the_one_pod_on_the_node_of_its_volume():
+    simulation = GroupSimulation("1.37")
+    shared = {"accessModes": ["ReadWriteMany"]}
+    bound = {"metadata": {"annotations": BOUND}, "spec": {"volumeName": "set", **shared}, "status": {"phase": "Bound"}}
+    simulation.put(*(a_node(name, cpu="6", labels={"kubernetes.io/hostname": name}) for name in ("near", "far")))
+    simulation.put(a_volume("set", "files", "near", **shared), merge_patch(a_claim("set", "files"), bound))
+    volumes = [{"name": "set", "persistentVolumeClaim": {"claimName": "set"}}]
+    simulation.put(a_pod("filler", cpu="1", nodeName="near"), FORM.group("gang", 6, priority=7))
+    simulation.put(*workers(6, priority=7, volumes=volumes))
+    simulation.run(20)
+    assert simulation.evicted == ["filler"]
+    simulation.delete(a_pod("filler"))
+    simulation.run(20)
+    assert len(simulation.bound("gang")) == 6
+
+
+def test_a_gang_keeps_the_room_of_its_rest_while_an_extender_is_asked(monkeypatch):
+    monkeypatch.setattr(greedy, "PART_STEPS", 3)
+    managed = [{"name": "example.com/card", "ignoredByScheduler": True}]
+    extender = {"urlPrefix": "http://cards", "filterVerb": "filter", "managedResources": managed}
+    simulation = GroupSimulation("1.37", config={"extenders": [extender]})
+    pods = workers()
+    for pod in pods:
+        pod["spec"]["containers"][0]["resources"]["requests"]["example.com/card"] = "1"
+    simulation.put(a_node("left", cpu="3"), a_node("right", cpu="3"), FORM.group("gang", LIMIT), *pods)
+    simulation.run()
+    while simulation.calls:
+        if simulation.cluster.has_assumed_pods:
+            simulation.put(a_pod("young", cpu="1"))
+        simulation.run(0.2)
+        number, call = simulation.calls.popitem()
+        simulation.send(Answered(number, object=FilterReply(passed=tuple(it.metadata.name for it in call.nodes))))
+        simulation.run()
+    assert sorted(simulation.bound()) == sorted(simulation.listed("pods").keys() - {"young"})
+    assert "young" in simulation.listed("pods")
+
+
+def test_the_gangs_of_a_queue_start_by_age_whenever_they_were_last_tried():
+    simulation = GroupSimulation("1.37", config={"heldRoom": {"forGangsAfter": "0s"}}, **quota_profile())
+    simulation.put(a_node("only", cpu="4"), a_quota("default", {"cpu": 4}, None), a_pod("whole", cpu="4"))
+    for name, pause_s in (("first", 120), ("second", 200), ("third", 20), ("fourth", 20)):
+        simulation.put(FORM.group(name, 2), *workers(2, name))
+        simulation.run(pause_s)
+    simulation.delete(a_pod("whole"))
+    simulation.run(5)
+    assert sorted(simulation.bound()) == ["first-0", "first-1", "second-0", "second-1"]
+
+
+def test_a_standby_keeps_no_report_for_the_time_when_it_leads():
+    simulation = GroupSimulation("1.37")
+    simulation.put(a_node("gone"), merge_patch(a_pod("web", cpu="1"), {"status": {"nominatedNodeName": "gone"}}))
+    simulation.delete(a_node("gone"))
+    simulation.deliver_all()
+    simulation.run(1)
+    assert {each.reason for each in simulation.recorded} == {"FailedScheduling"}
