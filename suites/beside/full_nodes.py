@@ -6,8 +6,11 @@ from collections.abc import Callable
 
 from suites.beside.stage import Faults, Stage, clear
 from testkit.live import shared_nodes
+from testkit.live.background import Watch
 from testkit.live.manifests import a_pod
-from testkit.live.shared_nodes import OURS, THEIRS, Kubelets
+from testkit.live.pod_ledger import PodLedger
+from testkit.live.shared_nodes import OURS, SLOTS, THEIRS, Kubelets
+from testkit.servers.client import PODS
 
 
 def freed_slots(stage: Stage, _rounds: int) -> list[Faults]:
@@ -56,10 +59,11 @@ def devices(stage: Stage, _rounds: int) -> list[Faults]:
 def slow_victims(stage: Stage, _rounds: int) -> list[Faults]:
     with stage.play("pair") as scene:
         shared_nodes.slow_victims(scene, 70)
-        with Kubelets(scene.api, stop_s=0) as kubelets:
-            delay_s = shared_nodes.seconds_to_bind(scene, kubelets, a_pod("foreign", cpu="3"))
+        ledger = PodLedger(SLOTS * 1000)  # no kubelets, which would end the victims
+        with Watch(scene.api, PODS, lambda pod, is_gone: ledger.note(pod, is_gone, time.monotonic())):
+            delay_s = shared_nodes.seconds_to_bind(scene, ledger, a_pod("foreign", cpu="3"))
         print(f"a slow victim on each of 70 nodes: a foreign pod is bound after {delay_s:.2f} s")
-        return [Faults(len(kubelets.refused), clear(scene))]
+        return [Faults(len(ledger.refused), clear(scene))]
 
 
 def restart(stage: Stage, _rounds: int) -> list[Faults]:

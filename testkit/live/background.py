@@ -24,7 +24,7 @@ class Watch:
         follow: gets the object, and whether it was deleted. It is called for the existing objects first.
     """
 
-    def __init__(self, api: ApiClient, path: str, follow: Callable[[JsonObject, bool], None]) -> None:
+    def __init__(self, api: ApiClient, path: str, follow: Callable[[JsonObject, bool], object]) -> None:
         self._api = api
         self._path = path
         self._follow = follow

@@ -5,6 +5,7 @@ A scene gets a `Table` without nodes, on which the schedulers have just started,
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -236,7 +237,8 @@ def renamed_scheduler(table: Table) -> Outcome:
             return outcome
         command = [COMMAND, "doctor", "--secure-port=0", f"--kubeconfig={scene.cluster.kubeconfig}"]
         said = subprocess.run(command, capture_output=True, text=True, check=False).stdout
-    verdict = next((each for each in ("holds are off", "holds are on") if each in said), "nothing of holds")
+    found = re.search(r"(placeholders|holds) are (on|off)", said)  # older releases call them holds
+    verdict = found[0] if found else "nothing of placeholders"
     remark = f"{len(scene.events('PlaceholderRefused'))} placeholders refused; the doctor says {verdict}"
     return msgspec.structs.replace(outcome, remark=remark)
 
