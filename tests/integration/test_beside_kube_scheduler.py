@@ -3,7 +3,8 @@
 import subprocess
 
 import pytest
-from testkit.live import permissions, shared_nodes
+from testkit.live import contested_room, permissions, shared_nodes
+from testkit.live.contested_room import a_table
 from testkit.live.manifests import a_pod
 from testkit.live.pod_groups import CustomGroups, install_crd
 from testkit.live.priorities import create_priority_classes, delete_priority_classes
@@ -26,6 +27,13 @@ def shared(request, envtest_assets):
     delete_priority_classes(scene)
 
 
+@pytest.fixture
+def table(shared, deployed):
+    start(shared, deployed)
+    with a_table(shared) as table:
+        yield table
+
+
 def start(scene, deployed):
     return scene.start_scheduler(config=PLAIN, kubeconfig=deployed.kubeconfig()).wait_synced()
 
@@ -41,6 +49,30 @@ def test_no_freed_slot_is_given_twice_and_both_sides_get_some(shared, deployed):
     assert kubelets.refused == []
     assert got[OURS] > 0
     assert got[THEIRS] > 0
+
+
+def test_our_pod_keeps_its_room_while_it_waits_for_its_volume(table):
+    outcome = contested_room.our_volume(table)
+    assert (outcome.refused, outcome.evicted) == ([], [])
+    assert outcome.running == {"earlier", "db"}
+
+
+def test_our_urgent_pod_does_not_share_the_room_of_a_foreign_pod_that_waits_for_its_volume(table):
+    outcome = contested_room.their_volume(table)
+    assert outcome.refused == []
+    assert outcome.running == {"web"}
+
+
+def test_our_urgent_pod_gets_a_freed_slot_before_a_foreign_pod_of_low_priority(table):
+    outcome = contested_room.one_slot(table, is_urgent_ours=True)
+    assert (outcome.refused, outcome.evicted) == ([], [])
+    assert outcome.running == {"staying", "urgent"}
+
+
+def test_a_small_foreign_pod_gets_the_room_that_no_waiting_pod_of_ours_can_use(table):
+    outcome = contested_room.small_foreign_pod(table)
+    assert (outcome.refused, outcome.evicted) == ([], [])
+    assert "small" in outcome.running
 
 
 def test_a_pod_that_needs_four_victims_evicts_four(shared, deployed):
@@ -81,10 +113,10 @@ def test_without_placeholders_evictions_stop_and_the_event_and_the_doctor_say_wh
         (large,) = shared.create(shared_nodes.a_large_pod())
         shared.until("an event", lambda: any("twice" in it["note"] for it in shared.events("FailedScheduling", large)))
         shared.event("PlaceholderRefused", large)
-        assert "holds are off" in berth(*doctor)
+        assert "placeholders are off" in berth(*doctor)
     assert len(kubelets.evicted) <= 8
     assert kubelets.refused == []
-    assert "holds are on" in berth(*doctor)
+    assert "placeholders are on" in berth(*doctor)
 
 
 @pytest.mark.parametrize("ending", ["kill and start again", "kill and rename", "kill and release"])
