@@ -28,33 +28,117 @@ _POLICY: Final = "cluster/quotas/policy.py"
 _QUOTAS: Final = "cluster/quotas/quotas.py"
 _HELD_QUOTA: Final = "cluster/quotas/held_quota.py"
 _FAIR_ORDER: Final = "queueing/fair_order.py"
+_REST: Final = "scheduling/groups/rest.py"
 _PICK_NODE: Final = "framework/preemption/pick_node.py"
 
 FAULTS: Final = (
-    Fault("half a gang is bound", "scheduling/groups/group_cycle.py", "group.scheduled + entry.needed[group.key])", "group.scheduled + (entry.needed[group.key] + 1) // 2)"),
+    Fault(
+        "half a gang is bound",
+        "scheduling/groups/group_cycle.py",
+        "group.scheduled + entry.needed[group.key])",
+        "group.scheduled + (entry.needed[group.key] + 1) // 2)",
+    ),
     Fault("part of a gang is evicted", _POLICY, "takes_gangs=True", "takes_gangs=False"),
-    Fault("the end of a pod wakes nobody", "scheduling/event_handlers.py", "wake_pods(self._parts, ASSIGNED_POD_DELETE, pod, None, spent_s=self._now() - start_s)", "pass"),
+    Fault(
+        "the end of a pod wakes nobody",
+        "scheduling/event_handlers.py",
+        "wake_pods(self._parts, ASSIGNED_POD_DELETE, pod, None, spent_s=self._now() - start_s)",
+        "pass",
+    ),
     Fault("promises do not count across queues", _POLICY, "due_at = self._due_levels(against)", "return False"),
-    Fault("owned pods are reclaimed", _QUOTAS, "units = self.borrowed(branch)", "units = list(self.placed_units(branch))"),
+    Fault(
+        "owned pods are reclaimed", _QUOTAS, "units = self.borrowed(branch)", "units = list(self.placed_units(branch))"
+    ),
     Fault("the limit is one too high", _QUOTAS, "+ asked > limit[name]:", "+ asked > limit[name] + 1:"),
-    Fault("the fair order is inverted", _FAIR_ORDER, "_Rank(borrows, standing, self._quotas.share(unit, at))", "_Rank(not borrows, -standing, -self._quotas.share(unit, at))"),
-    Fault("the hard rack limit is ignored", "plugins/network_topology.py", "return min(filter(None, levels), key=lambda each: each.tier, default=None)", "return None"),
-    Fault("the limit of a parent is ignored", _QUOTAS, "if limit := queue.spec.limit:", "if not queue.children and (limit := queue.spec.limit):"),
-    Fault("a new leader finishes no eviction", "scheduling/evicting/evictions.py", "finish_evictions(self._parts)", "pass"),
+    Fault("the fair order is inverted", _FAIR_ORDER, "borrows = not self._quotas", "borrows = self._quotas"),
+    Fault(
+        "the hard rack limit is ignored",
+        "plugins/network_topology.py",
+        "return min(filter(None, levels), key=lambda each: each.tier, default=None)",
+        "return None",
+    ),
+    Fault(
+        "the limit of a parent is ignored",
+        _QUOTAS,
+        "if limit := queue.spec.limit:",
+        "if not queue.children and (limit := queue.spec.limit):",
+    ),
+    Fault(
+        "a new leader finishes no eviction", "scheduling/evicting/evictions.py", "finish_evictions(self._parts)", "pass"
+    ),
     Fault("budgets are ignored", "framework/preemption/dry_run.py", "if len(covered):", "if False:"),
-    Fault("a hold keeps no room", "queueing/rooms/held_room.py", "purpose, lent_s) for it in hold.members]", "purpose, lent_s) for it in ()]"),
-    Fault("reclaim takes the highest priority first", _POLICY, "+ priorities.searchsorted(loans.priorities)", "+ len(priorities) - 1 - priorities.searchsorted(loans.priorities)"),
-    Fault("budgets do not count in the choice of a node", _PICK_NODE, "return violations, highest,", "return 0 * violations, highest,"),
-    Fault("a gang ignores budgets", "framework/preemption/group_victims.py", "unit.budgets += budgets.get(index, ())", "pass"),
-    Fault("budgets are ignored at a limit", "framework/preemption/below_limits.py", "in budgets.covering(ranked.pods, ranked.ranks):", "in ():"),
-    Fault("the node with the most important victim is chosen", _PICK_NODE, "highest[at] = ranks[firsts]", "highest[at] = -ranks[firsts]"),
-    Fault("a hold keeps room for one member", "queueing/rooms/held_room.py", "purpose, lent_s) for it in hold.members]", "purpose, lent_s) for it in hold.members[:1]]"),
-    Fault("held room is lent to every pod", "cluster/stand_ins.py", "and nominated.lent_s is not None and longest_run_s(pod) <= nominated.lent_s", "and nominated.purpose is not Purpose.KEPT"),
-    Fault("held room yields to an equal priority", "cluster/stand_ins.py", "pod.priority > nominated.priority or", "pod.priority >= nominated.priority or"),
-    Fault("held room never yields to a guarantee", "cluster/stand_ins.py", "(is_due and nominated.purpose is Purpose.HELD)", "False"),
+    Fault(
+        "a hold keeps no room",
+        "queueing/rooms/held_room.py",
+        "purpose, lent_s) for it in hold.members]",
+        "purpose, lent_s) for it in ()]",
+    ),
+    Fault(
+        "reclaim takes the highest priority first",
+        _POLICY,
+        "+ priorities.searchsorted(loans.priorities)",
+        "+ len(priorities) - 1 - priorities.searchsorted(loans.priorities)",
+    ),
+    Fault(
+        "budgets do not count in the choice of a node",
+        _PICK_NODE,
+        "return violations, highest,",
+        "return 0 * violations, highest,",
+    ),
+    Fault(
+        "a gang ignores budgets",
+        "framework/preemption/group_victims.py",
+        "unit.budgets += budgets.get(index, ())",
+        "pass",
+    ),
+    Fault(
+        "budgets are ignored at a limit",
+        "framework/preemption/below_limits.py",
+        "in budgets.covering(ranked.pods, ranked.ranks):",
+        "in ():",
+    ),
+    Fault(
+        "the node with the most important victim is chosen",
+        _PICK_NODE,
+        "highest[at] = ranks[firsts]",
+        "highest[at] = -ranks[firsts]",
+    ),
+    Fault(
+        "a hold keeps room for one member",
+        "queueing/rooms/held_room.py",
+        "purpose, lent_s) for it in hold.members]",
+        "purpose, lent_s) for it in hold.members[:1]]",
+    ),
+    Fault(
+        "held room is lent to every pod",
+        "cluster/stand_ins.py",
+        "and nominated.lent_s is not None and longest_run_s(pod) <= nominated.lent_s",
+        "and nominated.purpose is not Purpose.KEPT",
+    ),
+    Fault(
+        "held room yields to an equal priority",
+        "cluster/stand_ins.py",
+        "pod.priority > nominated.priority or",
+        "pod.priority >= nominated.priority or",
+    ),
+    Fault("held room never yields to a guarantee", _POLICY, "due_at = self._due_levels(against)", "due_at = ()"),
     Fault("a hold keeps no quota", _HELD_QUOTA, "if held is None or self._may_pass(unit, held, now_s):", "if True:"),
-    Fault("quota is held for one member", _HELD_QUOTA, "self.unpromised_demand(held.pods)", "self.unpromised_demand(held.pods[:1])"),
-    Fault("room that was given up stays held", "scheduling/holding/on_nodes.py", "self._held.release(entry.key)", "pass"),
-    Fault("no room is kept for a lost member", "queueing/rooms/kept_room.py", "if not _wanted(group) or any(", "if True or any("),
+    Fault(
+        "quota is held for one member",
+        _HELD_QUOTA,
+        "self.unpromised_demand(held.pods)",
+        "self.unpromised_demand(held.pods[:1])",
+    ),
+    Fault(
+        "room that was given up stays held", "scheduling/holding/on_nodes.py", "self._held.release(entry.key)", "pass"
+    ),
+    Fault(
+        "a failure costs a gang its age",
+        "queueing/namespace_order.py",
+        "return min(since_s, seconds_of(",
+        "return max(entry.timestamp_s, seconds_of(",
+    ),
+    Fault("a gang in parts loses its quota", _REST, " or _takes_quota(cluster, rest, pods, others)", ""),
+    Fault("a gang in parts loses its room", _REST, "_takes_room(cluster.table, rest, own, others) or ", ""),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
 )

@@ -1,8 +1,9 @@
-"""The rule for holds: a pod without a right to held room or held quota leaves it free."""
+"""The rules for holds: they keep out the pods without a right to what is held, and no others."""
 
 from collections.abc import Iterator
 
-from testkit.stories.judge.promises import Hold
+from testkit.stories.judge.promises import Hold, Promises
+from testkit.stories.judge.room import Waiting, could_start
 from testkit.stories.judge.snapshot import Amounts, Pod, Snapshot, names, total
 from testkit.stories.judge.units import fits, is_covered
 from testkit.stories.judge.violation import Violation
@@ -29,6 +30,13 @@ def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iter
         offered = {name: most for name, most in snapshot.nodes[node_name].offered.items() if kept[name]}
         if not fits(pod.demand, used + kept, offered):
             yield Violation("held room", f"{pod.name} takes room on {node_name} that is held for {owner}")
+
+
+def judge_kept_out(snapshot: Snapshot, pod: Pod, promises: Promises) -> Iterator[Violation]:
+    """Judge a pod that was told of held room. A wrong hold may be given up before the cluster comes to rest."""
+    unit = Waiting([pod], pod.demand, Amounts())
+    if pod.group is None and could_start(snapshot, unit, promised=promises.against(snapshot, unit)):
+        yield Violation("kept out", f"{pod.name} is kept out of held room, but fits in room that it may use")
 
 
 def _least_demand(hold: Hold) -> Amounts:

@@ -8,8 +8,10 @@ Q5  Evictions end. Inside a queue, only a more important unit evicts.
 Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
-Besides, no node is overfilled, gangs are whole at rest, and those of one queue start by priority and age. A hold keeps
-its room or quota. Spare members, pods without a budget, and less important pods are evicted first.
+Besides, no node is overfilled, gangs are whole at rest, and those of one queue start by priority and age. No pod
+borrows the free room that a due pod waits for. A hold keeps its room or quota, and nothing else. No eviction is
+needless, and spare members, pods without a budget, and less important pods go first. A gang ends alike,
+whole or in parts.
 On racks, no hard limit is broken, a segment starts whole, and "fits" means within the limits.
 
 What is promised to others is subtracted before a unit is said to fit. `Excuses` counts each objection that is dropped.
@@ -24,8 +26,8 @@ from typing import Final
 from testkit.stories.judge.bindings import judge_node, judge_quota
 from testkit.stories.judge.evictions import Preemption, judge_preemption
 from testkit.stories.judge.excuses import Excuses
-from testkit.stories.judge.holds import judge_hold
-from testkit.stories.judge.order import Failure, GangStarts, judge_turn
+from testkit.stories.judge.holds import judge_hold, judge_kept_out
+from testkit.stories.judge.order import Failure, GangStarts, judge_guarantee_first, judge_turn
 from testkit.stories.judge.parts import Act, Chapter
 from testkit.stories.judge.promises import Promises
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
@@ -78,7 +80,7 @@ class Judge:
         self._failed_s: dict[str, float] = {}  # the last failure of each pod
         self._bound_at_failure: dict[str, int] = {}  # how many pods had been bound by then
         self._promises = Promises(clock)
-        self._starts = GangStarts(self._promises.against)
+        self._starts = GangStarts(self._promises)
         self._segments = SegmentStarts()
         self._short_gangs = ShortGangs()
 
@@ -128,6 +130,7 @@ class Judge:
         is_paced = pod.group is not None and self._clock() < self._failed_s.get(pod.uid, -math.inf) + _PACE_S
         paced = "order: the group has just failed" * is_paced
         self._note_unless(unordered or paced, judge_turn(snapshot, pod, self._failures))
+        self._note_unless(unordered, judge_guarantee_first(snapshot, pod, node, self._promises))
         self._note_unless(unordered, self._starts.binding(snapshot, pod, node))
 
     def marking(self, uid: str) -> None:
@@ -158,6 +161,9 @@ class Judge:
             self._failed_s[uid] = self._clock()
             self._bound_at_failure[uid] = len(self._admitted)
             self._failures.append(Failure(uid, "nodes are available" in note))
+            if self.judges_turns and "Room is held for the waiting" in note:
+                snapshot = self.snapshot()
+                self.note(judge_kept_out(snapshot, snapshot.pods[uid], self._promises))
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
             self._add_victim(uid, found[1])
 

@@ -1,11 +1,13 @@
 """The rules for the order of bindings: between queues, and inside one. Each gets the snapshot before a binding."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from testkit.stories.judge.room import Promise, Waiting, could_start, waiting_units
-from testkit.stories.judge.snapshot import Pod, Snapshot, names
+from testkit.stories.judge.promises import Promises
+from testkit.stories.judge.room import Promise, Waiting, could_start, is_surely_due, waiting_units
+from testkit.stories.judge.snapshot import Amounts, Pod, Queue, Snapshot, names, total
+from testkit.stories.judge.units import is_covered
 from testkit.stories.judge.violation import Violation
 
 _FAILURES_PER_TURN: Final = 64  # a queue keeps its turn for woken units that differ from those that have failed
@@ -34,11 +36,38 @@ def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> I
             yield Violation("Q6", f"{bound.name} fits, and has waited for {count} failed attempts of {queue}")
 
 
+def judge_guarantee_first(snapshot: Snapshot, bound: Pod, node: str, promises: Promises) -> Iterator[Violation]:
+    """No pod borrows the room of a due pod. A queue goes by its first unit, so all that wait there must be alike."""
+    if not bound.queue or bound.runs_with_others or bound.was_promised:
+        return
+    waiting = [pod for pod in snapshot.pods.values() if not pod.node and snapshot.path(pod.queue)]
+    for pod in {pod.queue: pod for pod in waiting if pod.queue != bound.queue and not pod.group}.values():
+        mine, theirs = snapshot.branches(pod.queue, bound.queue)
+        unit = Waiting([pod], pod.demand, Amounts())
+        if (
+            all(each.job == pod.job for each in snapshot.below(mine, waiting))
+            and is_surely_due(snapshot, unit, mine)
+            and _borrows(snapshot, bound, theirs)
+            and could_start(snapshot, unit, promised=promises.against(snapshot, unit))
+            and not could_start(snapshot, unit, promised=[_taken_by(snapshot, bound, node)])
+        ):
+            yield Violation("fair order", f"{bound.name} borrows the room that {pod.name} is due")
+
+
+def _borrows(snapshot: Snapshot, pod: Pod, branch: Queue) -> bool:
+    levels = (each for each in snapshot.path(pod.queue) if branch in snapshot.path(each.name))
+    return not any(is_covered(pod.demand, total(snapshot.below(it, snapshot.running)), it.guarantee) for it in levels)
+
+
+def _taken_by(snapshot: Snapshot, pod: Pod, node: str) -> Promise:
+    return Promise("binding", {node: pod.demand}, {queue.name: pod.demand for queue in snapshot.path(pod.queue)})
+
+
 class GangStarts:
     """The rule of age: no gang takes the place of one in its queue that is older or more important."""
 
-    def __init__(self, promised: Callable[[Snapshot, Waiting], Sequence[Promise]]) -> None:
-        self._promised = promised
+    def __init__(self, promises: Promises) -> None:
+        self._promises = promises
         self._passed: dict[str, set[str]] = {}  # for each gang that is being bound, the owners that fitted before
 
     def binding(self, snapshot: Snapshot, pod: Pod, node: str) -> Iterator[Violation]:
@@ -47,10 +76,10 @@ class GangStarts:
             return
         if not group.running:
             ahead = () if pod.was_promised else (it for it in waiting_units(snapshot) if _goes_first(snapshot, it, pod))
-            fitting = (it for it in ahead if could_start(snapshot, it, promised=self._promised(snapshot, it)))
+            fitting = (it for it in ahead if could_start(snapshot, it, promised=self._promises.against(snapshot, it)))
             self._passed[group.uid] = {each.first.owner for each in fitting}
         if len(group.running) + 1 == group.minimum and (passed := self._passed.pop(group.uid, None)):
-            taken = Promise("", {node: pod.demand}, {queue.name: pod.demand for queue in snapshot.path(pod.queue)})
+            taken = _taken_by(snapshot, pod, node)
             for unit in waiting_units(snapshot):
                 if unit.first.owner in passed and not could_start(snapshot, unit, promised=[taken]):
                     yield Violation("age", f"{group.key} takes the place of {names(unit.pods)}, which goes first")

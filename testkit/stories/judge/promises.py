@@ -13,7 +13,7 @@ from testkit.stories.judge.room import Promise, Waiting, is_surely_due, waiting_
 from testkit.stories.judge.snapshot import GPU, Amounts, Pod, Snapshot, total
 from testkit.stories.judge.units import fits
 
-_ROOM: Final = re.compile(r"[Rr]oom is held for it on (.+?) since")
+_ROOM: Final = re.compile(r"[Rr]oom is held for it on (.*?) since")
 _QUOTA: Final = re.compile(r"Quota of the queue (\S+) is held for it")
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
 
@@ -78,7 +78,7 @@ class Promises:
         units = list(waiting_units(snapshot)) if self._held else []
         for (owner, at), (named, since_s) in self._held.items():
             if unit := next((each for each in units if each.first.owner == owner), None):
-                nodes = snapshot.nodes if named.endswith(" more") else named.split(", ")
+                nodes = snapshot.nodes if named.endswith(" more") or not (named or at) else named.split(", ")
                 yield Hold(unit, at, [name for name in nodes if name in snapshot.nodes], since_s)
 
     def against(self, snapshot: Snapshot, unit: Waiting, *, with_nominated: bool = True) -> list[Promise]:

@@ -1,8 +1,9 @@
 """The judge objects to the writes of a scheduler that breaks one rule. The test plays that scheduler."""
 
 import pytest
+from testkit.stories.judge.excuses import Excuses
 from testkit.stories.player import Player
-from testkit.stories.story import CPU, GPU, Features, Job, Node, Queue
+from testkit.stories.story import CPU, GPU, End, Features, Job, Node, NodeGoes, PodFails, Queue
 
 from berth.testing.world_api import key_of
 
@@ -35,6 +36,14 @@ class Scripted(Player):
         self.judge.writes_ended()
         return self
 
+    def later(self, *steps):
+        self.now_s += 1
+        return self.take(*steps)
+
+    def tell(self, name, reason, note):
+        self.judge.event(self.uid(name), reason, note)
+        return self
+
     def broken(self):
         return [each.rule for each in self.judge.violations]
 
@@ -47,9 +56,10 @@ def pods(name, team, size=1, asked=ONE, **fields):
 
 
 def full_of_a(*steps, **fields):
-    """The two older pods are owned, and stand on different nodes."""
-    world = Scripted(pods("a", "team-a", 4, **fields), *steps)
-    return world.bind("n0", "a-0").bind("n1", "a-1").bind("n0", "a-2").bind("n1", "a-3")
+    """The two older pods are owned, and stand on different nodes. Other jobs come once the nodes are full."""
+    world = Scripted(pods("a", "team-a", 4, **fields), *(each for each in steps if isinstance(each, Queue)))
+    world.bind("n0", "a-0").bind("n1", "a-1").bind("n0", "a-2").bind("n1", "a-3")
+    return world.take(*(each for each in steps if isinstance(each, Job)))
 
 
 def test_an_overfilled_node():
@@ -109,3 +119,128 @@ def test_a_second_failure_of_another_queue_before_a_pod_that_fits():
     for name in ("a-0", "a-1"):
         world.judge.event(world.uid(name), "FailedScheduling", "0/2 nodes are available")
     assert world.bind("n0", "b-0").broken() == ["Q6"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "victim", "rules"),
+    [
+        pytest.param({"has_budget": True}, "x-0", ["budget"], id="a budget is broken without need"),
+        pytest.param({"has_budget": True}, "a-2", [], id="a budget is kept"),
+        pytest.param({"priority": 5}, "x-0", ["victim priority"], id="the more important pod goes"),
+        pytest.param({"priority": 5}, "a-2", [], id="the less important pod goes"),
+        pytest.param({}, "x-0", [], id="of equals any may go"),
+    ],
+)
+def test_the_choice_of_a_victim(fields, victim, rules):
+    world = Scripted(Queue("team-a", {GPU: 0}), pods("a", "team-a", 3), pods("x", "team-a", **fields))
+    world.bind("n0", "a-0", "a-1").bind("n1", "a-2", "x-0").take(pods("b", "team-b"))
+    assert world.evict("b-0", victim).broken() == rules
+
+
+def test_a_budget_may_be_broken_if_nothing_else_helps():
+    assert full_of_a(pods("b", "team-b"), has_budget=True).evict("b-0", "a-3").broken() == []
+
+
+def test_an_eviction_beside_free_room():
+    world = Scripted(pods("a", "team-a", 3), pods("b", "team-b")).bind("n0", "a-0", "a-1").bind("n1", "a-2")
+    assert world.evict("b-0", "a-2").broken() == ["needless eviction"]
+
+
+def test_simultaneous_preemptions_have_their_own_victims():
+    world = full_of_a(pods("b", "team-b"), pods("c", "team-a", priority=9))
+    for victim in ("a-3", "a-2"):
+        world.judge.marking(world.uid(victim))
+    for victim, taker in (("a-2", "c-0"), ("a-3", "b-0")):
+        world.tell(victim, "Preempted", f"Preempted by pod {world.uid(taker)} on node n0")
+    world.judge.writes_ended()
+    assert world.broken() == []
+    assert len({act.owner for act in world.judge.chapters[-1].acts if not act.node}) == 2
+
+
+@pytest.mark.parametrize(
+    ("size", "fields", "rules"),
+    [
+        pytest.param(3, {}, ["age"], id="the older one fitted"),
+        pytest.param(2, {}, [], id="both fit"),
+        pytest.param(5, {}, [], id="the older one did not fit"),
+        pytest.param(3, {"priority": 5}, [], id="the younger one is more important"),
+    ],
+)
+def test_a_younger_gang_starts_first(size, fields, rules):
+    world = Scripted(Job("old", "team-a", ONE, size)).later(Job("young", "team-a", ONE, 2, **fields))
+    assert world.bind("n0", "young-0", "young-1").broken() == rules
+
+
+@pytest.mark.parametrize(("first", "rules"), [("a-3", ["fair order"]), ("b-0", [])])
+def test_the_last_gpu_goes_to_the_team_that_is_due(first, rules):
+    world = Scripted(pods("a", "team-a", 4)).bind("n0", "a-0", "a-1").bind("n1", "a-2").take(pods("b", "team-b"))
+    assert world.bind("n1", first).broken() == rules
+
+
+ROOM = "Room is held for it on n0 since 1970-01-01T00:00:00Z"
+QUOTA = "Quota of the queue team-a is held for it"
+
+
+def holding(note, *steps):
+    """A pod of 2 GPUs waits. One GPU is free on each node, and one in its team's limit if quota is held."""
+    queue = Queue("team-a", {GPU: 0}, {GPU: 3} if note == QUOTA else {})
+    world = Scripted(queue, pods("a", "team-a", 2), pods("big", "team-a", asked={GPU: 2}))
+    return world.bind("n0", "a-0").bind("n1", "a-1").tell("big-0", "RoomHeld", note).later(*steps)
+
+
+@pytest.mark.parametrize(
+    ("note", "job", "node", "rules"),
+    [
+        pytest.param(ROOM, pods("x", "team-a"), "n0", ["held room"], id="a younger pod takes held room"),
+        pytest.param(ROOM, pods("x", "team-a"), "n1", [], id="it goes to another node"),
+        pytest.param(ROOM, pods("x", "team-a", asked={CPU: 1}), "n0", [], id="it asks for something else"),
+        pytest.param(ROOM, pods("x", "team-a", priority=5), "n0", [], id="it is more important"),
+        pytest.param(ROOM, pods("x", "team-b"), "n0", [], id="it is within its guarantee"),
+        pytest.param(QUOTA, pods("x", "team-a"), "n1", ["held quota"], id="a younger pod takes held quota"),
+        pytest.param(QUOTA, pods("x", "team-a", priority=5), "n1", [], id="a more important one may"),
+    ],
+)
+def test_a_binding_beside_a_hold(note, job, node, rules):
+    assert holding(note, job).bind(node, "x-0").broken() == rules
+
+
+def test_a_hold_that_was_given_up_keeps_nothing():
+    world = holding(ROOM, pods("x", "team-a")).tell("big-0", "RoomGivenUp", "")
+    assert world.bind("n0", "x-0").broken() == []
+
+
+@pytest.mark.parametrize(("nodes", "is_excused"), [("n0", False), ("n0, n1", True)])
+def test_a_hold_excuses_only_the_wait_for_its_own_room(nodes, is_excused):
+    world = holding(ROOM.replace("n0", nodes), pods("x", "team-a"))
+    world.tell("x-0", "FailedScheduling", "Room is held for the waiting pod team-a/big-0.")
+    excuses = Excuses()
+    at_rest = [each.rule for each in world.judge.at_rest(excuses) if each.rule != "Q8"]
+    assert world.broken() + at_rest == ([] if is_excused else ["kept out", "Q4"])
+    assert f"excused: {int(is_excused)} of 2 waiting units" in str(excuses)
+
+
+@pytest.mark.parametrize(
+    ("step", "is_excused"),
+    [
+        pytest.param(pods("x", "team-b"), False, id="another job comes"),
+        pytest.param(End("other"), False, id="another job ends"),
+        pytest.param(Queue("team-b", {GPU: 1}), False, id="another guarantee changes"),
+        pytest.param(pods("x", "team-b", priority=5), True, id="a more important job comes"),
+        pytest.param(Queue("team-a", {GPU: 2}, {GPU: 2}), True, id="its limit falls"),
+        pytest.param(NodeGoes("n1"), True, id="a node goes"),
+        pytest.param(PodFails("a"), True, id="it loses a member"),
+    ],
+)
+def test_only_a_change_that_concerns_a_short_gang_excuses_it(step, is_excused):
+    world = Scripted(Job("a", "team-a", ONE, 4), pods("other", "team-b", asked={CPU: 1})).bind("n0", "a-0", "a-1")
+    assert ("gang broken" not in world.take(step).broken_at_rest()) == is_excused
+
+
+@pytest.mark.parametrize(("has_died", "rules"), [(False, ["eviction unfinished"]), (True, [])])
+def test_only_a_dead_leader_may_leave_a_mark(has_died, rules):
+    world = full_of_a()
+    world.judge.marking(world.uid("a-3"))
+    if has_died:
+        world.judge.leader_died()
+    world.judge.mark_cleared(world.uid("a-3"))
+    assert world.broken() == rules

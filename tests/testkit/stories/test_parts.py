@@ -1,0 +1,23 @@
+import pytest
+from testkit.stories.judge.parts import Act, Chapter, judge_parts
+
+POD = Act("pod", "pod", "n0")
+MOVED = Act("pod", "pod", "n1")
+GANG = [Act("gang", "gang-0", "n0"), Act("gang", "gang-1", "n0")]
+STARTED = {"gang": "team-a/gang"}
+
+
+@pytest.mark.parametrize(
+    ("whole", "in_parts", "is_broken"),
+    [
+        pytest.param([Chapter(GANG, STARTED)], [Chapter([POD])], True, id="a pod takes its place"),
+        pytest.param([Chapter([POD, *GANG], STARTED)], [Chapter([POD])], True, id="it fails after the same past"),
+        pytest.param([Chapter([*GANG, POD], STARTED)], [Chapter([MOVED, *GANG], STARTED)], False, id="a pod passes it"),
+        pytest.param([Chapter([POD, *GANG], STARTED)], [Chapter([MOVED])], False, id="the step began differently"),
+        pytest.param(
+            [Chapter([POD]), Chapter(GANG, STARTED)], [Chapter([MOVED]), Chapter()], False, id="the plays have drifted"
+        ),
+    ],
+)
+def test_a_gang_that_starts_whole(whole, in_parts, is_broken):
+    assert [each.rule for each in judge_parts(whole, in_parts)] == ["parts"] * is_broken
