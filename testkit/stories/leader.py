@@ -79,9 +79,14 @@ class Leader(GroupSimulation):
         self.judge = Judge(
             self.objects.values(),
             lambda: self.now_s,
+            self._assumed,
             lag_s=_BINDING_LAG_S if features.other_scheduler else 0.0,
             judges_turns=not (features.extender_ms or features.other_scheduler),
         )
+
+    def _assumed(self) -> dict[str, str]:
+        uids = filter(self.cluster.is_assumed, (pod["metadata"]["uid"] for pod in self.listed("pods").values()))
+        return {uid: self.cluster.placed(uid).node_name for uid in uids}
 
     def _config(self) -> KubeSchedulerConfiguration:
         row = row_of(self.built_in.minor)

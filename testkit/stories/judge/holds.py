@@ -1,8 +1,8 @@
 """The rules for holds: they keep out the pods without a right to what is held, and no others."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
-from testkit.stories.judge.promises import Hold, Promises
+from testkit.stories.judge.promises import Hold, Promises, placed_ahead
 from testkit.stories.judge.room import Waiting, could_start
 from testkit.stories.judge.snapshot import Amounts, Pod, Snapshot, names, total
 from testkit.stories.judge.units import fits, is_covered
@@ -32,10 +32,11 @@ def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iter
             yield Violation("held room", f"{pod.name} takes room on {node_name} that is held for {owner}")
 
 
-def judge_kept_out(snapshot: Snapshot, pod: Pod, promises: Promises) -> Iterator[Violation]:
+def judge_kept_out(snapshot: Snapshot, pod: Pod, promises: Promises, placed: Mapping[str, str]) -> Iterator[Violation]:
     """Judge a pod that was told of held room. A wrong hold may be given up before the cluster comes to rest."""
     unit = Waiting([pod], pod.demand, Amounts())
-    if pod.group is None and could_start(snapshot, unit, promised=promises.against(snapshot, unit)):
+    promised = promises.against(snapshot, unit) + placed_ahead(snapshot, unit, placed)
+    if pod.group is None and could_start(snapshot, unit, promised=promised):
         yield Violation("kept out", f"{pod.name} is kept out of held room, but fits in room that it may use")
 
 

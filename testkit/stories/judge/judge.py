@@ -19,7 +19,7 @@ What is promised to others is subtracted before a unit is said to fit. `Excuses`
 
 import math
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
@@ -29,7 +29,7 @@ from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.holds import judge_hold, judge_kept_out
 from testkit.stories.judge.order import Failure, GangStarts, judge_guarantee_first, judge_turn
 from testkit.stories.judge.parts import Act, Chapter
-from testkit.stories.judge.promises import Promises
+from testkit.stories.judge.promises import Promises, placed_ahead
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
 from testkit.stories.judge.rest import judge_reported_use, judge_waiting
 from testkit.stories.judge.room import Waiting, waiting_units
@@ -52,6 +52,8 @@ class EndlessEvictionsError(Exception):
 class Judge:
     """The methods for a write are called before it is applied.
 
+    No object shows the parts of a gang that are placed, but not bound. So *placed* returns their nodes, by uid.
+
     Attributes:
         lag_s: a binding this soon after a change from outside may have been decided before it.
         judges_turns: False if attempts or bindings wait, so that the writes do not show their order.
@@ -59,7 +61,13 @@ class Judge:
     """
 
     def __init__(
-        self, objects: Collection[JsonObject], clock: Callable[[], float], *, lag_s: float, judges_turns: bool
+        self,
+        objects: Collection[JsonObject],
+        clock: Callable[[], float],
+        placed: Callable[[], Mapping[str, str]],
+        *,
+        lag_s: float,
+        judges_turns: bool,
     ) -> None:
         self.violations: list[Violation] = []
         self.excuses = Excuses()
@@ -68,6 +76,8 @@ class Judge:
         self.judges_turns = judges_turns
         self._objects = objects
         self._clock = clock
+        self._placed = placed
+        self._placed_before_marks: Mapping[str, str] = {}
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
         self._before_marks: Snapshot | None = None
@@ -135,7 +145,9 @@ class Judge:
 
     def marking(self, uid: str) -> None:
         """A pod gets the condition DisruptionTarget."""
-        self._before_marks = self._before_marks or self.snapshot()
+        if self._before_marks is None:
+            self._before_marks = self.snapshot()
+            self._placed_before_marks = self._placed()
         self._marked.add(uid)
         self._stale_marks.discard(uid)
 
@@ -163,7 +175,8 @@ class Judge:
             self._failures.append(Failure(uid, "nodes are available" in note))
             if self.judges_turns and "Room is held for the waiting" in note:
                 snapshot = self.snapshot()
-                self.note(judge_kept_out(snapshot, snapshot.pods[uid], self._promises))
+                excuse = "kept out: the hold's owner was just deleted" * self._promises.has_ending_hold(snapshot)
+                self._note_unless(excuse, judge_kept_out(snapshot, snapshot.pods[uid], self._promises, self._placed()))
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
             self._add_victim(uid, found[1])
 
@@ -218,7 +231,8 @@ class Judge:
         least = next((each for each in waiting_units(it.before) if each.first in it.takers), None)
         min_resources = least.min_resources if least else Amounts()
         unit = Waiting(list(it.takers), total(it.takers) | min_resources, min_resources)
-        found = list(judge_choice(it, unit, self._promises.against(it.before, unit)))
+        promised = self._promises.against(it.before, unit) + placed_ahead(it.before, unit, self._placed_before_marks)
+        found = list(judge_choice(it, unit, promised))
         self.note(found)
         self._note_unless("victims: other room was promised", () if found else judge_choice(it, unit, ()))
 

@@ -5,7 +5,7 @@ most that each node may keep, and an objection the least.
 """
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -15,6 +15,7 @@ from testkit.stories.judge.units import fits
 
 _ROOM: Final = re.compile(r"[Rr]oom is held for it on (.*?) since")
 _QUOTA: Final = re.compile(r"Quota of the queue (\S+) is held for it")
+_REVIEW_S: Final = 1.0  # Berth ends the hold of a deleted pod within this time
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
 
 
@@ -44,6 +45,7 @@ class Promises:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._held: dict[tuple[str, str], tuple[str, float]] = {}  # nodes and start, by owner and `Hold.at`
+        self._missed_s: dict[str, float] = {}  # since when the owner of a hold is known to be gone
         self._lost: list[tuple[float, Pod]] = []  # members, with the time of their loss
 
     def hold_began(self, snapshot: Snapshot, pod: Pod, note: str) -> None:
@@ -74,6 +76,12 @@ class Promises:
         self._held.clear()
         self._lost.clear()
 
+    def has_ending_hold(self, snapshot: Snapshot) -> bool:
+        """Say whether the owner of a hold has just been deleted."""
+        gone = {owner for owner, _ in self._held} - {pod.owner for pod in snapshot.pods.values()}
+        now_s = self._clock()
+        return now_s <= max((self._missed_s.setdefault(owner, now_s) + _REVIEW_S for owner in gone), default=0.0)
+
     def holds(self, snapshot: Snapshot) -> Iterator[Hold]:
         units = list(waiting_units(snapshot)) if self._held else []
         for (owner, at), (named, since_s) in self._held.items():
@@ -97,6 +105,13 @@ class Promises:
             if group and group.is_short and group is not unit.first.group and self._clock() < lost_s + _KEPT_S:
                 promised.append(Promise("room kept for a lost member", {pod.node: pod.demand}, {}))
         return promised
+
+
+def placed_ahead(snapshot: Snapshot, unit: Waiting, nodes: Mapping[str, str]) -> list[Promise]:
+    """Return the room of others that have their *nodes*, by uid, but are not bound yet."""
+    pods = (pod for pod in snapshot.pods.values() if pod.uid in nodes and not pod.node)
+    others = (pod for pod in pods if pod.owner != unit.first.owner)
+    return [Promise("placed", {nodes[pod.uid]: pod.demand}, _in_path(snapshot, pod)) for pod in others]
 
 
 def _in_path(snapshot: Snapshot, pod: Pod) -> dict[str, Amounts]:
