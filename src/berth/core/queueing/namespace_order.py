@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from berth.api.meta import PodKey
 from berth.api.requests import PODS
-from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.quotas.quotas import QuotaQueue, Quotas
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -42,9 +41,7 @@ class PlainOrder(QueueSortOrder):
         self._early.reorder(self._early_position)
 
     def _since_s(self, entry: QueueEntry) -> float:
-        """Return the start of a wait. After a restart only the pod's creation tells it, and that has whole seconds."""
-        since_s = entry.initial_attempt_timestamp_s or entry.timestamp_s
-        return min(since_s, seconds_of(entry.info.pod.metadata.creation_timestamp, since_s) + 1)
+        return entry.initial_attempt_timestamp_s or entry.timestamp_s
 
     def _early_position(self, entry: QueueEntry) -> tuple[float, object]:
         return entry.backoff_expiration_s, self._sort_key(entry.info, entry.timestamp_s)
