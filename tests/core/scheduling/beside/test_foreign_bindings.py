@@ -48,6 +48,15 @@ def test_a_pod_of_higher_priority_takes_another_node_or_else_evicts_it():
     assert (world.evicted(), world.end("db").run(1).node_of("web")) == (["db"], "n1")
 
 
+@pytest.mark.parametrize("is_assumed", [False, True], ids=["nominated", "assumed"])
+def test_the_replacement_of_an_evicted_pod_does_not_get_the_room_of_the_preemptor(is_assumed):
+    world = being_bound(4).add(theirs("rival", "3", priority=9), a_pod("web", cpu="3", priority=9)).run(1).end("db")
+    if is_assumed:
+        world.run()
+    world.add(theirs("db-again", "3", is_tried=False, spec={"volumes": DB.spec.volumes})).run(3)
+    assert (world.evicted(), world.node_of("web")) == (["db"], "n1")
+
+
 ENDS = {
     "the provisioner gives the node up": with_claim,
     "the claim is deleted": lambda world: world.remove(PERSISTENT_VOLUME_CLAIM, a_claim()),

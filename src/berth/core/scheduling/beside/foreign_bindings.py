@@ -54,7 +54,7 @@ class ForeignBindings:
         for key in keys:
             self._users.setdefault(key, {})[pod.uid] = pod.pod
         if keys or (has_valid_requests(pod) and needs_devices(self._cluster, pod)):
-            self._follow(pod)
+            self._follow(pod, is_sign_new=bool(pod.pod.status.nominated_node_name))
 
     def pod_left(self, pod: Pod) -> None:
         """Follow the binding or the deletion of a pending pod. Its event handler updates the cache."""
@@ -67,9 +67,10 @@ class ForeignBindings:
     def claim_changed(self, old: PersistentVolumeClaim | None, new: PersistentVolumeClaim | None) -> None:
         if claim := new or old:
             for pod in self._users.get((claim.metadata.namespace, claim.metadata.name), {}).values():
-                self._follow(self._cluster.info(pod))
+                self._follow(self._cluster.info(pod), is_sign_new=True)
 
-    def _follow(self, pod: PodInfo) -> None:
+    def _follow(self, pod: PodInfo, *, is_sign_new: bool) -> None:
+        """Assume or forget a pod. An old sign may be that of an evicted pod, whose room our preemptor has got."""
         name = self._node_of(pod) if is_ready(pod) else ""
         if known := self._bindings.get(pod.uid):
             assumed_on = known.pod.pod.spec.node_name
@@ -82,7 +83,10 @@ class ForeignBindings:
         row = self._cluster.table.row_of(name)
         if row is None or self._cluster.placed(pod.uid) is not None or not self._foreign.is_foreign(pod.pod):
             return
-        if lacks(self._cluster, free_on(self._cluster.table, row, without=self._foreign.unseen_on(row)), pod):
+        unseen = self._foreign.unseen_on(row) if is_sign_new else ()
+        nominated = () if is_sign_new else self._cluster.nominations.pods_on(name)
+        promised = [each for each in nominated if each.priority >= pod.priority and has_valid_requests(each)]
+        if lacks(self._cluster, free_on(self._cluster.table, row, without=unseen, added=promised), pod):
             return
         placed = pod.on(name)
         self._cluster.assume(placed, name)
