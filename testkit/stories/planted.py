@@ -135,8 +135,8 @@ FAULTS: Final = (
     Fault(
         "a failure costs a gang its age",
         "queueing/namespace_order.py",
-        "return min(since_s, seconds_of(",
-        "return max(entry.timestamp_s, seconds_of(",
+        "return entry.initial_attempt_timestamp_s or entry.timestamp_s",
+        "return entry.timestamp_s",
     ),
     Fault("a gang in parts loses its quota", _REST, " or _takes_quota(cluster, rest, pods, others)", ""),
     Fault("a gang in parts loses its room", _REST, "_takes_room(cluster.table, rest, own, others) or ", ""),
