@@ -35,8 +35,8 @@ FAULTS: Final = (
     Fault(
         "half a gang is bound",
         "scheduling/groups/group_cycle.py",
-        "group.scheduled + entry.needed[group.key])",
-        "group.scheduled + (entry.needed[group.key] + 1) // 2)",
+        "group.scheduled + needed)",
+        "group.scheduled + (needed + 1) // 2)",
     ),
     Fault("part of a gang is evicted", _POLICY, "takes_gangs=True", "takes_gangs=False"),
     Fault(

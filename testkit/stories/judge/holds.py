@@ -25,7 +25,7 @@ def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iter
         used = total(snapshot.below(queue, snapshot.bound))
         if queue in snapshot.path(pod.queue) and not fits(pod.demand, used + kept, limit):
             yield Violation("held quota", f"{pod.name} takes quota of {hold.at} that is held for {owner}")
-    elif node_name in hold.nodes:
+    elif node_name in hold.nodes and _is_within_limits(snapshot, hold, kept):
         for name in hold.nodes:
             kept -= snapshot.nodes[name].offered if name != node_name else Amounts()
         if not hold.unit.min_resources:  # else a node may keep room for pods that do not exist yet
@@ -42,6 +42,12 @@ def judge_kept_out(snapshot: Snapshot, pod: Pod, promises: Promises, placed: Map
     promised = promises.against(snapshot, unit) + placed_ahead(snapshot, unit, placed)
     if pod.group is None and could_start(snapshot, unit, promised=promised):
         yield Violation("kept out", f"{pod.name} is kept out of held room, but fits in room that it may use")
+
+
+def _is_within_limits(snapshot: Snapshot, hold: Hold, demand: Amounts) -> bool:
+    """Room is held only for a unit that has its quota. No event of its group says when it has lost that."""
+    path = snapshot.path(hold.unit.first.queue)
+    return all(fits(demand, total(snapshot.below(each, snapshot.bound)), each.limit) for each in path)
 
 
 def _least_demand(hold: Hold) -> Amounts:
@@ -70,9 +76,12 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
         unit = Waiting([pod], pod.demand, Amounts())
-        return not hold.at and any(reclaimable(snapshot, unit, running_units(snapshot, each)) for each in ORDERS)
+        orders = ORDERS if pod.queue and not hold.at else ()
+        return any(reclaimable(snapshot, unit, running_units(snapshot, each)) for each in orders)
+    demand = pod.demand | (group.min_resources if group and not group.running else Amounts())
     is_due = any(
-        is_covered(pod.demand, total(snapshot.below(level, snapshot.running)), level.guarantee)
+        is_covered(each, total(snapshot.below(level, snapshot.running)), level.guarantee)
         for level in snapshot.path(pod.queue)
+        for each in (pod.demand, demand)  # only Volcano's Queues count `minResources`
     )
     return is_due or (pod.priority == holder.priority and bool(pod.message))  # after a wait, its team may go first

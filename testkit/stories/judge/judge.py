@@ -41,6 +41,7 @@ from testkit.stories.judge.violation import Violation
 from berth.api.json_objects import JsonObject
 
 _PREEMPTOR: Final = re.compile(r"Preempted by \S+ (\S+) on node")
+_WITHOUT_QUEUE: Final = "short gang: a pod without a queue evicted a member"
 _PACE_S: Final = 0.3  # a group that fails is tried about four times a second at most
 _LONGEST_WAIT_S: Final = 2.0  # of an attempt for an extender or a placeholder; it goes on with the nodes that it had
 _MOST_EVICTIONS_PER_POD: Final = 3  # between two changes from outside; a pod may go for priority, and as a borrower
@@ -193,6 +194,9 @@ class Judge:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
         self._promises.leader_died()
         self._stale_marks |= self._marked
+        for pod in (each for each in self.snapshot().pods.values() if each.uid in self._marked):
+            if pod.group and not pod.queue:  # only a pod without a queue can have chosen it
+                self._short_gangs.excuse(pod.group, _WITHOUT_QUEUE)
         self.excuses.of_writes["half a segment: the leader died"] += self._segments.excuse()
         self.excuses.of_writes["preemption: the leader died"] += len(self._preemptions)
         self._preemptions.clear()
@@ -229,7 +233,7 @@ class Judge:
                 self._judge_choice(it)
             else:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):
-                    self._short_gangs.excuse(group, "short gang: a pod without a queue evicted a member")
+                    self._short_gangs.excuse(group, _WITHOUT_QUEUE)
         self._preemptions.clear()
         self._before_marks = None
         self._marked.clear()

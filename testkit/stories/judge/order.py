@@ -22,6 +22,8 @@ class Failure(NamedTuple):
 
 def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> Iterator[Violation]:
     """Each failure of its own queue gives the others one more turn. A group that fails as before writes no event."""
+    if bound.was_promised:  # it has waited for its victims, and not for a turn
+        return
     failed = [(snapshot.pods[uid], lacks_nodes) for uid, lacks_nodes in failures if uid in snapshot.pods]
     own = {pod.owner for pod, _ in failed if pod.queue == bound.queue}
     told = (it for it in waiting_units(snapshot) if it.first.group and it.first.message) if failed else ()

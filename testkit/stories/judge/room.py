@@ -62,7 +62,10 @@ def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
 
 
 def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue) -> bool:
-    used = total(snapshot.below(at, snapshot.running)) + unused_room(snapshot, at, snapshot.running, unit.first.group)
+    """Say whether a guarantee covers a unit, beside the running pods and the nominated ones of other owners."""
+    others = (pod for pod in snapshot.pods.values() if pod.owner != unit.first.owner)
+    counted = [*snapshot.running, *(pod for pod in others if pod.nominated and not pod.node)]
+    used = total(snapshot.below(at, counted)) + unused_room(snapshot, at, snapshot.running, unit.first.group)
     return is_named(total(unit.pods), at.guarantee) and is_within(used + unit.demand, at.guarantee)
 
 

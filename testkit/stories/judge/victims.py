@@ -35,7 +35,8 @@ def judge_choice(it: Preemption, unit: Waiting, promised: Sequence[Promise]) -> 
     for group in dict.fromkeys(pod.group for pod in it.victims if pod.group):
         if len(group.running) <= group.minimum or any(pod not in it.victims for pod in group.running):
             continue
-        minimums = {order: minimum_of(group, group.running, order) for order in ORDERS}
+        last = list(filter(_goes_last, group.running))
+        minimums = {order: minimum_of(group, group.running, order) + last for order in ORDERS}
         if would_do(lambda order, kept=minimums: [pod for pod in it.victims if pod not in kept[order]]):
             yield Violation("spare first", f"{it}, although the minimum of {group.key} could stay")
 

@@ -20,7 +20,7 @@ class Rights(NamedTuple):
 
     Attributes:
         due_levels: the levels of the tree at which it is due.
-        may_reclaim: another queue borrows what it could ask back.
+        may_reclaim: another queue borrows what it could ask back, or it has asked back room already.
     """
 
     due_levels: tuple[QuotaQueue, ...]

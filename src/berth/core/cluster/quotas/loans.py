@@ -153,7 +153,8 @@ def substitutes(
         for units in pools.values():
             staying = [each for each in units if each.pods[0].uid not in leaving]
             most = sum(borrowed.get(each, False) for each in units) - (len(units) - len(staying))
-            staying += _stand_ins(units, leaving)
+            if units[0].minimum not in borrowed:  # else all its members may go
+                staying += _stand_ins(units, leaving)
             if most > 0 and any(each not in borrowed for each in staying):
                 yield sorted(staying, key=attrgetter("importance"), reverse=True), most
 

@@ -40,9 +40,9 @@ class PlacedUnit(msgspec.Struct, eq=False):
         minimum: for a further member of a gang, the unit of its minimum.
         is_minimum: True for the unit of a gang's minimum.
         further: for a minimum, the number of its gang's further members in each role.
-        irreplaceable: for such a minimum, the members that go last, each with True if the job cannot lose it. Those are
-            the pods of the minimum that no further member equals, like a driver. The others are further members
-            without an equal, like a head that was created again.
+        irreplaceable: for such a minimum, the members without an equal. True is for the pods of the minimum that no
+            further member equals, like a driver: the job cannot lose them. False is for further members, like a
+            launcher, or a head that was created again.
     """
 
     queue: QuotaQueue
@@ -63,6 +63,12 @@ class PlacedUnit(msgspec.Struct, eq=False):
     def is_unpreemptable(self) -> bool:
         return not self.importance[0]
 
+    @property
+    def last_to_go(self) -> list[PodUid]:
+        """The irreplaceable members. Those of the minimum are left out if no spare member could go before them."""
+        unique = [uid for uid, ends_job in self.irreplaceable.items() if not ends_job]
+        return list(self.irreplaceable) if self.further and self.further.total() > len(unique) else unique
+
 
 class _Division(NamedTuple):
     """The units in and below a queue.
@@ -71,7 +77,7 @@ class _Division(NamedTuple):
         epoch: that of the groups when it was made. None if no pod in it has a group.
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
-        irreplaceable: as in `PlacedUnit`, without the pods of the children.
+        irreplaceable, last_to_go: as in `PlacedUnit`, without the pods of the children.
     """
 
     epoch: int | None
@@ -79,6 +85,7 @@ class _Division(NamedTuple):
     owned: list[Load]
     borrowed: dict[PodUid, PlacedUnit]
     irreplaceable: dict[PodUid, bool]
+    last_to_go: list[PodUid]
 
 
 def fits(demand: Demand, guarantee: Demand, used: Demand, added: Demand) -> bool:
@@ -126,8 +133,12 @@ class Ownership:
     def units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         return sorted(dict.fromkeys(self._division(queue).units.values()), key=_order)
 
-    def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
-        return self._division(queue).irreplaceable
+    def last_to_go(self, queue: QuotaQueue) -> Sequence[PodUid]:
+        return self._division(queue).last_to_go
+
+    def helpers(self, queue: QuotaQueue, gang: Group) -> set[PodUid]:
+        irreplaceable = self._division(queue).irreplaceable
+        return {uid for uid in gang.placed if irreplaceable.get(uid) is False}
 
     def loses_a_role(self, queue: QuotaQueue, gang: Group, going: Collection[PodUid]) -> bool:
         division = self._division(queue)
@@ -225,7 +236,8 @@ class Ownership:
                 borrowed[unit] = None
         epoch = self._groups.epoch if grouped or any(each.epoch is not None for each in below) else None
         irreplaceable = dict(each for unit in units for each in unit.irreplaceable.items())
-        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), irreplaceable)
+        last_to_go = [uid for unit in units if unit.further for uid in unit.last_to_go]
+        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), irreplaceable, last_to_go)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
         """Return a queue's running pods without a group, and the others by the root of their group and by group."""

@@ -17,7 +17,8 @@ Pods without a queue evict only each other, and are not reclaimed. If they are s
 A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
 the victims would take it first. This follows from the objects alone, so a new leader keeps the promise.
 
-Held room never counts against a unit that could reclaim. That unit would else evict pods beside idle room.
+Held room never counts against a unit that could reclaim. That unit would else evict pods beside idle room. Nor does it
+count once the unit has reclaimed, or it would lose the room to a new borrower, and evict that one too.
 """
 
 import math
@@ -35,6 +36,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Indices, Mask
 from berth.core.cluster.groups import Groups
+from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
     LEAVING_RANK,
@@ -120,12 +122,12 @@ class QuotaPolicy(PriorityPolicy):
             lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
         self._follow_changes()
         offers = _Offers(preemptor, pods, lacks, self._lenders.of(unit, levels, preemptor))
-        later = [pods.cells.cells_of(list(self._quotas.irreplaceable(unit.queue)))]
+        later = [pods.cells.cells_of(self._quotas.last_to_go(unit.queue))]
         if any(each.is_owned for each in offers.lenders) and not must_become_due:  # borrowers go before its own pods
             later.append(np.flatnonzero(may_evict))
         for lender in offers.lenders:
             offers.offer(answer, lender, ~lender.is_replaced)
-            later += [pods.cells.cells_of(list(self._quotas.irreplaceable(each))) for each in lender.loans.queues]
+            later += [pods.cells.cells_of(self._quotas.last_to_go(each)) for each in lender.loans.queues]
         withheld = np.concatenate(later)
         withheld = withheld[withheld >= 0]
         withheld = withheld[may_evict.take(withheld)]
@@ -247,7 +249,10 @@ class QuotaPolicy(PriorityPolicy):
         is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
         is_unsure[[row for row in map(table.row_of, self._cluster.nominations.nodes()) if row is not None]] = True
         rows = np.arange(len(table.live))
-        return {name: is_unsure | (free_amounts(table, name, rows) < float(it)) for name, it in unit.demand.items()}
+        demand = Counter(unit.demand)
+        if group := self._cluster.group_of(unit.pods[0].pod):  # an ElasticQuota does not count `minResources`
+            demand.update(rest_of_min_resources(group, unit.pods, lambda: unit.demand))
+        return {name: is_unsure | (free_amounts(table, name, rows) < float(it)) for name, it in demand.items()}
 
     def _last_resort(self, offers: "_Offers", first: VictimRanks, withheld: Indices) -> VictimRanks | None:
         """Widen the *first* answer by the cells *withheld*, by all borrowed units, and by substitutes for these."""
@@ -329,7 +334,8 @@ class QuotaPolicy(PriorityPolicy):
         borrowers = (queue for queue, names in self._exceeded.items() if not names.isdisjoint(wanted))
         siblings = (queue for queue in borrowers for at in levels if queue.parent is at.parent and queue is not at)
         may_reclaim = bool(wanted) and any(each.spec.is_reclaimable for each in siblings)
-        return Rights(self._quotas.due_levels(unit), may_reclaim)
+        due_levels = self._quotas.due_levels(unit)
+        return Rights(due_levels, may_reclaim or bool(unit and due_levels and _is_nominated(unit)))
 
     def _unit_of(self, pod: Pod) -> Unit | None:
         return self._quotas.unit_of([self._cluster.info(pod)])

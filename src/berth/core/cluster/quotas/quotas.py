@@ -8,7 +8,7 @@ A terminating pod counts for limits until it is gone or overdue, since it takes 
 """
 
 import enum
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -184,6 +184,21 @@ class Quotas(Accounts):
         if not self.has_limits:
             return None
         gone = self._placed_among(without) if without else []
+        excess = self._over_limit(unit, gone)
+        if excess is not None and (outranked := self.outranked(unit)):
+            return self._over_limit(unit, gone + outranked)
+        return excess
+
+    def outranked(self, unit: Unit) -> list[Charge]:
+        """Return the less important pods of a unit's queue that are promised a node. It may take their quota too."""
+        if unit.queue.booked is unit.queue.placed:
+            return []
+        priority = self.priority_of(unit.pods[0].pod)
+        charges = filter(None, (self._ledger.charges.get(each.uid) for each in self._cache.nominations.pods()))
+        promised = (each for each in charges if each.stage is Stage.PROMISED and each.queue is unit.queue)
+        return [each for each in promised if self.priority_of(each.info.pod) < priority]
+
+    def _over_limit(self, unit: Unit, gone: list[Charge]) -> Excess | None:
         for queue in unit.queue.path:
             if limit := queue.spec.limit:
                 used, added = self._booked_with(unit, queue, gone)
@@ -332,9 +347,14 @@ class Quotas(Accounts):
         """Say whether a member of the gang's minimum is *going*, and no member stays that could stand in for it."""
         return self._ownership.loses_a_role(queue, gang, going)
 
-    def irreplaceable(self, queue: QuotaQueue) -> Mapping[PodUid, bool]:
-        """Return the pods of a queue that go after the spare members of their jobs. With True, the job goes too."""
-        return self._ownership.irreplaceable(queue) if self._cache.groups.is_on else {}
+    def helpers(self, gang: Group) -> Collection[PodUid]:
+        """Return the further members of a gang that equal no other, such as a launcher. They replace no member."""
+        queue = next((self.queue_of(each.pod) for each in gang.scheduled_members()), None)
+        return self._ownership.helpers(queue, gang) if queue else ()
+
+    def last_to_go(self, queue: QuotaQueue) -> Sequence[PodUid]:
+        """Return the pods of a queue that go only after the spare members of their jobs, such as a driver."""
+        return self._ownership.last_to_go(queue) if self._cache.groups.is_on else ()
 
     def reclaimable(
         self, unit: Unit, levels: Iterable[QuotaQueue]
@@ -397,7 +417,8 @@ class Quotas(Accounts):
         if not gone and len(uncounted) == len(unit.loads):
             return queue.booked.amounts, queue.booked.growth(uncounted)
         charges = self._ledger.charges
-        leaving = [each.load for each in gone if queue is self.root or queue in each.queue.path]
+        counted = (each for each in gone if uncounted or each.stage is not Stage.PROMISED)
+        leaving = [each.load for each in counted if queue is self.root or queue in each.queue.path]
         promised = [each.load for pod in unit.pods if (each := charges.get(pod.uid)) and each.stage is Stage.PROMISED]
         tally = queue.booked.without(leaving + promised) if uncounted else queue.placed.without(leaving)
         return tally.amounts, tally.growth(uncounted + promised)

@@ -74,8 +74,10 @@ def shortfall_of(cluster: Cache, unit: Unit, due_at: Sequence[QuotaQueue] = ()) 
     for at, name, limit, of_others in bounds:
         if name in unit.demand:
             amounts |= Counter({(at, name): at.use.amounts.get(name, 0) + of_others + asked.get(name, 0) - limit})
-    for placed in filter(None, map(cluster.placed, cluster.preemptions.leaving)) if amounts else ():
-        amounts.subtract(_counted(quotas, placed.info))
+    if amounts:
+        leaving = filter(None, map(cluster.placed, cluster.preemptions.leaving))
+        for info in (*(each.info for each in leaving), *(each.info for each in quotas.outranked(unit))):
+            amounts.subtract(_counted(quotas, info))
     return Shortfall(+amounts, partial(_freed_by, cluster)) if +amounts else None
 
 

@@ -148,8 +148,9 @@ def _divide(group: Group, members: Sequence[PodInfo], loose: Segment) -> list[Se
             if limited.limit and limited.limit not in segment.limits:
                 segment.limits += (limited.limit,)
         (segment.pending if is_pending else segment.scheduled).append(pod)
-    # No further pods may come for the last ranks of the minimum, or in a job that is finishing.
-    short = {segment for start, segment in last.values() if start < group.spec.min_count}
+    # No further pods may come for the last ranks of a minimum that has all its pods, or in a job that is finishing.
+    has_all = len(group.pending) + group.bound >= group.spec.min_count
+    short = {segment for start, segment in last.values() if has_all and start < group.spec.min_count}
     for (rule, _), each in found.items():
         size = len(each.pending) if each in short or group.succeeded else rule.size - len(each.scheduled)
         each.needed = 1 if each.scheduled and group.runs else max(1, min(size, rule.size))

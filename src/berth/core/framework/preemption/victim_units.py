@@ -76,10 +76,14 @@ def _falling_with(groups: Groups, gang: Group) -> Group:
     return gang
 
 
-def _as_whole(groups: Groups, member: Membership, pod: PodInfo) -> Membership:
+def _as_whole(
+    groups: Groups, member: Membership, pod: PodInfo, helpers: Callable[[Group], Collection[PodUid]]
+) -> Membership:
     """Return the membership under a policy that takes gangs whole. A terminating member takes no other with it."""
-    if member.whole or member.gang is None or member.spare > 0 or pod.pod.metadata.deletion_timestamp:
+    if member.whole or member.gang is None or pod.pod.metadata.deletion_timestamp:
         return member
+    if member.spare > 0:
+        return member._replace(spare=member.spare - len(helpers(member.gang)))
     return member._replace(whole=_falling_with(groups, member.gang))
 
 
@@ -123,7 +127,7 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
     @cache
     def breaks(gang: Group, spare: int) -> bool:
         lost = [pod for pod in gang.scheduled_members() if pod.uid in going]
-        if len(lost) > spare:
+        if len(lost) > spare - sum(uid not in going for uid in cluster.quotas.helpers(gang)):
             return True
         queue = cluster.quotas.queue_of(lost[0].pod) if lost else None
         if queue and cluster.quotas.loses_a_role(queue, gang, going):
@@ -195,7 +199,8 @@ def victim_units(
     owners = [groups.of(sample.pod) for sample in pods.samples]
     found = [of_group(owner, sample.priority) for owner, sample in zip(owners, pods.samples, strict=True)]
     if answer.takes_gangs:
-        found = [_as_whole(groups, each, sample) for each, sample in zip(found, pods.samples, strict=True)]
+        helpers = cache(cluster.quotas.helpers)
+        found = [_as_whole(groups, each, sample, helpers) for each, sample in zip(found, pods.samples, strict=True)]
 
     # A group that goes whole has the highest rank and the earliest start of its members. Index 0 is for all other pods.
     numbers = _numbered([each.whole for each in found])

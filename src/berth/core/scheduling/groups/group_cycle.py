@@ -214,11 +214,16 @@ def _decide(attempt: Attempt, entry: GroupEntry, cycle: GroupCycle, recorder: Re
 
 
 def leaves_of(parts: Parts, entry: GroupEntry) -> list[Leaf]:
-    groups = parts.cluster.groups
-    return [
-        Leaf(group, entry.by_leaf.get(group.key, ()), group.scheduled, group.scheduled + entry.needed[group.key])
-        for group in groups.leaves(entry.root)
-    ]
+    return [_leaf(parts, entry, group) for group in parts.cluster.groups.leaves(entry.root)]
+
+
+def _leaf(parts: Parts, entry: GroupEntry, group: Group) -> Leaf:
+    """Members that are about to be evicted do not count, or a new member would start alone and outlive them."""
+    leaving = parts.cluster.preemptions.leaving
+    going = sum(each.uid in leaving for each in group.scheduled_members()) if leaving else 0
+    spare = max(0, group.scheduled - group.spec.min_count)
+    needed = entry.needed[group.key] + max(0, going - spare)
+    return Leaf(group, entry.by_leaf.get(group.key, ()), group.scheduled, group.scheduled + needed)
 
 
 def refusal_of(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecision | None:
