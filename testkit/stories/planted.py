@@ -137,7 +137,7 @@ FAULTS: Final = (
     Fault(
         "a failure costs a gang its age",
         "queueing/namespace_order.py",
-        "return entry.initial_attempt_timestamp_s or entry.timestamp_s",
+        "return min(queued_s, seconds_of(entry.info.pod.metadata.creation_timestamp, queued_s) + 1)",
         "return entry.timestamp_s",
     ),
     Fault("a gang in parts loses its quota", _REST, " or _takes_quota(cluster, rest, pods, others)", ""),

@@ -120,7 +120,8 @@ def placed_ahead(snapshot: Snapshot, unit: Waiting, nodes: Mapping[str, str]) ->
 
 
 def _in_path(snapshot: Snapshot, pod: Pod) -> dict[str, Amounts]:
-    return {queue.name: pod.demand for queue in snapshot.path(pod.queue)}
+    """The empty name stands for the whole cluster, in which reserves count."""
+    return dict.fromkeys(("", *(queue.name for queue in snapshot.path(pod.queue))), pod.demand)
 
 
 def _keeps_out(snapshot: Snapshot, hold: Hold, unit: Waiting) -> bool:

@@ -90,7 +90,7 @@ class Attempts:
             self._recover(attempt, fault)
         finally:
             if attempt.has_waited or attempt.entry.is_group:  # the first run of a plain pod is never long work
-                self._waiting.charge(attempt)
+                self._waiting.run_ended(attempt)
 
     # -- take and check -------------------------------------------------------------------------------------------
 

@@ -115,10 +115,9 @@ class QuotaPolicy(PriorityPolicy):
         may_evict &= kinds == _OWN
         self._spare_owned(unit, pods, may_evict)
         shortfall = shortfall_of(self._cluster, unit, levels if must_become_due else ())
-        answer = VictimRanks(may_evict, priorities, takes_gangs=True, shortfall=shortfall)
+        answer = VictimRanks(may_evict, np.maximum(priorities, _LEAST_OWN_RANK), takes_gangs=True, shortfall=shortfall)
         lacks: Mapping[str, Mask] = {}
         if uses_freed_room:
-            answer = answer._replace(ranks=np.maximum(priorities, _LEAST_OWN_RANK))
             lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
         self._follow_changes()
         offers = _Offers(preemptor, pods, lacks, self._lenders.of(unit, levels, preemptor))
@@ -132,8 +131,8 @@ class QuotaPolicy(PriorityPolicy):
         withheld = withheld[withheld >= 0]
         withheld = withheld[may_evict.take(withheld)]
         _withdraw(may_evict, withheld)
+        _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
         if uses_freed_room:
-            _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
             _offer(answer, pods.cells.cells_of(list(self._cluster.preemptions.leaving)), LEAVING_RANK)
         then = None if must_become_due else partial(self._with_less_important, preemptor, pods, unit, levels)
         return answer._replace(
@@ -239,9 +238,10 @@ class QuotaPolicy(PriorityPolicy):
         return self._quotas.queue_of(pod.pod) is queue
 
     def _kind(self, queue: QuotaQueue, uses_freed_room: bool, pod: PodInfo) -> int:
-        if uses_freed_room and pod.pod.metadata.deletion_timestamp is not None:
+        is_own = self._is_in(queue, pod)
+        if (uses_freed_room or is_own) and pod.pod.metadata.deletion_timestamp is not None:
             return _TERMINATING
-        return _OWN if self._is_in(queue, pod) else _OTHER
+        return _OWN if is_own else _OTHER
 
     def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it."""

@@ -221,8 +221,7 @@ def _leaf(parts: Parts, entry: GroupEntry, group: Group) -> Leaf:
     """Members that are about to be evicted do not count, or a new member would start alone and outlive them."""
     leaving = parts.cluster.preemptions.leaving
     going = sum(each.uid in leaving for each in group.scheduled_members()) if leaving else 0
-    spare = max(0, group.scheduled - group.spec.min_count)
-    needed = entry.needed[group.key] + max(0, going - spare)
+    needed = max(entry.needed[group.key], group.spec.min_count - (group.scheduled - going) if going else 0)
     return Leaf(group, entry.by_leaf.get(group.key, ()), group.scheduled, group.scheduled + needed)
 
 

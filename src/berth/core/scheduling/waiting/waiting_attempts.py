@@ -11,16 +11,18 @@ pods wait, and all of it otherwise. Of the namespaces that have time left in the
 the best standing goes next, and then the one with the least debt.
 
 A large gang also waits for slices between its parts; see `large_groups`. Its placed members keep their room. The queue
-gets no time while its first entry could take room or quota that the other members need. After each part, slices pause
-briefly even if the queue is empty, so that the process can read its watches and send its requests.
+gets no time while its first entry could take room or quota that the other members need, and no waiting attempt that
+could is resumed. After each part, slices pause briefly even if the queue is empty, so that the process can read its
+watches and send its requests.
 """
 
 import logging
 from collections import deque
-from collections.abc import Awaitable, Hashable, Iterable, Iterator
+from collections.abc import Awaitable, Hashable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, cast
 
 from berth.api.meta import PodKey
+from berth.core.cluster.pods import PodInfo
 from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress, Unfinished
 from berth.core.queueing.entries import QueueEntry
@@ -79,6 +81,7 @@ class WaitingAttempts:
         self._busy_extenders: dict[Extender, None] = {}  # the keys of the lines that wait for an extender
         self._by_namespace: dict[str, deque[Hashable]] = {}  # the keys of the other lines, by namespace
         self._rests: dict[PodKey, Rest] = {}  # of the gangs that wait between their parts, by entry
+        self._behind_rests: list[Attempt] = []  # their wait is over, but they could take what these gangs need
         self._next_slice_s = 0.0
         self._is_pausing = False
         self._order_key = parts.queue.order_key
@@ -123,10 +126,13 @@ class WaitingAttempts:
 
     def _queue_must_wait(self) -> bool:
         """Return True if the first entry of the queue could take what a gang needs for its further parts."""
-        return bool(self._rests) and endangers(self._parts.cluster, self._queue.next_pods(), list(self._rests.values()))
+        return bool(self._rests) and self._endangers(self._queue.next_pods())
+
+    def _endangers(self, pods: Sequence[PodInfo]) -> bool:
+        return endangers(self._parts.cluster, pods, list(self._rests.values()))
 
     def resume(self) -> Attempt | None:
-        """Take out the next attempt whose wait is over. Returns None after a slice that has not finished its work."""
+        """Take out the next attempt whose wait is over. Returns None if it must wait for a further slice or a gang."""
         self._follow_order_of_queue()
         extender = next(filter(self._extenders.is_free, self._busy_extenders), None)
         attempt: Attempt | None
@@ -138,17 +144,27 @@ class WaitingAttempts:
                 del self._busy_extenders[extender]
         else:
             attempt = self._take_slice()
-        if attempt is not None:
-            attempt.run_start_s = self._observer.stopwatch()
-            self._rests.pop(attempt.entry.key, None)
+        if attempt is None:
+            return None
+        if self._rests and not attempt.has_parts and self._endangers(attempt.entry.members):
+            self._behind_rests.append(attempt)
+            return None
+        attempt.run_start_s = self._observer.stopwatch()
+        self._rests.pop(attempt.entry.key, None)
         return attempt
+
+    def run_ended(self, attempt: Attempt) -> None:
+        """Charge a run of a cycle, and go on with the attempts that have waited for the last gang in parts."""
+        self._charge(attempt)
+        while self._behind_rests and not self._rests:
+            self.answered.append(self._behind_rests.pop())
 
     def note_rejection(self, attempt: Attempt) -> None:
         """Tell the order of the line in which an attempt has waited that it has found no room."""
         if attempt.line is not None and (line := self.lines.get(attempt.line)):
             line.order.note_rejection(attempt.entry)
 
-    def charge(self, attempt: Attempt) -> None:
+    def _charge(self, attempt: Attempt) -> None:
         """Charge the namespace for the run of a cycle that has just ended, if it was long work."""
         spent_s = self._observer.stopwatch() - attempt.run_start_s
         if attempt.has_slice:
