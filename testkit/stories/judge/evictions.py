@@ -30,7 +30,8 @@ class Preemption:
         return f"{names(self.takers)} evicts {names(self.victims)}"
 
 
-def judge_preemption(it: Preemption) -> Iterator[Violation]:
+def judge_preemption(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
+    """Judge one of the preemptions that have begun together, and that take *all_victims* between them."""
     taker = it.takers[0]
     by_priority_alone = not taker.queue and taker.priority >= CRITICAL
     for queue in dict.fromkeys(victim.queue for victim in it.victims):
@@ -42,15 +43,25 @@ def judge_preemption(it: Preemption) -> Iterator[Violation]:
         else:
             yield from _judge_reclaim(it, queue)
     if taker.queue:
-        yield from _judge_gangs(it)
+        yield from _judge_gangs(it, all_victims)
+
+
+def may_reclaim(it: Preemption, giver: str, victims: Sequence[Pod]) -> bool:
+    """Say whether the guarantee of the preemptor's branch covers it, once the *victims* have gone."""
+    mine, _ = it.before.branches(it.takers[0].queue, giver)
+    return any(is_covered(demand, _used_without(it, mine, victims), mine.guarantee) for demand in _demands(it.takers))
+
+
+def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amounts:
+    earlier = (pod for pod in it.before.running if pod.uid not in it.bound_since)
+    return total(pod for pod in it.before.below(level, earlier) if pod not in victims)
 
 
 def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     before = it.before
     mine, theirs = before.branches(it.takers[0].queue, giver)
-    earlier = (pod for pod in before.running if pod.uid not in it.bound_since)
-    used = total(pod for pod in before.below(mine, earlier) if pod not in it.victims)
-    if not any(is_covered(demand, used, mine.guarantee) for demand in _demands(it.takers)):
+    if not may_reclaim(it, giver, it.victims):
+        used = _used_without(it, mine, it.victims)
         yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
     path = before.path(giver)
     for level in path[: path.index(theirs) + 1]:
@@ -88,10 +99,10 @@ def _takes_owned(it: Preemption, giver: str, level: Queue, order: Order) -> bool
     return False
 
 
-def _judge_gangs(it: Preemption) -> Iterator[Violation]:
+def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
         minimums = [minimum_of(group, group.running, order) for order in ORDERS]
-        staying = Counter(_role(pod) for pod in group.running if pod not in it.victims)
+        staying = Counter(_role(pod) for pod in group.running if pod not in all_victims)
         if staying and not any(Counter(map(_role, minimum)) <= staying for minimum in minimums):
             yield Violation("gang victim", f"{it}, which {group.key} needs, and leaves its other members")
 

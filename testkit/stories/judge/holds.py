@@ -25,7 +25,7 @@ def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iter
         used = total(snapshot.below(queue, snapshot.bound))
         if queue in snapshot.path(pod.queue) and not fits(pod.demand, used + kept, limit):
             yield Violation("held quota", f"{pod.name} takes quota of {hold.at} that is held for {owner}")
-    elif node_name in hold.nodes and _is_within_limits(snapshot, hold, kept):
+    elif node_name in hold.nodes and node_name not in hold.unsure and _is_within_limits(snapshot, hold, kept):
         for name in hold.nodes:
             kept -= snapshot.nodes[name].offered if name != node_name else Amounts()
         if not hold.unit.min_resources:  # else a node may keep room for pods that do not exist yet

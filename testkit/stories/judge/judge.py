@@ -224,11 +224,12 @@ class Judge:
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
 
     def _end_preemptions(self) -> None:
+        all_victims = [victim for it in self._preemptions.values() for victim in it.victims]
         for it in self._preemptions.values():
             if not it.takers or any(victim.is_leaving for victim in it.victims):
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            self.note(judge_preemption(it))
+            self.note(judge_preemption(it, all_victims))
             if it.takers[0].queue:
                 self._judge_choice(it)
             else:  # as in kube-scheduler, it takes only the members in its way

@@ -25,12 +25,14 @@ class Hold:
 
     Attributes:
         since_s: the time since which it is held there.
+        unsure: those of the *nodes* that may or may not be held, because the event names only the first few.
     """
 
     unit: Waiting
     at: str
     nodes: Sequence[str]
     since_s: float
+    unsure: Sequence[str]
 
     @property
     def members(self) -> list[Pod]:
@@ -91,8 +93,10 @@ class Promises:
         units = list(waiting_units(snapshot)) if self._held else []
         for (owner, at), (named, since_s) in self._held.items():
             if unit := next((each for each in units if each.first.owner == owner), None):
-                nodes = snapshot.nodes if named.endswith(" more") or not (named or at) else named.split(", ")
-                yield Hold(unit, at, [name for name in nodes if name in snapshot.nodes], since_s)
+                listed, _, more = named.removesuffix(" more").partition(" and ")
+                sure = [name for name in listed.split(", ") if name in snapshot.nodes]
+                others = [name for name in snapshot.nodes if name not in sure] if more or not (named or at) else []
+                yield Hold(unit, at, sure + others, since_s, others if more and int(more) < len(others) else [])
 
     def against(self, snapshot: Snapshot, unit: Waiting, *, with_nominated: bool = True) -> list[Promise]:
         """Return the most that may be set aside for others, and that a unit may not use."""

@@ -6,7 +6,7 @@ The manual leaves open which of several victims of one priority goes, and so do 
 from collections.abc import Callable, Iterator, Sequence
 
 from testkit.stories.judge.evictable import less_important, pods_of, reclaimable, running_units
-from testkit.stories.judge.evictions import Preemption
+from testkit.stories.judge.evictions import Preemption, may_reclaim
 from testkit.stories.judge.room import Promise, Waiting, could_start, is_surely_due
 from testkit.stories.judge.snapshot import Pod
 from testkit.stories.judge.units import ORDERS, Order, minimum_of
@@ -37,8 +37,15 @@ def judge_choice(it: Preemption, unit: Waiting, promised: Sequence[Promise]) -> 
             continue
         last = list(filter(_goes_last, group.running))
         minimums = {order: minimum_of(group, group.running, order) + last for order in ORDERS}
-        if would_do(lambda order, kept=minimums: [pod for pod in it.victims if pod not in kept[order]]):
+        fewer = {order: [pod for pod in it.victims if pod not in kept] for order, kept in minimums.items()}
+        if all(_stays_due(it, victims) for victims in fewer.values()) and would_do(fewer.__getitem__):
             yield Violation("spare first", f"{it}, although the minimum of {group.key} could stay")
+
+
+def _stays_due(it: Preemption, victims: Sequence[Pod]) -> bool:
+    """Say whether the preemptor may still take those of other queues, if only these *victims* go."""
+    givers = {pod.queue for pod in victims} - {it.takers[0].queue, ""}
+    return all(may_reclaim(it, giver, victims) for giver in givers)
 
 
 def _is_below(pod: Pod, victim: Pod) -> bool:

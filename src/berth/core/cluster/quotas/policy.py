@@ -178,7 +178,7 @@ class QuotaPolicy(PriorityPolicy):
         return self._quotas.priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
 
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
-        """Serve the needed members, and as many further ones as keep them due and within their limits.
+        """Serve the needed members, and as many further ones as exceed no limit, and no further guarantee.
 
         If the group needs only one member, any that is due will do.
         """
@@ -190,12 +190,16 @@ class QuotaPolicy(PriorityPolicy):
             specs.setdefault(member.spec_template, []).append(member)
         if len(needed) == 1 and not quotas.due_levels_of(needed):
             needed = next((equals[:1] for equals in specs.values() if quotas.due_levels_of(equals[:1])), needed)
-        levels = quotas.due_levels_of(needed)
         served = {each.uid: each for each in needed}
+
+        def claim_of(unit: Unit | None) -> object:
+            return unit and (quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
+
+        claim = claim_of(quotas.unit_of(needed))
 
         def are_too_many(further: list[PodInfo], count: int) -> bool:
             unit = quotas.unit_of([*served.values(), *further[:count]])
-            return unit is not None and bool(quotas.over_limit(unit) or (levels and quotas.due_levels(unit) != levels))
+            return unit is not None and bool(quotas.over_limit(unit) or claim_of(unit) != claim)
 
         for equals in islice(specs.values(), _MOST_SERVED_SPECS):
             further = [each for each in equals if each.uid not in served]
@@ -244,10 +248,12 @@ class QuotaPolicy(PriorityPolicy):
         return _OWN if is_own else _OTHER
 
     def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
-        """Return for each resource of a unit the rows that may have too little of it."""
+        """Return for each resource of a unit the rows that may have too little of it. Held room counts as free."""
         table = self._cluster.table
+        nominations = self._cluster.nominations
+        promised = (at for at in nominations.nodes() if not all(is_held(each.pod) for each in nominations.pods_on(at)))
         is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
-        is_unsure[[row for row in map(table.row_of, self._cluster.nominations.nodes()) if row is not None]] = True
+        is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
         demand = Counter(unit.demand)
         if group := self._cluster.group_of(unit.pods[0].pod):  # an ElasticQuota does not count `minResources`
