@@ -23,6 +23,7 @@ class Warnings:
         self._followers: dict[Path, subprocess.Popen[bytes]] = {}
         self._pod_uids: set[str] = set()
         self._reported: set[str] = set()
+        self._ignored_pods: tuple[str, ...] = ()
         folder.mkdir(exist_ok=True)
 
     def follow(self) -> None:
@@ -38,6 +39,10 @@ class Warnings:
                         command = ["kubectl", f"--namespace={SYSTEM}", "logs", "--follow", name_of(pod)]
                         self._followers[file] = subprocess.Popen(command, stdout=output)
 
+    def ignore(self, *pod_names: str) -> None:
+        """Leave out these pods for good. The log of a pod that was cut off may arrive only in a later scenario."""
+        self._ignored_pods += pod_names
+
     def new(self) -> list[str]:
         """The log lines above the level of information, and the warning events, since the last call."""
         self.follow()
@@ -46,7 +51,7 @@ class Warnings:
         for file in self._followers:
             lines = file.read_text("utf-8").splitlines()
             found += [f"{file.name}: {line}" for line in lines if not INFO_LINE.match(line)]
-        new = [each for each in found if each not in self._reported]
+        new = [each for each in found if each not in self._reported and not each.startswith(self._ignored_pods)]
         self._reported.update(new)
         return new
 

@@ -80,16 +80,14 @@ def test_the_leader_is_killed_under_load(berth: Installation, work: Workloads) -
 
 
 @pytest.mark.expects("NodeNotReady")
-def test_the_pods_of_a_lost_node_run_elsewhere(
-    berth: Installation, work: Workloads, request: pytest.FixtureRequest
-) -> None:
+def test_the_pods_of_a_lost_node_run_elsewhere(berth: Installation, work: Workloads, warnings: Warnings) -> None:
     """If the leader runs on a worker, this worker is lost."""
     cluster.require_node_access()
     names = list(map(name_of, workers()))
     of_leader = node_of(berth.leader())
     lost = of_leader if of_leader in names else names[0]
     # A replica without a network has reason to complain.
-    request.applymarker(pytest.mark.expects(*(f"^{name_of(pod)}" for pod in berth.pods() if node_of(pod) == lost)))
+    warnings.ignore(*(name_of(pod) for pod in berth.pods() if node_of(pod) == lost))
     impatient = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute"}
     work.controller("Deployment", "web", 2 * len(names), tolerations=[{**impatient, "tolerationSeconds": 0}])
     assert lost in map(node_of, work.running("web", 2 * len(names)))
