@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check clean
+.PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check released clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
@@ -209,6 +209,9 @@ release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the
 	@$(MAKE) --no-print-directory --jobs=1 timed fuzz soak compat
 	@$(MAKE) --no-print-directory stories || echo "The stories above break a rule. Read them before you publish."
 	@$(MAKE) --no-print-directory release
+
+released: ## install the last release in build/released, and print its command; `make released COMMIT=3f2e8f1` for another
+	@$(PYTHON) -m release.released $(if $(COMMIT),'$(COMMIT)')
 
 clean: ## what can be made again
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis
