@@ -48,6 +48,7 @@ NUMBERS = count()
 
 EXPLAINERS = {"rbac": {"explainers": [{"kind": "User", "name": "developer"}]}}
 MOVES = {"moves": {"enabled": True}}
+AUTOSCALER = {"autoscaler": {"enabled": True, "patience": "10m", "evictionDelay": "2s"}}
 WITH_NUMA = {"multiPoint": {"enabled": [{"name": "NodeResourceTopologyMatch"}]}}
 OLD_ELASTIC = {**EXPLAINERS, "quotas": {"from": "ElasticQuota"}, "podGroups": {"coscheduling": True, "kueue": True}}
 OLD_VOLCANO = {**EXPLAINERS, "quotas": {"from": "Volcano"}, "volcanoProfile": True, "packing": MOVES}
@@ -78,6 +79,8 @@ CASES = {
     ),
     "3f2e8f1 with ElasticQuotas": Case(HERE / "3f2e8f1" / "chart.tgz", ELASTIC, ("jobs",)),
     "3f2e8f1 with Volcano": Case(HERE / "3f2e8f1" / "chart.tgz", ALL_VOLCANO),
+    "425a0f4 with ElasticQuotas and an autoscaler": Case(HERE / "425a0f4" / "chart.tgz", {**ELASTIC, **AUTOSCALER}),
+    "425a0f4 with Volcano": Case(HERE / "425a0f4" / "chart.tgz", ALL_VOLCANO),
     "today with ElasticQuotas": Case(CHART, ELASTIC),
     "today with Volcano": Case(CHART, ALL_VOLCANO),
 }

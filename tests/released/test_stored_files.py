@@ -14,6 +14,11 @@ starts. `manifests` has the files of `deploy/`.
 another waits for a whole rack. Then the leader changes, which gives the second file of the recording, the dump, and
 `past-use.json`, the ConfigMap of past use. A pod ends, and the gang starts. `jobs.csv` is a table of jobs.
 
+`425a0f4` is 0.3.0. Its story has ElasticQuotas, the chart's packing, and the flags for an autoscaler. One team borrows,
+and the other reclaims after the delay. A pod waits for quota, and a gang for room. The leader changes as above. A new
+node comes, and the gang starts. `sacct-*` are made-up tables in the forms that Slurm prints. `objects-of-sacct.json`
+has the objects that the release's `read_files` made of each.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -43,10 +48,12 @@ from berth.tools.repairs.moves.emptying import working_part
 from berth.tools.repairs.moves.move_plan import parse_plan
 from berth.tools.simulate.results import Simulation
 from berth.tools.simulate.sizing.results import Sizing
+from berth.tools.sources.files import read_files
 
 STORED = Path(__file__).with_name("0.1.0")
 WITH_QUOTAS = Path(__file__).with_name("4c6d5ab")
 WITH_RACKS = Path(__file__).with_name("3f2e8f1")
+WITH_AUTOSCALER = Path(__file__).with_name("425a0f4")
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -183,6 +190,13 @@ def test_the_recorded_decisions_about_racks_are_repeated(berth):
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(3, 0), (2, 0)]
 
 
+def test_the_recorded_decisions_beside_an_autoscaler_are_repeated(berth):
+    found = berth("replay", str(WITH_AUTOSCALER / "growing"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 6, "preempt": 2, "wait": 2}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("growing/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(8, 0), (2, 0)]
+
+
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     monkeypatch.chdir(file.parent)
@@ -190,9 +204,10 @@ def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     assert not lost(json.loads(file.read_text())["queues"], found["queues"])
 
 
-def test_each_value_of_the_config_map_of_past_use_is_read(tmp_path):
+@pytest.mark.parametrize("file", stored("past-use.json"), ids=with_release)
+def test_each_value_of_the_config_map_of_past_use_is_read(file, tmp_path):
     """A command finds it by its label and its scheduler name. `test_accounts.py` lets a leader go on from it."""
-    config_map = json.loads((WITH_RACKS / "past-use.json").read_text())
+    config_map = json.loads(file.read_text())
     config_map["metadata"] = without(config_map["metadata"], "uid", "resourceVersion", "creationTimestamp")
     with EmbeddedCluster(tmp_path) as cluster:
         install_quota_crd(cluster.api)
@@ -203,14 +218,23 @@ def test_each_value_of_the_config_map_of_past_use_is_read(tmp_path):
     assert not lost(json.loads(config_map["data"]["pasts.json"]), snapshot.pasts)
 
 
-def test_a_table_of_jobs_gives_the_run_that_was_stored(berth, monkeypatch):
+@pytest.mark.parametrize("file", stored("sacct-*"), ids=with_release)
+def test_a_table_of_sacct_gives_the_jobs_that_were_stored(file):
+    written = json.loads(file.with_name("objects-of-sacct.json").read_text())[file.name]
+    found = read_files([str(file)], "default").objects
+    assert len(found) == len(written)
+    assert not lost(written, found)
+
+
+@pytest.mark.parametrize("file", stored("simulate-jobs.json", "simulate-sacct-*.json"), ids=with_release)
+def test_a_table_of_jobs_gives_the_run_that_was_stored(file, berth, monkeypatch):
     def starts(document):
         (run,) = document["runs"]
         return run["elapsedS"], sorted((each["atS"], each["pod"].rpartition("-")[0]) for each in run["bound"])
 
-    monkeypatch.chdir(WITH_RACKS)
-    written = json.loads(Path("simulate-jobs.json").read_text())
-    assert starts(berth(*commands_in(WITH_RACKS)["simulate-jobs.json"])) == starts(written)
+    monkeypatch.chdir(file.parent)
+    written = json.loads(file.read_text())
+    assert starts(berth(*commands_in(file.parent)[file.name])) == starts(written)
 
 
 def commands_for(folder, name):
@@ -230,8 +254,12 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(WITH_RACKS, kind) for kind in ("queues", "simulate")]
-    + [pytest.param(WITH_RACKS, kind, marks=pytest.mark.slow) for kind in ("explain", "plan", "size")],
+    + [(folder, kind) for folder in (WITH_RACKS, WITH_AUTOSCALER) for kind in ("queues", "simulate")]
+    + [
+        pytest.param(folder, kind, marks=pytest.mark.slow)
+        for folder in (WITH_RACKS, WITH_AUTOSCALER)
+        for kind in ("explain", "plan", "size")
+    ],
     ids=lambda each: getattr(each, "name", each),
 )
 def test_todays_documents_have_all_stored_fields_with_their_types(folder, kind, berth, monkeypatch):
