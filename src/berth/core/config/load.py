@@ -152,7 +152,7 @@ def _check_identity(document: Any) -> None:
         detail = "Object 'Kind' is missing"
     elif not version:
         detail = "Object 'apiVersion' is missing"
-    elif version == API_VERSION and kind in _ARGS_KINDS:
+    elif version == API_VERSION and str(kind) in _ARGS_KINDS:
         detail = f"couldn't decode as {KIND}, got {kind}"
     elif version != API_VERSION or kind != KIND:
         detail = f'no kind "{kind}" is registered for version "{version}"'
