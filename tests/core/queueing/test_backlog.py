@@ -4,6 +4,8 @@ import pytest
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.quotas import a_gpu_node, a_team_pod, team_pods
 
+from berth.api.json_objects import merge_patch
+
 SHAPES = pytest.mark.parametrize("is_gang", [False, True], ids=["pods", "gangs"])
 
 
@@ -85,3 +87,11 @@ def test_a_pod_does_not_sleep_behind_one_that_a_rule_between_pods_keeps_out():
 def test_pods_of_another_queue_or_without_one_stay_awake():
     teams = backlog([2], False).arrive(a_team_pod("b", "other", 2), *team_pods("none", 2, 2))
     assert sleepers(teams) == {}
+
+
+@SHAPES
+def test_no_job_sleeps_behind_one_that_is_being_deleted(is_gang):
+    teams = backlog([2, 2], is_gang)
+    deleted = {"metadata": {"finalizers": ["example.com/keep"], "deletionTimestamp": "1970-01-01T00:20:00Z"}}
+    teams.arrive(*(merge_patch(pod, deleted) for name, pod in teams.listed("pods").items() if name.startswith("j0")))
+    assert started(end(teams, "busy")) == ["j1"]

@@ -10,7 +10,7 @@ from collections.abc import Hashable
 from operator import attrgetter, le
 from typing import NamedTuple
 
-from berth.api.meta import PodKey
+from berth.api.meta import PodUid
 from berth.core.queueing.entries import QueueEntry
 
 
@@ -28,7 +28,7 @@ class Kind(NamedTuple):
 class _Waiter(NamedTuple):
     entry: QueueEntry
     kind: Kind
-    sleepers: dict[PodKey, QueueEntry]
+    sleepers: dict[PodUid, QueueEntry]
 
 
 class Backlog:
@@ -39,35 +39,35 @@ class Backlog:
     """
 
     def __init__(self) -> None:
-        self._waiters: dict[PodKey, _Waiter] = {}
+        self._waiters: dict[PodUid, _Waiter] = {}
         self._lines: dict[Hashable, dict[tuple[int, ...], list[_Waiter]]] = {}  # by size, the oldest first
         self.woken: list[QueueEntry] = []
 
     def file(self, entry: QueueEntry, kind: Kind | None, *, may_sleep: bool) -> None:
         """Note a failed attempt, and set `QueueEntry.behind`. Without a *kind*, the entry leaves the backlog."""
-        known = self._waiters.get(entry.key)
+        known = self._waiters.get(entry.uid)
         if known is not None and (known.kind != kind or known.entry is not entry):
-            self.leave(entry.key)
+            self.leave(entry.uid)
         self.awaken(entry)
         if kind is None:
             return
-        if entry.key not in self._waiters:
-            waiter = self._waiters[entry.key] = _Waiter(entry, kind, {})
+        if entry.uid not in self._waiters:
+            waiter = self._waiters[entry.uid] = _Waiter(entry, kind, {})
             equals = self._lines.setdefault(kind.line, {}).setdefault(kind.size, [])
             equals.insert(_index(equals, kind), waiter)
         if may_sleep and (ahead := self._ahead_of(kind)):
-            ahead.sleepers[entry.key] = entry
+            ahead.sleepers[entry.uid] = entry
             entry.behind = ahead.entry
 
     def awaken(self, entry: QueueEntry) -> None:
         """Note that an entry gets an attempt for a reason of its own."""
         if entry.behind is not None:
-            self._waiters[entry.behind.key].sleepers.pop(entry.key, None)
+            self._waiters[entry.behind.uid].sleepers.pop(entry.uid, None)
             entry.behind = None
 
-    def leave(self, key: PodKey) -> None:
+    def leave(self, uid: PodUid) -> None:
         """Forget an entry, and wake those that sleep behind it."""
-        if (waiter := self._waiters.pop(key, None)) is None:
+        if (waiter := self._waiters.pop(uid, None)) is None:
             return
         entry, kind, sleepers = waiter
         self.awaken(entry)
@@ -82,8 +82,8 @@ class Backlog:
             self.woken.append(each)
 
     def clear(self) -> None:
-        for key in list(self._waiters):
-            self.leave(key)
+        for uid in list(self._waiters):
+            self.leave(uid)
 
     def _ahead_of(self, kind: Kind) -> _Waiter | None:
         """Return the youngest older entry of the same size, or else of a smaller one. That will wait longest."""

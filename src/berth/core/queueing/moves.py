@@ -125,7 +125,7 @@ class Moves:
             return False
         self.remove(entry.key)
         self._places.forget_rejection(entry)
-        self._places.backlog.leave(entry.key)
+        self._places.backlog.leave(entry.uid)
         self._admission.join(group, entry)
         return True
 
@@ -145,7 +145,7 @@ class Moves:
         if not entry.is_admitted:
             self._places.remove(entry.key)
             self._places.forget_rejection(entry)
-            self._places.backlog.leave(entry.key)
+            self._places.backlog.leave(entry.uid)
         elif place == ACTIVE:
             self._places.reposition(entry)
         elif not place or (place == UNSCHEDULABLE and entry.has_changed):

@@ -167,7 +167,7 @@ class Places:
         """Let an entry wait for an event. For the flags, see `UnschedulableEntries.put`."""
         self._enter(entry.key, UNSCHEDULABLE)
         if entry.gated:
-            self.backlog.leave(entry.key)
+            self.backlog.leave(entry.uid)
         if self.unschedulable.put(entry, has_profile=has_profile, is_listed=is_listed):
             self._announce(entry, UNSCHEDULABLE, label, as_wanted=as_wanted)
 

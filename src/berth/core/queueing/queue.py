@@ -127,7 +127,7 @@ class SchedulingQueue:
         entry = QueueEntry(info.key, (info,), self._clock())
         stale = self.get(info.key)
         if stale is not None:
-            self.backlog.leave(info.key)
+            self.backlog.leave(stale.uid)
         if info.pod.spec.node_name:
             self._resizes[info.key] = info.uid
             label = "AssignedPodResize" if self._behaviours.resize_has_own_add_event else label
@@ -171,15 +171,19 @@ class SchedulingQueue:
     def delete(self, pod: Pod) -> None:
         self._nominations.delete(pod.uid)
         self.over_quota.forget(pod.uid)
-        self.marks.remove(pod.uid)
+        self._stops_waiting(pod.uid)
         key = pod.key
-        self.backlog.leave(key)
         if self._resizes:
             self._resizes.pop(key, None)
         was_unschedulable = self._places.place_of(key) == UNSCHEDULABLE
         entry = self._moves.remove(key)
         if entry is not None and (was_unschedulable or self._behaviours.unschedulable_gauge_drops_on_any_delete):
             self._places.count_rejected(entry, -1)
+
+    def _stops_waiting(self, uid: PodUid) -> None:
+        """Let the pods go on that wait behind an entry, for room or for its part of a limit."""
+        self.marks.remove(uid)
+        self.backlog.leave(uid)
 
     def move_all_to_active_or_backoff_queue(
         self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None = None
@@ -255,6 +259,8 @@ class SchedulingQueue:
 
     def done(self, uid: PodUid) -> None:
         """End an attempt without a failure. A second call has no effect."""
+        if uid in self.in_flight:
+            self._stops_waiting(uid)
         if self._cluster_groups.is_on and (group := self.groups.get(uid)):
             self.group_attempts.finish(group, Retry.AT_ONCE)
         self.in_flight.done(uid)

@@ -39,7 +39,7 @@ class AttemptListener:
         entry.room_wait = entry.quota_wait = entry.marked_since_s = None
         for pod in entry.members if self._queue.marks else ():
             self._queue.marks.remove(pod.uid)
-        self._queue.backlog.leave(entry.key)
+        self._queue.backlog.leave(entry.uid)
         self._queue.over_quota.due_pods.note_start(entry.info)
 
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
