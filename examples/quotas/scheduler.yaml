@@ -7,4 +7,4 @@ profiles:
       multiPoint:
         enabled: [{name: CapacityScheduling}, {name: DevicePacking, weight: 100}]
     pluginConfig:
-      - {name: DevicePacking, args: {onlyPodsWithDevices: true}}
+      - {name: DevicePacking, args: {onlyPodsWithDevices: true, respectPreferences: true}}

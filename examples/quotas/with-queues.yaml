@@ -7,4 +7,4 @@ profiles:
         enabled: [{name: CapacityScheduling}, {name: VolcanoGangs}, {name: DevicePacking, weight: 100}]
     pluginConfig:
       - {name: CapacityScheduling, args: {queuesFrom: Volcano}}
-      - {name: DevicePacking, args: {onlyPodsWithDevices: true}}
+      - {name: DevicePacking, args: {onlyPodsWithDevices: true, respectPreferences: true}}

@@ -6,9 +6,11 @@ from testkit.drivers.recordings import Tape
 from testkit.drivers.scheduler_core import DrivenCluster
 from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 
+from berth.api.json_objects import merge_patch
 from berth.contrib import device_room
 from berth.process.runtime.config_loading import registry_of
 from berth.testing import Taint, Toleration, a_node, a_pod, a_world
+from berth.testing.world_api import manifest_of
 from berth.testing.world_config import world_config
 from berth.tools.records.replay import Replay
 from berth.tools.records.segments import Segment
@@ -191,3 +193,72 @@ def test_a_recording_is_replayed_exactly_from_any_segment():
     replay = Replay(lambda _: effective, is_judging=False, keep=None)
     replay.run([Segment(f"segment-{i}", data) for i, data in enumerate(tape.data())])
     assert (replay.repeated.total(), list(replay.differences), replay.skipped) == (30, [], {})
+
+
+# -- preferences ------------------------------------------------------------------------------------------------------
+
+PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+OWN_KIND = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "model"}}}
+SOFT_SPREAD = {"topologySpreadConstraints": [{"maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", **OWN_KIND}]}
+
+
+def to_own_kind(kind):
+    return {"affinity": {kind: {PREFERRED: [{"weight": 1, "podAffinityTerm": OWN_KIND}]}}}
+
+
+def to_zone(zone):
+    preference = {"matchExpressions": [{"key": "zone", "operator": "In", "values": [zone]}]}
+    return {"affinity": {"nodeAffinity": {PREFERRED: [{"weight": 1, "preference": preference}]}}}
+
+
+def replicas_on(spec, **args):
+    """Place two replicas. Each zone has an empty node and a used one, and a-used is the fullest."""
+    nodes = [node(f"{zone}-{state}", 8, labels={"zone": zone}) for zone in "ab" for state in ("empty", "used")]
+    world = packing(*nodes, *(job(f"old-{i}", on="a-used" if i else "b-used") for i in range(5)), **args)
+    pods = (merge_patch(manifest_of(job(f"model-{i}", labels={"app": "model"})), {"spec": spec}) for i in range(2))
+    return [world.place(pod).node for pod in pods]
+
+
+@pytest.mark.parametrize(
+    ("spec", "want"),
+    [
+        pytest.param({}, ["a-used", "a-used"], id="no preference"),
+        pytest.param(SOFT_SPREAD, ["a-used", "b-used"], id="a soft spread"),
+        pytest.param(to_own_kind("podAntiAffinity"), ["a-used", "b-used"], id="a preferred anti-affinity"),
+        pytest.param(to_zone("b"), ["b-used", "b-used"], id="a preferred zone"),
+        pytest.param(to_zone("c"), ["a-used", "a-used"], id="a preference that no node meets"),
+    ],
+)
+def test_it_can_pack_only_among_the_nodes_that_a_pod_prefers(spec, want):
+    assert replicas_on(spec, respectPreferences=True) == want
+    assert replicas_on(spec) == ["a-used", "a-used"]
+
+
+def test_a_pod_that_prefers_its_own_kind_then_leaves_room_for_it():
+    assert replicas_on(to_own_kind("podAffinity"), respectPreferences=True)[0].endswith("empty")
+
+
+def test_the_default_spread_is_no_preference():
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "model", "namespace": "default"}}
+    service["spec"] = {"selector": {"app": "model"}}
+    world = packing(
+        *(node(name, 8, labels={"kubernetes.io/hostname": name}) for name in "ab"), service, respectPreferences=True
+    )
+    outcomes = [world.place(job(f"model-{i}", labels={"app": "model"})) for i in range(2)]
+    assert len(set(outcomes[1].scores["PodTopologySpread"].values())) == 2
+    assert outcomes[0].node == outcomes[1].node
+
+
+def test_a_claim_gets_its_first_choice_while_there_is_one():
+    models = {"fast-0": "fast", "fast-1": "fast", "slow": "slow"}
+    objects = [a_node(name) for name in models]
+    objects += (a_slice(name, "x", "y", attributes={"model": {"string": model}}) for name, model in models.items())
+    choices = []
+    for model in ("fast", "slow"):
+        objects.append(a_device_class(model, expression=f'device.attributes["gpu.example.com"].model == "{model}"'))
+        choices.append({"name": model, "deviceClassName": model, "allocationMode": "ExactCount", "count": 1})
+    spec = {"devices": {"requests": [{"name": "gpu", "firstAvailable": choices}]}}
+    world = packing(*objects, *(a_device_claim(f"c{i}") | {"spec": spec} for i in range(5)), respectPreferences=True)
+    placed = [world.place(a_pod_with(f"p{i}", f"c{i}")).node for i in range(5)]
+    assert [models[name] for name in placed] == ["fast"] * 4 + ["slow"]
+    assert placed[0] == placed[1]

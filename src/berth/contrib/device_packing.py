@@ -38,6 +38,7 @@ class DevicePackingArgs(Args, frozen=True):
     resources: tuple[str, ...] = ()
     device_classes: tuple[str, ...] = ()
     only_pods_with_devices: bool = False
+    respect_preferences: bool = False
 
 
 class _Shapes:
@@ -87,6 +88,7 @@ class DevicePacking(Plugin):
     ignorable = True  # a faulty slice, or the slow selector of one pod, must not fail the others
 
     def __init__(self) -> None:
+        self.after_preferences = self.args.respect_preferences
         self._reader = RoomReader(self.args.resources, with_all=not (self.args.resources or self.args.device_classes))
         self._demand: Mapping[Shape, int] = {}
         self._order = np.zeros(0, dtype=np.intp)
@@ -95,7 +97,9 @@ class DevicePacking(Plugin):
         self._supply: _Supply | None = None
 
     def score_nodes(self, pod: Pod, nodes: Nodes) -> Scores:
-        if _chooses_for_others(pod) or (self.args.only_pods_with_devices and not self._need(self.shape_of(pod))):
+        if _chooses_for_others(pod, with_preferred=self.after_preferences):
+            return np.zeros(len(nodes))
+        if self.args.only_pods_with_devices and not self._need(self.shape_of(pod)):
             return np.zeros(len(nodes))
         self._follow(self.demand(_MOST_SHAPES))
         if not self._shapes.index:
@@ -171,11 +175,15 @@ class DevicePacking(Plugin):
         return tuple(one._replace(number=number) for one, number in numbers.items())[:_MOST_REQUESTS]
 
 
-def _chooses_for_others(pod: Pod) -> bool:
-    """True if a pod must share a domain with its own kind. The fullest node would leave no room for the others."""
+def _chooses_for_others(pod: Pod, *, with_preferred: bool) -> bool:
+    """True if a pod asks to share a domain with its own kind. The fullest node would leave no room for the others."""
     affinity = pod.spec.affinity and pod.spec.affinity.pod_affinity
-    terms = affinity.required_during_scheduling_ignored_during_execution if affinity else ()
-    for selector in filter(None, (each.label_selector for each in terms)):
+    if not affinity:
+        return False
+    terms = list(affinity.required_during_scheduling_ignored_during_execution)
+    if with_preferred:
+        terms += (term.pod_affinity_term for term in affinity.preferred_during_scheduling_ignored_during_execution)
+    for selector in filter(None, (term.label_selector for term in terms)):
         labels = pod.metadata.labels
         is_in = (labels.get(it.key) in it.values for it in selector.match_expressions if it.operator == "In")
         if selector.match_labels.items() <= labels.items() and all(is_in):

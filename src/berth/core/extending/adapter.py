@@ -65,6 +65,7 @@ class Adapter:
             idle_points=plugin.idle_points,
             needs_raw_json=plugin.whole,
             caches_scores=True,
+            after_preferences=bool(plugin.after_preferences),
             preempts=self.methods.protect,
         )
         self._link = link

@@ -137,6 +137,8 @@ class Plugin:
         ignorable: if True, a fault counts as no objection.
         whole: if True, `Pod.whole` and `Node.whole` work. Berth then keeps the JSON of all pods and nodes.
         reads_devices: if True, `Node.devices`, `shape_of` and `demand` work.
+        after_preferences: if True, it scores only the nodes that best meet the pod's soft spread, preferred affinities
+            and `firstAvailable`. The others get 0. `__init__` may set it.
         idle_points: points at which a configuration may enable the plugin, although it has no method for them.
         timeout_s: the time limit of `pre_bind` and `bind`, and of an async `unreserve` or `post_bind`.
         args: the arguments. Annotate it with a subclass of `Args`. It is set before `__init__` runs.
@@ -147,6 +149,7 @@ class Plugin:
     ignorable: ClassVar[bool] = False
     whole: ClassVar[bool] = False
     reads_devices: ClassVar[bool] = False
+    after_preferences: bool = False
     idle_points: ClassVar[tuple[str, ...]] = ()
     timeout_s: ClassVar[float] = 600.0
     args: Any

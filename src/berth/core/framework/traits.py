@@ -45,6 +45,8 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         checks: the rule that its Filter enforces.
         needs_raw_json: the plugin reads fields that Berth's types leave out.
         caches_scores: the plugin keeps its own cache of scores, so the core must not keep one.
+        scores_preferences: its score stands for preferences that are written in pods.
+        after_preferences: it scores only the nodes that those plugins together rank highest.
         preempts: its PostFilter only looks for victims, as that of DefaultPreemption does.
         for_resizes: the plugin also runs for the deferred resize of a bound pod. All others are left out then.
         admits_resizes: a profile with this plugin at Filter and Bind queues deferred resizes.
@@ -64,6 +66,8 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     checks: Checks = Checks.OTHER
     needs_raw_json: bool = False
     caches_scores: bool = False
+    scores_preferences: bool = False
+    after_preferences: bool = False
     preempts: bool = False
     for_resizes: bool = False
     admits_resizes: bool = False

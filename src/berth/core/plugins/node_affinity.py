@@ -51,7 +51,7 @@ class NodeAffinity:
 
     name = "NodeAffinity"
     scope = Scope.NODE
-    traits = Traits(checks=Checks.NODE)
+    traits = Traits(checks=Checks.NODE, scores_preferences=True)
 
     def __init__(self, args: NodeAffinityArgs | None, handle: Handle) -> None:
         """Build the plugin.

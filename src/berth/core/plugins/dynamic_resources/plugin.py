@@ -122,7 +122,9 @@ class DynamicResources:
         self._claims = handle.cluster.device_claims
         self._behaviours = handle.behaviours
         self.traits = Traits(
-            checks=Checks.DEVICES, points=None if handle.behaviours.dra_has_score else _POINTS_WITHOUT_SCORE
+            scores_preferences=True,
+            checks=Checks.DEVICES,
+            points=None if handle.behaviours.dra_has_score else _POINTS_WITHOUT_SCORE,
         )
         self._hints = ClaimHints(handle)
         self._codes = RejectionCodes()

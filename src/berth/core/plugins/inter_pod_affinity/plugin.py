@@ -57,7 +57,7 @@ class InterPodAffinity:
 
     name = "InterPodAffinity"
     scope = Scope.CLUSTER
-    traits = Traits(checks=Checks.POD_AFFINITY)
+    traits = Traits(checks=Checks.POD_AFFINITY, scores_preferences=True)
 
     def __init__(self, args: InterPodAffinityArgs | None, handle: Handle) -> None:
         args = args or InterPodAffinityArgs()

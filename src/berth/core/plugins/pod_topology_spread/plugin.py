@@ -44,7 +44,7 @@ class PodTopologySpread:
 
     name = "PodTopologySpread"
     scope = Scope.CLUSTER
-    traits = Traits(checks=Checks.SPREAD)
+    traits = Traits(checks=Checks.SPREAD, scores_preferences=True)
 
     def __init__(self, args: PodTopologySpreadArgs | None, handle: Handle) -> None:
         self._table = handle.cluster.table

@@ -62,7 +62,9 @@ class EqualPods:
         self._can_sign = signers is not None
         self._signers = {plugin.name: plugin for plugin in signers or ()}
         self._filters = [each for each in numbered_filters(profile) if each[1].scope is not Scope.CLUSTER]
-        self._scorers = [each for each in scorers if each.plugin.scope is not Scope.CLUSTER and not each.has_own_cache]
+        self._scorers = [
+            each for each in scorers if each.plugin.scope is not Scope.CLUSTER and not each.traits.caches_scores
+        ]
         plugins: list[Plugin] = [*profile.filter, *profile.score]
         self._epochal = {plugin.name: plugin for plugin in plugins if implements(plugin, Epochal)}
         self._table = table

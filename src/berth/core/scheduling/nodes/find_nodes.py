@@ -145,7 +145,7 @@ class NodeFinder:
                 plugin,
                 profile.normalizers.get(plugin.name),
                 profile.weights[plugin.name],
-                profile.traits[plugin.name].caches_scores,
+                profile.traits[plugin.name],
             )
             for plugin in profile.score
         ]

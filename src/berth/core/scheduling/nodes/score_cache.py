@@ -23,6 +23,7 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import MAX_NODE_SCORE, MIN_NODE_SCORE, ScoreNormalizer, ScorePlugin, Scores, Totals
 from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.timing import timed
+from berth.core.framework.traits import Checks, Traits
 from berth.core.scheduling.nodes.filters import CycleError
 
 _MASK: Final = (1 << 64) - 1
@@ -48,7 +49,7 @@ class WeightedPlugin(msgspec.Struct, frozen=True, eq=False):
     plugin: ScorePlugin
     normalizer: ScoreNormalizer | None
     weight: int
-    has_own_cache: bool = False
+    traits: Traits = Traits()
 
     def raw(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
         plugin = self.plugin
@@ -71,6 +72,12 @@ class WeightedPlugin(msgspec.Struct, frozen=True, eq=False):
                 raise self._failure("Normalize on Score", fault) from fault
         self._check(scores)
         return scores if self.weight == 1 else scores * self.weight
+
+    def among(self, state: CycleState, pod: PodInfo, rows: Rows, is_chosen: Mask) -> Scores:
+        """Return the final scores of the chosen *rows*, and 0 for the others."""
+        scores = np.zeros(len(rows), dtype=np.int64)
+        scores[is_chosen] = self.final(state, pod, self.raw(state, pod, rows[is_chosen]))
+        return scores
 
     def _check(self, scores: Scores) -> None:
         unsigned = scores.view(np.uint64)  # without its sign, a negative score is huge
@@ -179,23 +186,41 @@ def run_scores(
     """
     parts: dict[str, Scores] = {}
     by_row: Totals | None = None  # adding whole columns is faster than picking the rows of each
-    for each in plugins:
-        cache = caches.get(each)
-        if cache is None:
-            parts[each.plugin.name] = each.final(state, pod, each.raw(state, pod, rows))
-        elif by_plugin or each.normalizer is not None:
-            parts[each.plugin.name] = cache.final(state, pod, rows)
+    later = []
+    for scorer in plugins:
+        cache = caches.get(scorer)
+        if scorer.traits.after_preferences:
+            later.append(scorer)
+        elif cache is None:
+            parts[scorer.plugin.name] = scorer.final(state, pod, scorer.raw(state, pod, rows))
+        elif by_plugin or scorer.normalizer is not None:
+            parts[scorer.plugin.name] = cache.final(state, pod, rows)
         elif not cache.is_all_zero:
             by_row = cache.by_row if by_row is None else by_row + cache.by_row
+    for scorer in later:
+        parts[scorer.plugin.name] = scorer.among(state, pod, rows, _most_preferred(plugins, parts, pod, len(rows)))
     totals = np.zeros(len(rows), dtype=np.int64) if by_row is None else _of_rows(by_row, rows)
     for part in parts.values():
         if len(part) > 1:
             totals += part.astype(totals.dtype, copy=False)
         elif score := part.item():
             totals += score
-    if not by_plugin:
-        return Scored(rows, totals, {})
-    return Scored(rows, totals, {name: np.broadcast_to(part, rows.shape).copy() for name, part in parts.items()})
+    return Scored(rows, totals, _for_each_row(parts, rows) if by_plugin else {})
+
+
+def _for_each_row(parts: Mapping[str, Scores], rows: Rows) -> dict[str, Scores]:
+    return {name: np.broadcast_to(part, rows.shape).copy() for name, part in parts.items()}
+
+
+def _most_preferred(plugins: Sequence[WeightedPlugin], parts: Mapping[str, Scores], pod: PodInfo, count: int) -> Mask:
+    """Mark those of *count* nodes that best meet a pod's preferences. The default spread is not written in the pod."""
+    totals = np.zeros(count, dtype=np.int64)
+    for scorer in plugins:
+        is_default = scorer.traits.checks is Checks.SPREAD and not pod.pod.spec.topology_spread_constraints
+        if scorer.traits.scores_preferences and not is_default:
+            totals += parts[scorer.plugin.name]  # each of these plugins normalizes, so it has a part
+    is_best: Mask = totals == totals.max(initial=0)
+    return is_best
 
 
 def _of_rows(by_row: Totals, rows: Rows) -> Totals:
