@@ -62,6 +62,8 @@ quotas:
   from: ""  # ElasticQuota or Volcano: adds CapacityScheduling in the same way. Volcano implies podGroups.volcano.
   halfLife: ""  # after it, past use counts half in the turn of teams. Empty: 4h. 0s: only the present use counts.
   packing: true  # with quotas, pods with devices fill nodes, so that large jobs find whole ones. Other pods still spread.
+  respectPreferences: true  # a pod's soft spread, preferred affinities and firstAvailable come before that packing
+  groupPriorityPreempts: true  # false: the priorityClassName of a Volcano PodGroup only orders the waiting groups
 
 # Places gangs in the fewest racks, and keeps their hard limits.
 topology:

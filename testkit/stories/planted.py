@@ -145,5 +145,6 @@ FAULTS: Final = (
     Fault("a sleeper is never woken", "queueing/backlog.py", "self.woken.append(each)", "pass"),
     Fault("a smaller job sleeps too", "queueing/backlog.py", "if all(map(le, size, kind.size))", "if size"),
     Fault("held room causes evictions", _POLICY, "if is_held(nominated) and rights.may_reclaim:", "if False:"),
+    Fault("younger pods take the guarantee", "cluster/quotas/older_jobs.py", "return job.loads", "return ()"),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
 )

@@ -172,7 +172,21 @@ def test_pods_are_replaced_exactly_if_berth_cannot_reload_a_change(config: dict[
 @pytest.mark.parametrize(
     ("values", "args"),
     [
-        pytest.param({}, {"onlyPodsWithDevices": True}, id="by default, only pods with devices"),
+        pytest.param({}, {"onlyPodsWithDevices": True, "respectPreferences": True}, id="by default"),
+        pytest.param(
+            {"quotas": {"from": "ElasticQuota", "respectPreferences": False}},
+            {"onlyPodsWithDevices": True},
+            id="before preferences",
+        ),
+        pytest.param(
+            {
+                "config": {
+                    "profiles": [{"pluginConfig": [{"name": "DevicePacking", "args": {"respectPreferences": False}}]}]
+                }
+            },
+            {"onlyPodsWithDevices": True, "respectPreferences": False},
+            id="the profile's own argument wins",
+        ),
         pytest.param({"packing": {"score": True}}, {}, id="with packing.score, all pods"),
         pytest.param({"quotas": {"from": "ElasticQuota", "packing": False}}, None, id="turned off"),
     ],
@@ -185,6 +199,13 @@ def test_quotas_come_with_packing(values: dict[str, Any], args: Any, render: Any
     is_on = {"name": "DevicePacking", "weight": 100} in profile["plugins"]["multiPoint"]["enabled"]
     assert (given.get("DevicePacking", {}) if is_on else None) == args
     assert faults_of(config) == []
+
+
+def test_values_bring_back_the_rules_of_an_earlier_release(render):
+    values = {"quotas": {"from": "Volcano", "groupPriorityPreempts": False}, "config": {"reportPluginRefusals": False}}
+    config = decoded(yaml.safe_load(objects(render(values))["ConfigMap", "berth"]["data"]["config.yaml"]))
+    assert not config.report_plugin_refusals
+    assert not config.profiles[0].args_by_plugin()["CapacityScheduling"].group_priority_preempts
 
 
 def test_one_value_turns_on_the_score_for_devices(render: Any) -> None:

@@ -214,15 +214,19 @@ tolerations:
 {{- $args := dict -}}
 {{- if eq $from "Volcano" }}{{ $_ := set $args "queuesFrom" $from }}{{ end -}}
 {{- with (.Values.quotas).halfLife }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "halfLife" . }}{{ end }}{{ end -}}
+{{- if and (eq (toString (.Values.quotas).groupPriorityPreempts) "false") (include "berth.queuesOfProfiles" $config.profiles) }}{{ $_ := set $args "groupPriorityPreempts" false }}{{ end -}}
 {{- $network := dict -}}
 {{- with (.Values.topology).levels }}{{ $_ := set $network "levels" . }}{{ end -}}
 {{- $packing := empty $packsForQuotas | ternary dict (dict "onlyPodsWithDevices" true) -}}
+{{- if and $packsForQuotas (ne (toString (.Values.quotas).respectPreferences) "false") }}{{ $_ := set $packing "respectPreferences" true }}{{ end -}}
 {{- range $name, $args := dict "CapacityScheduling" $args "DevicePacking" $packing "NetworkTopology" $network -}}
 {{- range empty $args | ternary list $config.profiles -}}
 {{- $entry := dict -}}
 {{- range .pluginConfig }}{{ if eq .name $name }}{{ $entry = . }}{{ end }}{{ end -}}
 {{- if not $entry }}{{ $_ := set . "pluginConfig" (append (.pluginConfig | default list) $entry) }}{{ end -}}
-{{- $_ := mustMerge $entry (dict "name" $name "args" (deepCopy $args)) -}}
+{{- /* A merge would replace the false that a profile has given. */ -}}
+{{- $isOff := eq (toString ($entry.args).respectPreferences) "false" -}}
+{{- $_ := mustMerge $entry (dict "name" $name "args" (omit (deepCopy $args) ($isOff | ternary "respectPreferences" ""))) -}}
 {{- end -}}
 {{- end -}}
 {{- $names := list -}}

@@ -43,7 +43,7 @@ class PodOutcome(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         node: the node that it is bound to, or None.
-        message: why it waits. Empty if no attempt has failed.
+        message: why it waits. Empty if no attempt has failed, and no plugin has refused it.
         nominated: its nominated node, or None.
         refused: the reason for each node that a filter rejected.
         scores: the weighted scores of the feasible nodes, by plugin and node.

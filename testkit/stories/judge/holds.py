@@ -63,6 +63,14 @@ def _least_of(hold: Hold, count: int) -> Amounts:
     return Amounts({name: sum(sorted(pod.demand[name] for pod in members)[:count]) for name in total(members)})
 
 
+def _surely_older(hold: Hold, pod: Pod) -> Amounts:
+    """Return the demand of the holder, if that is known and gets the guarantee before a pod of its queue."""
+    is_awaited = pod.group and pod.group.running and pod.group.min_resources
+    is_younger = pod.created > max(member.created for member in hold.members)
+    is_known = _least_demand(hold) == hold.unit.demand
+    return hold.unit.demand if is_younger and is_known and not is_awaited else Amounts()
+
+
 def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
     """Say whether the manual may give a pod a right to what is held."""
     holder = hold.unit.first
@@ -75,7 +83,7 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
     if pod.priority == holder.priority and created <= max(each.created for each in hold.members):
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
-        unit = Waiting([pod], pod.demand, Amounts())
+        unit = Waiting([pod], pod.demand, Amounts(), _surely_older(hold, pod))
         orders = ORDERS if pod.queue and not hold.at else ()
         return any(reclaimable(snapshot, unit, running_units(snapshot, each)) for each in orders)
     demand = pod.demand | (group.min_resources if group and not group.running else Amounts())

@@ -11,7 +11,7 @@ Q8  At rest, the use in a queue's status is the sum of its pods.
 Besides, no node is overfilled, gangs are whole at rest, and those of one queue start by priority and age. No pod
 borrows the free room that a due pod waits for. A hold keeps its room or quota, and nothing else. No eviction is
 needless, and held room justifies none in another queue. Spare members, pods without a budget, and less important pods
-go first. A gang ends alike, whole or in parts.
+go first. A gang ends alike, whole or in parts. A guarantee goes first to the job for which its queue holds room.
 On racks, no hard limit is broken, a segment starts whole, and "fits" means within the limits.
 
 What is promised to others is subtracted before a unit is said to fit. `Excuses` counts each objection that is dropped.
@@ -243,6 +243,7 @@ class Judge:
         least = next((each for each in waiting_units(it.before) if each.first in it.takers), None)
         min_resources = least.min_resources if least else Amounts()
         unit = Waiting(list(it.takers), total(it.takers) | min_resources, min_resources)
+        unit = self._promises.behind_hold(it.before, unit)
         promised = self._promises.against(it.before, unit) + placed_ahead(it.before, unit, it.placed)
         if any(victim.queue != unit.first.queue for victim in it.victims):
             promised = [each for each in promised if each.kind != "held room"]

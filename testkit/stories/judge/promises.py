@@ -6,7 +6,7 @@ most that each node may keep, and an objection the least.
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from testkit.stories.judge.room import Promise, Waiting, is_surely_due, waiting_units
@@ -98,8 +98,19 @@ class Promises:
                 others = [name for name in snapshot.nodes if name not in sure] if more or not (named or at) else []
                 yield Hold(unit, at, sure + others, since_s, others if more and int(more) < len(others) else [])
 
+    def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
+        """Return a unit with the demand of the older job for which its queue holds room."""
+        first = unit.first
+        for hold in self.holds(snapshot):
+            is_own_room = not hold.at and hold.unit.first.queue == first.queue
+            is_younger = max(pod.created for pod in unit.pods) >= min(pod.created for pod in hold.members)
+            if is_own_room and is_younger and _keeps_out(snapshot, hold, unit):
+                return replace(unit, older=total(hold.unit.pods) | hold.unit.min_resources)
+        return unit
+
     def against(self, snapshot: Snapshot, unit: Waiting, *, with_nominated: bool = True) -> list[Promise]:
         """Return the most that may be set aside for others, and that a unit may not use."""
+        unit = self.behind_hold(snapshot, unit)
         promised = [_most_of(snapshot, it) for it in self.holds(snapshot) if _keeps_out(snapshot, it, unit)]
         for pod in snapshot.pods.values():
             if pod.node or pod.owner == unit.first.owner:

@@ -28,7 +28,7 @@ def judge_waiting(snapshot: Snapshot, promises: Promises, excuses: Excuses) -> I
         if _objection(snapshot, unit, ()) is None:
             continue
         promised = promises.against(snapshot, unit, with_nominated=False)
-        if (found := _objection(snapshot, unit, promised)) is None:
+        if (found := _objection(snapshot, promises.behind_hold(snapshot, unit), promised)) is None:
             excuses.of_waiting[" and ".join(sorted({each.kind for each in promised}))] += 1
         elif found.rule != "Q4" and unit.first.scheduler != _WITH_QUOTAS:
             excuses.of_waiting["its profile has no quotas, so it need not preempt"] += 1

@@ -1,7 +1,7 @@
 """Says whether a waiting unit could start. Where the rules leave a choice, the answer is no."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from testkit.stories.judge.limits import Place
@@ -17,11 +17,13 @@ class Waiting:
     Attributes:
         demand: the most that Berth may count for them, since it may choose other members.
         min_resources: the room that their group asks for, if it does not run yet.
+        older: the demand of an older job of their queue, which gets the guarantee first.
     """
 
     pods: list[Pod]
     demand: Amounts
     min_resources: Amounts
+    older: Amounts = field(default_factory=Amounts)
 
     @property
     def first(self) -> Pod:
@@ -66,6 +68,8 @@ def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue) -> bool:
     others = (pod for pod in snapshot.pods.values() if pod.owner != unit.first.owner)
     counted = [*snapshot.running, *(pod for pod in others if pod.nominated and not pod.node)]
     used = total(snapshot.below(at, counted)) + unused_room(snapshot, at, snapshot.running, unit.first.group)
+    if is_named(unit.older, at.guarantee) and is_within(unit.older, at.guarantee):
+        used += Amounts({name: unit.older[name] for name in unit.demand})
     return is_named(total(unit.pods), at.guarantee) and is_within(used + unit.demand, at.guarantee)
 
 

@@ -171,6 +171,14 @@ def test_a_pod_that_a_plugin_refuses_as_a_whole_asks_for_no_node(plugin, reason)
     assert "not today" in condition["message"]
 
 
+@pytest.mark.parametrize(("plugin", "want"), [(Gate, []), (RefusesThePod, ["Unschedulable"])])
+def test_a_setting_treats_these_refusals_as_kube_scheduler_does(plugin, want):
+    profile = {"plugins": {"multiPoint": {"enabled": [{"name": plugin.__name__}]}}}
+    world = a_world(a_node(), plugins=[plugin], config={"reportPluginRefusals": False, "profiles": [profile]})
+    assert bool(world.place(a_pod("p")).message) == bool(want)
+    assert [condition["reason"] for condition in world.get(a_pod("p"))["status"].get("conditions", ())] == want
+
+
 # -- the delay before evictions ---------------------------------------------------------------------------------------
 
 

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/backend/cache/podgroupstate.go.
 """
 
 import enum
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from itertools import count
@@ -36,6 +36,16 @@ from berth.core.cluster.pods import PlacedPod, PodInfo
 __all__ = ["Form", "Group", "GroupKey", "Groups", "group_key", "is_of_job"]
 
 
+class QuotaView(Protocol):
+    """The facts of quotas by which a gang chooses among unequal members."""
+
+    def bounded_amounts(self, members: Sequence[PodInfo]) -> list[list[int]]:
+        """Return what each member asks for, with one list for each resource that their queue limits or guarantees."""
+
+    def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
+        """Return a key that is least for the members that their queue can start most easily."""
+
+
 class Group(msgspec.Struct, eq=False):
     """One group.
 
@@ -61,6 +71,7 @@ class Group(msgspec.Struct, eq=False):
     namespace: str
     name: str
     kind: Kind[Any]
+    quotas: QuotaView
     arrival: int = 0
     object: ApiObject | None = None
     spec: GroupSpec = msgspec.field(default_factory=GroupSpec)
@@ -154,12 +165,20 @@ class Group(msgspec.Struct, eq=False):
         """True if some members are bound, but too few."""
         return self.bound > 0 and self.missing > 0
 
+    @property
+    def runs_incomplete(self) -> bool:
+        """True if its bound members cannot end without further ones: it lacks its minimum, or has `minResources`."""
+        return self.bound > 0 and (self.missing > 0 or bool(self.spec.min_resources))
+
 
 class _Cluster(Protocol):
     """The part of the cache from which groups are counted."""
 
     objects: Objects
     unscheduled: dict[PodKey, Pod]
+
+    @property
+    def quotas(self) -> QuotaView: ...
 
     def placed_pods(self) -> list[PlacedPod]: ...
 
@@ -171,7 +190,7 @@ class Groups:
         is_on: True once a form of groups has been switched on. Until then, the cache need not report its pods.
         kinds: from `built_in_kinds`. Empty if the built-in form is off.
         epoch: grows with each change of an object.
-        has_classes: True once a group has named a PriorityClass.
+        classes_preempt: False if the PriorityClass that a group names only orders the waiting groups.
         changed: the keys of changed groups. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
         moved: pending pods that the change of an object has put into another group. The queue takes them out.
@@ -186,7 +205,8 @@ class Groups:
         self._custom_forms: Mapping[str, tuple[Form, ...]] = {}  # by profile
         self._arrivals = count()
         self.epoch = 0
-        self.has_classes = False
+        self.classes_preempt = True
+        self._has_named_class = False
         self.changed: dict[GroupKey, None] = {}
         self.lost: list[tuple[GroupKey, PlacedPod]] = []
         self.moved: list[Pod] = []
@@ -230,8 +250,13 @@ class Groups:
         named = self._named_by(pod)
         return None if named is None else self._groups.get(group_key(*named))
 
+    @property
+    def has_classes(self) -> bool:
+        """True if the PriorityClass of some group may replace the priority of its pods."""
+        return self._has_named_class and self.classes_preempt
+
     def class_priority(self, pod: Pod) -> int | None:
-        """Return the `GroupSpec.order_priority` of a pod's group."""
+        """Return the `GroupSpec.order_priority` of a pod's group, if it replaces the pod's priority."""
         group = self.of(pod) if self.has_classes else None
         return None if group is None else group.spec.order_priority
 
@@ -441,7 +466,7 @@ class Groups:
             return built_in_spec(obj, has_parents=self._kind_of[Form.COMPOSITE] in self.kinds)
         spec = CUSTOM_FORMS[form].spec_of(obj)
         name = spec.priority_class
-        self.has_classes |= bool(name)
+        self._has_named_class |= bool(name)
         return with_priority_class(spec, self._cluster.objects.get(PRIORITY_CLASS, name)) if name else spec
 
     def _class_changed(self, old: Any, new: Any) -> None:
@@ -452,7 +477,8 @@ class Groups:
     def _ensure(self, form: Form, namespace: str, name: str) -> Group:
         key = group_key(form, namespace, name)
         if key not in self._groups:
-            self._groups[key] = Group(key, form, namespace, name, self._kind_of[form], next(self._arrivals))
+            kind = self._kind_of[form]
+            self._groups[key] = Group(key, form, namespace, name, kind, self._cluster.quotas, next(self._arrivals))
         return self._groups[key]
 
     def _touch(self, group: Group) -> None:

@@ -3,6 +3,9 @@
 For example, a gang has a launcher, and 8 workers in segments of 4. With the minimum 5, it needs the launcher and one
 segment. With the minimum 6, it needs all nine.
 
+Unequal members leave a choice. Say that two ask for 1 GPU and 2 CPUs, two for 4 GPUs and 1 CPU, and the minimum is 2.
+A queue that is short of GPUs gets the first two, and a queue that is short of CPUs the others.
+
 Volcano's ``minTaskMember`` gives each task a minimum of its own, so that further workers cannot make up for a server.
 """
 
@@ -22,10 +25,16 @@ def needed_members(group: Group, members: Sequence[PodInfo], missing: int | None
     count = max(1, group.missing if missing is None else missing)
     if count >= len(members):
         return tuple(members)
+    choices = dict.fromkeys(_first(group, members, ordered, count) for ordered in _orders(group, members))
+    return min(choices, key=group.quotas.strain) if len(choices) > 1 else next(iter(choices))
+
+
+def _first(group: Group, members: Sequence[PodInfo], ordered: Sequence[PodInfo], count: int) -> tuple[PodInfo, ...]:
+    """Return *count* of the *ordered* members, with the minimum of each task and with whole segments."""
     of_tasks = unplaced_by_task(group)
     of_any_task = count - of_tasks.total()
     chosen = []
-    for member in in_order(group, _by_need(members)):
+    for member in in_order(group, ordered):
         if of_tasks and of_tasks[task := task_of(member.pod.metadata)]:
             of_tasks[task] -= 1
             chosen.append(member)
@@ -41,21 +50,29 @@ def needed_of_tree(members: Mapping[Group, Sequence[PodInfo]]) -> list[PodInfo]:
     return [pod for group in short or members for pod in needed_members(group, members[group])]
 
 
-def _by_need(members: Sequence[PodInfo]) -> Sequence[PodInfo]:
-    """Sort by priority. Then comes a launcher, which is alone in its role and its requests, and then the smallest."""
-    if all(each.spec_template == members[0].spec_template for each in members):
-        return members
+def _orders(group: Group, members: Sequence[PodInfo]) -> list[Sequence[PodInfo]]:
+    """Sort by priority. Then comes a launcher, which is alone in its role and its requests, and then the smallest.
+
+    The first order compares all requests. Each further one begins with a resource that the queue's quota names.
+    """
+    if all(member.spec_template == members[0].spec_template for member in members):
+        return [members]
     try:
-        sizes = [(has_devices(each), *sorted(each.asked.items())) for each in members]
+        sizes = [(has_devices(member), *sorted(member.asked.items())) for member in members]
+        bounded = group.quotas.bounded_amounts(members)
     except QuantityError:  # the group's attempt reports that
-        return members
-    roles = [rank_of(each.pod.metadata).role for each in members]
+        return [members]
+    roles = [rank_of(member.pod.metadata).role for member in members]
     counts = Counter((*roles, *sizes))
-    keys = [
-        (-member.priority, counts[role] > 1 or counts[size] > 1, size)
+    ranks = [
+        (-member.priority, counts[role] > 1 or counts[size] > 1)
         for member, role, size in zip(members, roles, sizes, strict=True)
     ]
-    return [members[index] for index in sorted(range(len(members)), key=keys.__getitem__)]
+    orders = dict.fromkeys(
+        tuple(index for *_, index in sorted(zip(ranks, amounts, sizes, range(len(members)), strict=True)))
+        for amounts in ([0] * len(members), *bounded)
+    )
+    return [[members[index] for index in order] for order in orders]
 
 
 def absent_members(group: Group) -> Counter[str]:

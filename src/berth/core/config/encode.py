@@ -104,4 +104,5 @@ def _object(struct: msgspec.Struct) -> Mapping[str, Any]:
 
 
 _ALWAYS_WRITTEN = frozenset({"filter_timeout", "url_prefix"})  # even if null or empty
-_TERSE = frozenset({"delay_cache_until_active"})  # written unless it is the default, as in an extender
+# These are written unless they have the default, as in an extender.
+_TERSE = frozenset({"delay_cache_until_active", "group_priority_preempts", "report_plugin_refusals"})

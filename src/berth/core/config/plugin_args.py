@@ -73,6 +73,9 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     together get no more than the sum of their guarantees."""
     half_life: Duration = Duration.of_seconds(4 * 3600)
     """Time after which past use counts half in the turn of queues and namespaces. 0s: only the present use counts."""
+    group_priority_preempts: bool = True
+    """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
+    waiting groups."""
 
 
 class NetworkTopologyArgs(ArgsStruct, frozen=True):

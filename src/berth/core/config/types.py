@@ -232,3 +232,6 @@ class KubeSchedulerConfiguration(ConfigStruct, frozen=True):
     autoscaler: AutoscalerSettings | None = None
     """Work beside a node autoscaler. kube-scheduler refuses a file with this field, so prefer the flags
     `--cluster-grows`, `--autoscaler-patience` and `--eviction-delay`, which override it."""
+    report_plugin_refusals: bool = True
+    """A pod that your plugin refuses in `pre_enqueue` or `pre_filter` gets the reason `RefusedByPlugin`. If false, the
+    first writes nothing, and the second gives `Unschedulable`. kube-scheduler refuses a file with this field."""

@@ -114,6 +114,7 @@ def switch_quotas(cluster: Cluster, profiles: Profiles) -> None:
     """Switch quotas on or off, as the profiles in force ask."""
     given = (traits.quotas for profile in profiles.by_name.values() for traits in profile.traits.values())
     args = next(filter(None, given), None)  # a valid configuration has the same in all profiles
+    cluster.groups.classes_preempt = args is None or args.group_priority_preempts
     cluster.quotas.set_half_life(args.half_life.seconds if args else 0.0)
     cluster.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))
 

@@ -110,6 +110,6 @@ def _by_pre_filter(parts: Parts, rejected: Rejected) -> Mark | None:
     if fit_error is None or fit_error.nodes is not None or profile is None:
         return None
     traits = profile.traits.get(fit_error.absent.plugin)
-    if traits is None or not (traits.is_users or traits.gang_forms):
-        return None
-    return REFUSED_BY_PLUGIN if traits.is_users else WAITING_FOR_GROUP
+    if traits and traits.is_users and parts.profiles.config.report_plugin_refusals:
+        return REFUSED_BY_PLUGIN
+    return WAITING_FOR_GROUP if traits and traits.gang_forms else None

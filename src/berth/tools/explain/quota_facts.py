@@ -98,7 +98,7 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
     line = unit.queue.path
     uses = tuple(filter(None, (_use_text(each, unit) for each in line)))
     faults = tuple(f"{each.name} has a bad value, {it.message}" for each in line for it in quotas.faults_of(each))
-    found = QuotaPlace(unit.queue.name, any(quotas.is_due(unit, each) for each in line), uses, faults)
+    found = QuotaPlace(unit.queue.name, bool(quotas.due_levels(unit)), uses, faults)
     if (place := Place.among(turns, questions.key_in_queue(pod))) is None:
         return found
     order = _order_text(quotas, unit.queue, place, viewer) + _namespace_text(quotas, unit, place, viewer)

@@ -122,8 +122,8 @@ def test_it_gives_up_enough_of_its_own_pods_to_stay_within_its_guarantee():
 # -- the class of a PodGroup ------------------------------------------------------------------------------------------
 
 
-def with_classes(gpus, **guarantees):
-    teams = Teams(gpus, profile=quota_profile("VolcanoGangs"), **guarantees)
+def with_classes(gpus, args=None, **guarantees):
+    teams = Teams(gpus, profile=quota_profile("VolcanoGangs", **args or {}), **guarantees)
     for name, value in (("low", 1), ("high", 1000)):
         teams.put(an_object("scheduling.k8s.io/v1", "PriorityClass", name, value=value))
     return teams
@@ -150,3 +150,18 @@ def test_it_protects_against_reclaim():
 def test_it_evicts_no_other_pod(guarantees):
     teams = with_classes(4, **guarantees).arrive(*job_of_class("a", "low")).arrive(*job_of_class("b", "high"))
     assert teams.evicted == []
+
+
+ONLY_ORDERS = {"groupPriorityPreempts": False}
+
+
+def test_a_setting_lets_it_only_order_the_waiting_groups():
+    teams = with_classes(4, ONLY_ORDERS, a=4).arrive(running := a_team_pod("a", "running", 4))
+    teams.arrive(*job_of_class("a", "low")).arrive(*job_of_class("a", "high"))
+    teams.delete(running)
+    assert (list(teams.settle(1).bound()), teams.evicted) == (["high"], [])
+
+
+def test_with_that_setting_it_does_not_protect_either():
+    teams = with_classes(8, ONLY_ORDERS, a=4, b=4).arrive(*job_of_class("a", "low")).arrive(*job_of_class("a", "high"))
+    assert teams.arrive(a_team_pod("b", "due", 4)).evicted == ["high"]

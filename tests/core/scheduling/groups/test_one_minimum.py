@@ -4,9 +4,10 @@ import itertools
 
 import pytest
 from testkit.drivers.group_simulation import GroupSimulation
+from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import BuiltInGroups, members
-from testkit.live.quotas import a_quota, quota_profile
+from testkit.live.quotas import GPU, a_quota, a_team_pod, quota_profile, team_pods
 from testkit.live.volume_claims import BOUND, a_claim, a_volume
 
 from berth.api.json_objects import merge_patch
@@ -158,3 +159,33 @@ def test_a_standby_keeps_no_report_for_the_time_when_it_leads():
     simulation.deliver_all()
     simulation.run(1)
     assert {each.reason for each in simulation.recorded} == {"FailedScheduling"}
+
+
+def unequal_gang(order=1):
+    """Two members need few GPUs, and two need few CPUs. Any two are enough."""
+    few_gpus = team_pods("default", 2, {GPU: 1, "cpu": 2, "memory": "1Gi"}, prefix="gang-few-gpus")
+    few_cpus = team_pods("default", 2, {GPU: 4, "cpu": 1, "memory": "4Gi"}, prefix="gang-few-cpus")
+    return [FORM.group("gang", 2), *(FORM.join(pod, "gang") for pod in [*few_gpus, *few_cpus][::order])]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(
+    ("limit", "used_cpu", "want"),
+    [
+        pytest.param({GPU: 4}, 0, "few-gpus", id="GPUs are limited"),
+        pytest.param({"memory": "4Gi"}, 0, "few-gpus", id="memory is limited"),
+        pytest.param({"cpu": 2}, 0, "few-cpus", id="CPUs are limited"),
+        pytest.param({GPU: 4, "cpu": 100}, 0, "few-gpus", id="both are limited"),
+        pytest.param({GPU: 8, "cpu": 20}, 18, "few-cpus", id="other pods use most of a wide limit"),
+    ],
+)
+def test_unequal_members_start_with_those_that_the_limit_allows(limit, used_cpu, want, order):
+    teams = Teams(16).arrive(a_quota("default", None, limit), a_team_pod("default", "other", {"cpu": used_cpu}))
+    assert sorted(teams.arrive(*unequal_gang(order)).bound("gang")) == [f"gang-{want}-0", f"gang-{want}-1"]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_unequal_members_reclaim_for_those_that_the_guarantee_covers(order):
+    teams = Teams(8, default=2, b=0).arrive(*team_pods("b", 8)).arrive(*unequal_gang(order))
+    assert sorted(teams.end_victims().bound("gang")) == ["gang-few-gpus-0", "gang-few-gpus-1"]
+    assert len(teams.evicted) == 2

@@ -270,7 +270,7 @@ class Ownership:
             ordered = _tasks_first(charges, group.spec.task_minimums) if group.spec.task_minimums else charges
             needed += ordered[:count]
             further += ordered[count:]
-        priority = whole.spec.order_priority
+        priority = whole.spec.order_priority if self._groups.has_classes else None
         minimum = _unit(sorted(needed, key=_importance), priority) if needed else None
         if minimum is not None:
             minimum.is_minimum = True

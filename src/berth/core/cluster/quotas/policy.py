@@ -87,7 +87,7 @@ class QuotaPolicy(PriorityPolicy):
         self._tree_version = 0
         self._exceeded: dict[QuotaQueue, frozenset[str]] = {}  # the resources of which a queue borrows
         self._exceeded_version = 0
-        self._last_rights: tuple[Pod, Rights] | None = None  # one pod meets all nominations in a row
+        self._last_rights: tuple[Pod, int, Rights] | None = None  # one pod meets all nominations in a row
 
     # -- victims ----------------------------------------------------------------------------------------------------
 
@@ -214,7 +214,8 @@ class QuotaPolicy(PriorityPolicy):
         if unit is None:
             return Obstacle(reclaim_texts.WITHOUT_QUEUE)
         if not (levels := self._quotas.reclaim_levels(unit)):
-            return Obstacle(reclaim_texts.not_due(unit))
+            is_behind = any(self._quotas.is_due(unit, level) for level in unit.queue.path)
+            return Obstacle(reclaim_texts.behind_older_job(unit) if is_behind else reclaim_texts.not_due(unit))
         lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
         self._follow_changes()
         borrowed = (each.loans for each in self._lenders.of(unit, levels, preemptor) if not each.is_owned)
@@ -330,9 +331,11 @@ class QuotaPolicy(PriorityPolicy):
         if (gang := self._quotas.gang) and gang.has(pod):
             gang.rights = gang.rights or self._rights_of(self._quotas.unit_of(gang.needed))
             return gang.rights
-        if self._last_rights is None or self._last_rights[0] is not pod or pod.spec.resource_claims:
-            self._last_rights = pod, self._rights_of(self._unit_of(pod))
-        return self._last_rights[1]
+        last = self._last_rights
+        version = self._cluster.nominations.version
+        if last is None or last[0] is not pod or last[1] != version or pod.spec.resource_claims:
+            last = self._last_rights = pod, version, self._rights_of(self._unit_of(pod))
+        return last[2]
 
     def _rights_of(self, unit: Unit | None) -> Rights:
         levels = self._quotas.reclaim_levels(unit) if self._exceeded else ()

@@ -8,6 +8,7 @@ A terminating pod counts for limits until it is gone or overdue, since it takes 
 """
 
 import enum
+import math
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
@@ -27,9 +28,10 @@ from berth.core.cluster.quotas.accounts import Accounts, Cache
 from berth.core.cluster.quotas.demand import is_device
 from berth.core.cluster.quotas.gang_minimum import GangMinimum
 from berth.core.cluster.quotas.ledger import Charge
+from berth.core.cluster.quotas.older_jobs import OlderJobs
 from berth.core.cluster.quotas.ownership import PlacedUnit, fits, is_covered
 from berth.core.cluster.quotas.pasts import PAST_FACTOR, Means, Team
-from berth.core.cluster.quotas.tally import Demand, Load, Stage, add, demand_of
+from berth.core.cluster.quotas.tally import Demand, Load, Stage, Tally, add, demand_of
 from berth.core.cluster.quotas.tree import QuotaQueue
 
 __all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit"]
@@ -91,6 +93,7 @@ class Quotas(Accounts):
         self.root = self._tree.root
         self._allocatable: dict[str, int] | None = None
         self._allocatable_before: dict[str, int] = {}
+        self.older_jobs = OlderJobs(cache, self, self._loads)
         self.has_limits = True
         self.gang: GangMinimum | None = None
 
@@ -175,6 +178,30 @@ class Quotas(Accounts):
             return None
         return Unit(queue, members, loads, demand_of(loads))
 
+    def bounded_amounts(self, members: Sequence[PodInfo]) -> list[list[int]]:
+        """Return what each member asks for, with one list for each resource that their queue limits or guarantees."""
+        queue = self.queue_of(members[0].pod)
+        if queue is None:
+            return []
+        demands = [demand_of([self._loads.of(member)]) for member in members]
+        named = {name for level in queue.path for name in (*level.spec.limit, *level.guarantee)}
+        asked = {name for demand in demands for name in demand}
+        return [[demand.get(name, 0) for demand in demands] for name in sorted(named & asked)]
+
+    def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
+        """Return a sort key for a gang's choices: those within the limits come first, and of these the due ones.
+
+        Among those over a limit, the first is the one that needs the least part of it, since it can start soonest.
+        """
+        unit = self.unit_of(members)
+        if unit is None:
+            return ()
+        if self._over_limit(unit, []) is None:
+            return 0, not any(self.is_due(unit, level) for level in unit.queue.path)
+        limits = (item for level in unit.queue.path for item in level.spec.limit.items())
+        parts = (unit.demand[name] / most if most else math.inf for name, most in limits if name in unit.demand)
+        return 1, max(parts, default=0)
+
     def over_limit(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
         """Return the first limit that a unit would exceed, if the placed pods *without* were gone.
 
@@ -228,11 +255,15 @@ class Quotas(Accounts):
                 return Excess(self.root, name, used.get(name, 0), asked, total, Rule.TOTAL)
         return None
 
-    def is_due(self, unit: Unit, at: QuotaQueue | None = None, without: Sequence[Load] = ()) -> bool:
+    def is_due(
+        self, unit: Unit, at: QuotaQueue | None = None, without: Sequence[Load] = (), older: Sequence[Load] = ()
+    ) -> bool:
         """Say whether the guarantee of a queue covers a unit, if the loads *without* left the unit's queue.
 
         A unit that is due in a child is also due in the parent, unless it exceeds a number of the parent's own. The sum
         that a parent inherits must not harm it, since the children may name different resources.
+
+        The loads of an *older* job that waits count too, in each guarantee that is large enough for that job.
         """
         loads = self._uncounted(unit)
         is_due = False
@@ -240,22 +271,26 @@ class Quotas(Accounts):
             use = queue.use.without(without)
             used = use.amounts
             added = use.growth(loads)
+            if older and is_covered(demand := Tally(older).amounts, queue.guarantee, {}, demand, self.root.guarantee):
+                added = use.growth([*loads, *older])
             is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
             is_due = is_due or is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
             if at is None or queue is at:
                 break
         return is_due
 
-    def due_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
-        """Return the levels of the tree at which a unit is due."""
-        return () if unit is None else tuple(each for each in unit.queue.path if self.is_due(unit, each))
+    def due_levels(self, unit: Unit | None, without: Sequence[Load] = ()) -> tuple[QuotaQueue, ...]:
+        """Return the levels of the tree at which a unit is due, beside the older job for which its queue holds room."""
+        if unit is None:
+            return ()
+        older = self.older_jobs.ahead_of(unit.queue, unit.pods)
+        return tuple(level for level in unit.queue.path if self.is_due(unit, level, without, older))
 
     def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
         """Return the levels at which a unit is due, or would be once it has evicted the less important pods."""
         if unit is None:
             return ()
-        without = [load for each in self.less_important(unit) for load in each.loads]
-        return tuple(each for each in unit.queue.path if self.is_due(unit, each, without))
+        return self.due_levels(unit, [load for placed in self.less_important(unit) for load in placed.loads])
 
     def less_important(self, unit: Unit) -> list[PlacedUnit]:
         """Return the running units of a waiting unit's queue that have a lower priority."""

@@ -27,6 +27,10 @@ def not_due(unit: Unit) -> str:
     return f"Queue {queue.name} has no guarantee of {asked}, so only its own borrowed pods can be evicted"
 
 
+def behind_older_job(unit: Unit) -> str:
+    return f"Queue {unit.queue.name} keeps the rest of its guarantee for an older job, for which room is held"
+
+
 def due(unit: Unit, *, has_lenders: bool, until_s: float) -> str:
     if not has_lenders:
         reason = "no other queue runs borrowed pods that hold what is lacking"

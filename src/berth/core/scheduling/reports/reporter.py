@@ -47,7 +47,8 @@ class Reporter:
         pod = entry.pod
         if entry.gate_message and self._parts.queue.get(entry.key) is entry and not pod.spec.scheduling_gates:
             self._parts.queue.marks.remove(pod.uid)
-            self._tell(pod, REFUSED_BY_PLUGIN, f"{entry.gating_plugin}: {entry.gate_message}")
+            if self._parts.profiles.config.report_plugin_refusals:
+                self._tell(pod, REFUSED_BY_PLUGIN, f"{entry.gating_plugin}: {entry.gate_message}")
 
     def _over_quota(self, key: PodKey) -> None:
         if refusal := self._parts.queue.over_quota.take_news(key):
