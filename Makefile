@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock prepare release release-check released clean
+.PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest prepare release release-check released clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
@@ -176,6 +176,9 @@ lock: $(RELEASE_TOOLS) ## the newest versions of all packages for the image, wit
 	echo kubernetes | $(BIN)/uv pip compile --excludes=/dev/stdin --quiet --upgrade --universal --python-version=3.13 --generate-hashes --no-header \
 		--annotation-style=line --output-file=requirements.lock pyproject.toml
 
+lowest: $(RELEASE_TOOLS) ## some tests with the lowest versions that pyproject.toml allows; ARGS names other tests
+	@PYTHONDONTWRITEBYTECODE= $(BIN)/python -m release.lowest $(ARGS)
+
 image: ## the container image; `make image PLATFORM=linux/arm64 BASE=debian ARCHIVE=berth.tar`
 	@$(PYTHON) -m release.image $(if $(IMAGE),--image='$(IMAGE)') $(if $(PLATFORM),--platform='$(PLATFORM)') \
 		$(if $(BASE),--base='$(BASE)') $(if $(ARCHIVE),--archive='$(ARCHIVE)') $(ARGS)
@@ -206,7 +209,7 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m release.check
-	@$(MAKE) --no-print-directory --jobs=1 timed fuzz soak compat
+	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak compat
 	@$(MAKE) --no-print-directory stories || echo "The stories above break a rule. Read them before you publish."
 	@$(MAKE) --no-print-directory release
 

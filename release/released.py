@@ -43,7 +43,7 @@ def make_environment(tree: Path) -> None:
     """Give a source tree a `.venv` that imports Berth and the tests' helpers from that tree."""
     environment = tree / ".venv"
     subprocess.run([sys.executable, "-m", "venv", environment], check=True)
-    pip = [environment / "bin" / "python", "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+    pip = (environment / "bin" / "python", "-I", "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
     subprocess.run([*pip, "--no-compile", "--editable", tree, *tools_for_tests(tree)], check=True)
     (packages,) = environment.glob("lib/*/site-packages")
     (packages / "released_tree.pth").write_text(f"{tree}\n", "utf-8")
