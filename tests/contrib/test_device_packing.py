@@ -202,8 +202,8 @@ OWN_KIND = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "mod
 SOFT_SPREAD = {"topologySpreadConstraints": [{"maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", **OWN_KIND}]}
 
 
-def to_own_kind(kind):
-    return {"affinity": {kind: {PREFERRED: [{"weight": 1, "podAffinityTerm": OWN_KIND}]}}}
+def to_own_kind(kind, key="zone"):
+    return {"affinity": {kind: {PREFERRED: [{"weight": 1, "podAffinityTerm": OWN_KIND | {"topologyKey": key}}]}}}
 
 
 def to_zone(zone):
@@ -225,6 +225,7 @@ def replicas_on(spec, **args):
         pytest.param({}, ["a-used", "a-used"], id="no preference"),
         pytest.param(SOFT_SPREAD, ["a-used", "b-used"], id="a soft spread"),
         pytest.param(to_own_kind("podAntiAffinity"), ["a-used", "b-used"], id="a preferred anti-affinity"),
+        pytest.param(to_own_kind("podAffinity"), ["a-used", "a-used"], id="one zone for its own kind"),
         pytest.param(to_zone("b"), ["b-used", "b-used"], id="a preferred zone"),
         pytest.param(to_zone("c"), ["a-used", "a-used"], id="a preference that no node meets"),
     ],
@@ -234,8 +235,10 @@ def test_it_can_pack_only_among_the_nodes_that_a_pod_prefers(spec, want):
     assert replicas_on(spec) == ["a-used", "a-used"]
 
 
-def test_a_pod_that_prefers_its_own_kind_then_leaves_room_for_it():
-    assert replicas_on(to_own_kind("podAffinity"), respectPreferences=True)[0].endswith("empty")
+def test_a_pod_that_prefers_one_node_for_its_own_kind_then_leaves_room_for_it():
+    assert replicas_on(to_own_kind("podAffinity", "kubernetes.io/hostname"), respectPreferences=True)[0].endswith(
+        "empty"
+    )
 
 
 def test_the_default_spread_is_no_preference():

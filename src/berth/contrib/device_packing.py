@@ -182,7 +182,8 @@ def _chooses_for_others(pod: Pod, *, with_preferred: bool) -> bool:
         return False
     terms = list(affinity.required_during_scheduling_ignored_during_execution)
     if with_preferred:
-        terms += (term.pod_affinity_term for term in affinity.preferred_during_scheduling_ignored_during_execution)
+        preferred = (term.pod_affinity_term for term in affinity.preferred_during_scheduling_ignored_during_execution)
+        terms += (term for term in preferred if term.topology_key == "kubernetes.io/hostname")
     for selector in filter(None, (term.label_selector for term in terms)):
         labels = pod.metadata.labels
         is_in = (labels.get(it.key) in it.values for it in selector.match_expressions if it.operator == "In")

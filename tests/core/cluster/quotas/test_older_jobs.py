@@ -2,7 +2,7 @@
 
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
-from testkit.live.quotas import a_team_pod
+from testkit.live.quotas import a_gpu_node, a_team_pod
 
 
 def holding(guarantee=8, *, is_gang=True):
@@ -58,3 +58,11 @@ def test_an_older_pod_keeps_its_right():
     older["metadata"]["creationTimestamp"] = "1970-01-01T00:00:01Z"
     assert teams.arrive(large).queue.held_room
     assert teams.arrive(older).bound("older") == {"older": "n0"}
+
+
+@pytest.mark.parametrize(("owner", "starts"), [("ReplicaSet", True), ("Job", False)])
+def test_nothing_is_kept_for_a_job_that_the_teams_services_never_leave_enough(owner, starts):
+    pod = a_team_pod("a", "other", 4, nodeName="n2")
+    pod["metadata"]["ownerReferences"] = [{"kind": owner, "name": "other", "uid": "other", "controller": True}]
+    teams = holding(11).arrive(a_gpu_node("n2", 4), pod)
+    assert bool(teams.arrive(a_team_pod("a", "young")).bound("young")) == starts

@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol
 from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.cluster.nominations import Nominations
-from berth.core.cluster.pod_ends import overdue_at_s
+from berth.core.cluster.pod_ends import may_end, overdue_at_s
 from berth.core.cluster.pods import PlacedPod, PodInfo
 from berth.core.cluster.quotas.demand import Loads, claim_keys
 from berth.core.cluster.quotas.pasts import Pasts
@@ -25,12 +25,13 @@ from berth.core.cluster.stand_ins import StandIn
 
 
 class Charge(NamedTuple):
-    """A pod as it is counted."""
+    """A pod as it is counted. It *is_lasting* if it does not end by itself."""
 
     info: PodInfo
     queue: QuotaQueue
     load: Load
     stage: Stage
+    is_lasting: bool
 
 
 class Pods(Protocol):
@@ -91,7 +92,7 @@ class Ledger:
         if old is None or info is None or is_new_stage or not _counts_alike(old.info, info):
             self._count(uid, info, stage)
         else:
-            new = self.charges[uid] = Charge(info, old.queue, old.load, stage)
+            new = self.charges[uid] = Charge(info, old.queue, old.load, stage, old.is_lasting)
             self.changed(old, new)
 
     def count(self, uid: PodUid) -> None:
@@ -125,6 +126,7 @@ class Ledger:
         self.index = PodIndex()
         for queue in (self._tree.root, *self._tree.by_name.values()):
             queue.use = queue.placed = queue.booked = Tally()
+            queue.lasting = Tally()
             queue.priorities.clear()
         self._tree.touch_all()
 
@@ -182,7 +184,7 @@ class Ledger:
 
     def _charge(self, info: PodInfo, queue: QuotaQueue | None, stage: Stage) -> Charge | None:
         try:
-            return None if queue is None else Charge(info, queue, self._loads.of(info), stage)
+            return None if queue is None else Charge(info, queue, self._loads.of(info), stage, not may_end(info.pod))
         except QuantityError:  # such a pod is only nominated; its attempt reports the fault
             return None
 
@@ -200,11 +202,13 @@ class Ledger:
             self._add(old, -1)
 
     def _add(self, charge: Charge, sign: int) -> None:
-        info, leaf, load, stage = charge
+        info, leaf, load, stage, is_lasting = charge
         if stage is Stage.RUNNING and (count := leaf.priorities.pop(info.priority, 0) + sign):
             leaf.priorities[info.priority] = count
         for queue in leaf.path:
             queue.count(load, stage, sign)
+            if is_lasting:
+                queue.lasting.count(load, sign)
         self._tree.root.count(load, stage, sign)
         self._tree.touch(leaf)
         if stage is not Stage.TERMINATING:
@@ -212,8 +216,9 @@ class Ledger:
 
 
 def _counts_alike(old: PodInfo, new: PodInfo) -> bool:
-    """Return True if two versions of a pod surely have the same queue and the same load."""
+    """Return True if two versions of a pod surely have the same queue, owners and load."""
     before = old.pod.metadata
     after = new.pod.metadata
     has_same_names = before.labels == after.labels and before.annotations == after.annotations
-    return has_same_names and old.facts is new.facts and not new.pod.spec.resource_claims
+    has_same_owners = before.owner_references == after.owner_references
+    return has_same_names and has_same_owners and old.facts is new.facts and not new.pod.spec.resource_claims

@@ -7,22 +7,17 @@ The job is known by its stand-ins. So a recording replays this rule, and a hold 
 """
 
 from collections.abc import Sequence
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quotas.accounts import Cache
 from berth.core.cluster.quotas.demand import Loads
+from berth.core.cluster.quotas.routes import Routes
 from berth.core.cluster.quotas.tally import Load
 from berth.core.cluster.quotas.tree import QuotaQueue
 from berth.core.cluster.stand_ins import is_held, lends_to
-
-
-class _Quotas(Protocol):
-    def queue_of(self, pod: Pod) -> QuotaQueue | None: ...
-
-    def priority_of(self, pod: Pod) -> int: ...
 
 
 class _Job(NamedTuple):
@@ -36,9 +31,9 @@ class _Job(NamedTuple):
 class OlderJobs:
     """Finds each queue's job again after the nominations have changed."""
 
-    def __init__(self, cache: Cache, quotas: _Quotas, loads: Loads) -> None:
+    def __init__(self, cache: Cache, routes: Routes, loads: Loads) -> None:
         self._cache = cache
-        self._quotas = quotas
+        self._routes = routes
         self._loads = loads
         self._version = 0
         self._jobs: dict[QuotaQueue, _Job | None] = {}
@@ -52,7 +47,7 @@ class OlderJobs:
         if job is None or max(_created(pod.pod) for pod in pods) < _created(job.newest):
             return ()
         owner = self._cache.unscheduled.get(job.newest.key, job.newest)  # a stand-in has no group
-        if self._quotas.priority_of(pods[0].pod) > self._quotas.priority_of(owner):
+        if self._order_priority(pods[0].pod) > self._order_priority(owner):
             return ()
         if any(pod.key in job.keys for pod in pods):
             return ()
@@ -61,13 +56,17 @@ class OlderJobs:
             return ()
         return job.loads
 
+    def _order_priority(self, pod: Pod) -> int:
+        group = self._cache.groups.of(pod)
+        return pod.priority if group is None or group.spec.order_priority is None else group.spec.order_priority
+
     def _job_of(self, queue: QuotaQueue) -> _Job | None:
         nominations = self._cache.nominations
         if self._version != nominations.version:
             self._version = nominations.version
             self._jobs.clear()
         if queue not in self._jobs:
-            held = [pod for pod in nominations.pods() if is_held(pod.pod) and self._quotas.queue_of(pod.pod) is queue]
+            held = [pod for pod in nominations.pods() if is_held(pod.pod) and self._routes.queue_of(pod.pod) is queue]
             self._jobs[queue] = self._job(held) if held else None
         return self._jobs[queue]
 

@@ -93,7 +93,7 @@ class Quotas(Accounts):
         self.root = self._tree.root
         self._allocatable: dict[str, int] | None = None
         self._allocatable_before: dict[str, int] = {}
-        self.older_jobs = OlderJobs(cache, self, self._loads)
+        self._older_jobs = OlderJobs(cache, self._routes, self._loads)
         self.has_limits = True
         self.gang: GangMinimum | None = None
 
@@ -263,7 +263,7 @@ class Quotas(Accounts):
         A unit that is due in a child is also due in the parent, unless it exceeds a number of the parent's own. The sum
         that a parent inherits must not harm it, since the children may name different resources.
 
-        The loads of an *older* job that waits count too, in each guarantee that is large enough for that job.
+        The loads of an *older* job that waits count too, in each guarantee that can ever cover that job.
         """
         loads = self._uncounted(unit)
         is_due = False
@@ -271,7 +271,7 @@ class Quotas(Accounts):
             use = queue.use.without(without)
             used = use.amounts
             added = use.growth(loads)
-            if older and is_covered(demand := Tally(older).amounts, queue.guarantee, {}, demand, self.root.guarantee):
+            if older and self._can_become_due(older, queue):
                 added = use.growth([*loads, *older])
             is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
             is_due = is_due or is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
@@ -279,11 +279,16 @@ class Quotas(Accounts):
                 break
         return is_due
 
+    def _can_become_due(self, loads: Sequence[Load], at: QuotaQueue) -> bool:
+        """Say whether a guarantee covers some loads beside the queue's pods that do not end by themselves."""
+        demand = Tally(loads).amounts
+        return is_covered(demand, at.guarantee, at.lasting.amounts, demand, self.root.guarantee)
+
     def due_levels(self, unit: Unit | None, without: Sequence[Load] = ()) -> tuple[QuotaQueue, ...]:
         """Return the levels of the tree at which a unit is due, beside the older job for which its queue holds room."""
         if unit is None:
             return ()
-        older = self.older_jobs.ahead_of(unit.queue, unit.pods)
+        older = self._older_jobs.ahead_of(unit.queue, unit.pods)
         return tuple(level for level in unit.queue.path if self.is_due(unit, level, without, older))
 
     def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:

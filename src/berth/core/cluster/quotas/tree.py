@@ -24,6 +24,7 @@ class QuotaQueue:
         use: the pods in and below it that are placed or promised a node, and not terminating.
         placed: those that are bound or assumed, also if they are terminating.
         booked: those that are placed or promised a node, also if they are terminating.
+        lasting: those of its *use* that do not end by themselves.
         priorities: the number of its own running pods of each priority.
         fault: the reason why it is not below the parent that its spec names.
     """
@@ -38,6 +39,7 @@ class QuotaQueue:
         self.guarantee: Demand = {}
         self.children_guarantee: dict[str, int] = {}
         self.use = self.placed = self.booked = Tally()
+        self.lasting = Tally()
         self.priorities: dict[int, int] = {}
         self.fault: Fault | None = None
 
