@@ -12,7 +12,8 @@ from berth.simulated.worlds.snapshot import InputError
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.testing import an_object
 from berth.tools.sources.files import read_files
-from berth.tools.sources.job_table import read_job_table
+from berth.tools.sources.job_table import table_snapshot
+from berth.tools.sources.table_rows import read_table
 
 GPU = "nvidia.com/gpu"
 HOUR_S = 3600
@@ -32,7 +33,7 @@ def jobs_of(snapshot):
 
 
 def read(text):
-    return read_job_table(text.encode(), "t.csv", "default")
+    return table_snapshot(read_table(text.encode(), "t.csv"), "t.csv", "default")
 
 
 @pytest.fixture

@@ -68,3 +68,30 @@ def test_memory_may_be_given_for_the_job_for_each_node_or_for_each_cpu(read, mem
 def test_a_value_that_sacct_has_cut_is_refused(read):
     with pytest.raises(InputError, match=r"jobs.txt:2: column 9 \(AllocTRES\): want the whole value"):
         read(PARSABLE.replace("mem=512G,node=2", "me+"))
+
+
+@pytest.mark.parametrize("comment", ["# sized by NCPUS", "# |JobID|Submit|Elapsed|AllocTRES", "# a, End, ReqCPUS"])
+def test_manifests_stay_manifests_whatever_their_comment_says(read, comment):
+    snapshot = read(f"{comment}\napiVersion: v1\nkind: Node\nmetadata: {{name: n1}}\n")
+    assert [obj["kind"] for obj in snapshot.objects] == ["Node"]
+
+
+@pytest.mark.parametrize(
+    "header", ["arrival,duration,mem,ncpus", "Submit,Elapsed,mem,NCPUS", "From JobID,End,NCPUS\narrival,duration,mem,x"]
+)
+def test_a_valid_table_stays_one_despite_titles_of_sacct(read, header):
+    assert the_job(read(f"{header}\n0s,1:00:00,1Gi,16\n")) == ("default", 1, 3600, {"memory": "1Gi"})
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        pytest.param("# by NCPUS\nkind: [\n", "not valid YAML", id="broken YAML names NCPUS"),
+        pytest.param("arrival,duration,mem,ncpus\n0s,soon,1Gi,1\n", "want a duration", id="a broken table has ncpus"),
+        pytest.param(PARSABLE.replace("End", "Other"), ":1: want a column run time", id="sacct lacks the end"),
+        pytest.param(PARSABLE.replace("train", "x" * 200_000), ":2: want a row as sacct", id="a cell is huge"),
+    ],
+)
+def test_an_error_is_that_of_the_format_that_was_meant(read, text, message):
+    with pytest.raises(InputError, match=message):
+        read(text)

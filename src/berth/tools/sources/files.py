@@ -19,13 +19,13 @@ from berth.tools.records.moments import moment_of, read_moment
 from berth.tools.records.segments import FIRST_BYTES, is_recording
 from berth.tools.sources.archives import files_in_archive, files_in_folder, is_archive, unpacked
 from berth.tools.sources.folders import read_members
-from berth.tools.sources.job_table import in_step, read_job_table
+from berth.tools.sources.job_table import in_step, table_snapshot
 from berth.tools.sources.manifests import ManifestReader
 from berth.tools.sources.old_forms import as_new_workloads, mappings, without_stale_owners
 from berth.tools.sources.recorded import snapshot_of
 from berth.tools.sources.skipped_note import START, skipped_note
-from berth.tools.sources.slurm import is_sacct
-from berth.tools.sources.table_rows import is_table
+from berth.tools.sources.slurm import is_sacct, read_sacct
+from berth.tools.sources.table_rows import is_table, read_table
 
 _SOME_NAMESPACES: Final = (
     "Without --all-namespaces, kubectl cluster-info dump saves only kube-system and one more namespace. "
@@ -110,8 +110,20 @@ def _read_file(file: IO[bytes], name: str, reader: ManifestReader, namespace: st
         read_members(files_in_archive(file, name), reader)
         return None
     data = unpacked(file.read(), name)
-    if is_table(data, name) or is_sacct(data):
-        return read_job_table(data, name, namespace)
+    try:
+        if is_table(data, name):
+            return table_snapshot(read_table(data, name), name, namespace)
+        _read_manifests(data, name, reader)
+    except InputError:
+        # A newer format gets only what the older ones refuse, so it cannot change how a valid file is read.
+        if not is_sacct(data):
+            raise
+    else:
+        return None
+    return table_snapshot(read_sacct(data, name), name, namespace)
+
+
+def _read_manifests(data: bytes, name: str, reader: ManifestReader) -> None:
     if _PROMETHEUS.match(head := text_of(data[:_PROMETHEUS_BYTES])) and "apiVersion" not in head:
         raise InputError(
             f"{name}:1: want Kubernetes objects or a table of jobs, got series of Prometheus; write a CSV file with "
@@ -122,7 +134,6 @@ def _read_file(file: IO[bytes], name: str, reader: ManifestReader, namespace: st
         reader.read(data, name)
     except TextError as error:
         raise InputError(f"{name}:{error.line}: not valid YAML or JSON: {error.problem}") from error
-    return None
 
 
 def _note_on_pod_limits(objects: Sequence[JsonObject]) -> str:

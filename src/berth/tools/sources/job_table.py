@@ -15,8 +15,7 @@ from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.tools.explain.words import counted, listed
 from berth.tools.simulate.table_jobs import FROM_TABLE, is_from_table
-from berth.tools.sources.slurm import is_sacct, read_sacct
-from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table, read_table
+from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table
 from berth.tools.sources.table_values import TableValues
 
 _MOST_MEMBERS: Final = 100_000  # the limit of a Job's parallelism
@@ -32,9 +31,8 @@ class _Times(NamedTuple):
     runs_for_s: float
 
 
-def read_job_table(data: bytes, name: str, namespace: str) -> Snapshot:
-    """Read a CSV file. Jobs without a team get *namespace*. Raises `InputError`."""
-    table = read_sacct(data, name) if is_sacct(data) else read_table(data, name)
+def table_snapshot(table: Table, name: str, namespace: str) -> Snapshot:
+    """Return the jobs of the table in the file *name*. Those without a team get *namespace*. Raises `InputError`."""
     _check_columns(table, name)
     cells = (cell for row in table.rows.values() for meaning, cell in row.items() if meaning not in _NAMES)
     values = TableValues(cells, table.separator)

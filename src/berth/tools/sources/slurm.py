@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from berth.simulated.worlds.snapshot import InputError
-from berth.tools.sources.table_rows import GPU, Cell, Column, Table, decoded_text
+from berth.tools.sources.table_rows import GPU, TIMES, Cell, Column, Table, decoded_text
 
 # The titles for each meaning, in lower case. The first that a file has counts.
 _TITLES: Final = {
@@ -28,7 +28,9 @@ _TITLES: Final = {
     GPU: ("alloctres", "reqtres"),
     "gres": ("allocgres", "reqgres"),  # of Slurm before 20.11
 }
-_SIGNS: Final = frozenset((*_TITLES["cpu"], *_TITLES[GPU]))
+_HEAD_BYTES: Final = 65536  # hold the header and the ruler of all fields, and stay below csv's limit for a cell
+_OF_JOB: Final = frozenset((*_TITLES["id"], *_TITLES["name"], *_TITLES["end"], *_TITLES["run time"]))
+_OF_RESOURCES: Final = frozenset((*_TITLES["cpu"], *_TITLES[GPU]))
 _ORDINARY: Final = frozenset(("cpu", "cpus", "cores", "gpu", "gpus", "memory"))  # somebody has edited the header
 _UNFINISHED: Final = ("PENDING", "RUNNING", "SUSPENDED", "REQUEUED")
 _RULER: Final = re.compile(r"-+( -+)+ *")  # below the header, unless sacct had --parsable
@@ -39,9 +41,8 @@ _MIB: Final = 2**20
 
 
 def read_sacct(data: bytes, name: str) -> Table:
-    """Raises `InputError`."""
-    lines = [(number, text) for number, text in enumerate(decoded_text(data).splitlines(), 1) if text.strip()]
-    (header_line, titles), *records = _records(lines)
+    """Split a file that `is_sacct` accepts. Raises `InputError`."""
+    (header_line, titles), *records = _records(data, name)
     numbers = {title.lower(): number for number, title in enumerate(titles, 1)}
     columns = {
         meaning: Column(number, titles[number - 1], meaning, "")
@@ -57,24 +58,34 @@ def read_sacct(data: bytes, name: str) -> Table:
             rows[line] = _job(cells)
     used = {each.number for each in columns.values()}
     unknown = [title for number, title in enumerate(titles, 1) if title and number not in used]
-    known = {meaning: cell.column for row in rows.values() for meaning, cell in row.items()}
-    return Table(",", known or columns, rows, header_line, False, unknown)
+    # An unfinished job gets an empty start and end, which does not show that the file has these columns.
+    filled = {meaning: cell.column for row in rows.values() for meaning, cell in row.items() if cell.text}
+    times = {meaning: column for meaning, column in columns.items() if meaning in TIMES}
+    return Table(",", filled | times if filled else columns, rows, header_line, False, unknown)
 
 
 def is_sacct(data: bytes) -> bool:
-    first = next(filter(str.strip, decoded_text(data[:4096]).splitlines()), "")
-    titles = set(re.split(r'[\s|,;"]+', first.lower()))
-    return bool(titles & _SIGNS) and not titles & _ORDINARY
+    """Tell whether the first row has sacct's titles for a job and for its resources."""
+    _, header = next(_records(data[:_HEAD_BYTES], ""), (0, []))
+    titles = {title.lower() for title in header}
+    return bool(titles & _OF_JOB and titles & _OF_RESOURCES) and _ORDINARY.isdisjoint(" ".join(titles).split())
 
 
-def _records(lines: list[tuple[int, str]]) -> Iterator[tuple[int, list[str]]]:
+def _records(data: bytes, name: str) -> Iterator[tuple[int, list[str]]]:
+    lines = [(number, text) for number, text in enumerate(decoded_text(data).splitlines(), 1) if text.strip()]
+    if not lines:
+        return
     if len(lines) > 1 and _RULER.fullmatch(lines[1][1]):
         spans = [each.span() for each in re.finditer("-+", lines[1][1])]
         yield from ((line, [text[a:b].strip() for a, b in spans]) for line, text in lines if text != lines[1][1])
         return
     separator = max("|\t;,", key=lines[0][1].count)
     for line, text in lines:
-        yield line, [each.strip() for each in next(csv.reader([text], delimiter=separator))]
+        try:
+            cells = next(csv.reader([text], delimiter=separator))
+        except csv.Error as error:
+            raise InputError(f"{name}:{line}: want a row as sacct writes it, got {text!r:.80}: {error}") from error
+        yield line, [cell.strip() for cell in cells]
 
 
 def _job(cells: Mapping[str, Cell]) -> dict[str, Cell]:
