@@ -159,8 +159,23 @@ def test_a_pod_that_no_number_helps_gets_the_flags_that_do(app: AnyObject, flags
         (database(storageClassName="gp3"), "StorageClass gp3"),
     ],
 )
-def test_what_the_sources_lack_is_assumed_with_a_note(app: AnyObject, missing: str) -> None:
+def test_what_the_sources_lack_is_assumed_unless_references_are_strict(app: AnyObject, missing: str) -> None:
     assert any(each.startswith(f"The sources lack the {missing}.") for each in sized(app)["notes"])
+    assert sized(app, flags="--strict-references", code=3)["unplaceable"]
+    sized(app, flags=f"--strict-references --assume {missing.lower().replace(' ', '/')}")
+
+
+@pytest.mark.parametrize("uid", ["", "exists"])
+@pytest.mark.parametrize("kind", ["Greeting", "Job", "StatefulSet"])
+@pytest.mark.parametrize("spec", ["text", {"template": "text", "replicas": "many"}, {"volumeClaimTemplates": {"a": 1}}])
+def test_a_custom_kind_may_use_the_names_of_built_in_fields(uid: str, kind: str, spec: Any) -> None:
+    custom = {"apiVersion": "example.com/v1", "kind": kind, "metadata": {"name": "own", "uid": uid}, "spec": spec}
+    assert sized(web(), custom, flags="--zones=1")["nodes"] == 1
+
+
+def test_a_field_of_a_wrong_type_is_named(capsys: pytest.CaptureFixture[str]) -> None:
+    printed(NODE, replaced(manifest_of(web()), ("spec", "template"), "text"), code=1)
+    assert "app.json:1: Deployment default/web: spec.template: " in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("kind", ["StatefulSet", "ReplicaSet", "Job"])

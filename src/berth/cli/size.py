@@ -62,6 +62,8 @@ def size_parser() -> ArgumentParser:
     changed = "change workloads, as in 'deploy/web:replicas=20'"
     add("--set", action="append", default=[], metavar="KIND/NAME:FIELD=VALUE", help=changed)
     add("--remove", action="append", default=[], metavar="KIND/NAME", help="leave a workload out")
+    strict = f"assume no missing claim or class without --assume: a pod that needs one gives exit code {_NO_NUMBER}"
+    parser.add_argument("--strict-references", action="store_true", help=strict)
     parser.add_argument("-o", "--output", choices=("text", "json", "yaml"), default="text", help="default: text")
     add_world_options(parser)
     return parser
@@ -154,7 +156,9 @@ def _size(options: Namespace) -> int:
         raise InputError(f"--config: want one, got {len(options.config)}")
     shape = _shape(options)
     scenario = _scenario(options)
-    snapshot = without_nodes(read_sources(options, options.sources), options.assume)
+    snapshot = without_nodes(
+        read_sources(options, options.sources), options.assume, is_strict=options.strict_references
+    )
     effective = config_of_copy(options, snapshot)
     snapshot, shape = in_one_domain(snapshot, shape, effective.config)
     steps = Steps(options.output)

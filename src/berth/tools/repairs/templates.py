@@ -78,8 +78,8 @@ def with_injected_containers(workload: JsonObject, pod: JsonObject) -> JsonObjec
     """Add to the workload the containers that webhooks have injected into its *pod*. A simulation has no webhooks."""
     for field in CONTAINER_LISTS:
         own = items(pod_spec(workload), field)
-        names = {each["name"] for each in own}
-        added = [each for each in items(pod["spec"], field) if each["name"] not in names]
+        names = {each.get("name") for each in own}
+        added = [each for each in items(pod["spec"], field) if each.get("name") not in names]
         if added:
             unmounted = [without(each, "volumeMounts", "volumeDevices") for each in added]
             workload = with_spec(workload, {field: [*own, *unmounted]})

@@ -6,11 +6,10 @@ from typing import Final
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
-from berth.core.config.releases import MINORS
 from berth.simulated.controllers.pods import belongs_to_node, is_active
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.core_link import decoded
-from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, key_in_store, naming
+from berth.simulated.worlds.simulated_api_server import key_in_store, naming
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.simulated.worlds.workloads import has_template
 from berth.tools.explain.words import listed
@@ -24,8 +23,11 @@ _OF_ONE_POD: Final = ("nodeName", "ephemeralContainers", "restartPolicy", "activ
 
 
 def daemons_of_pods(snapshot: Snapshot) -> tuple[list[JsonObject], list[str]]:
-    """Return the objects that put these daemons on new nodes, and notes on them. Raises `InputError`."""
-    objects = list(_checked(snapshot))
+    """Return the objects that put these daemons on new nodes, and notes on them.
+
+    The objects of *snapshot* must have checked types. Raises `InputError`.
+    """
+    objects = snapshot.objects
     known = {key_in_store(each) for each in objects if _is_played_daemon_set(each)}
     classes = {each["metadata"].get("name") for each in objects if each["kind"] == "RuntimeClass"}
     masters = {
@@ -54,16 +56,6 @@ def daemons_of_pods(snapshot: Snapshot) -> tuple[list[JsonObject], list[str]]:
     added = [_daemon_set(key, pod, number) for number, (key, pod) in enumerate(largest.items())]
     added += (each for pod in largest.values() for each in _runtime_class(pod) if _name(each) not in classes)
     return added, list(_notes(list(found), [each for each in dict.fromkeys(left_out) if each not in found]))
-
-
-def _checked(snapshot: Snapshot) -> Iterator[JsonObject]:
-    """Yield the objects that tell of daemons, with checked types, since no world has seen them yet."""
-    server = SimulatedApiServer(MINORS[-1], snapshot.now_s)
-    for obj in snapshot.objects:
-        if obj["kind"] in ("Pod", "Node", "DaemonSet", "RuntimeClass"):
-            with naming(obj, snapshot.places):
-                checked = server.checked(obj)
-            yield checked
 
 
 def _is_played_daemon_set(obj: JsonObject) -> bool:

@@ -12,12 +12,13 @@ from berth.api.requests import EPHEMERAL_STORAGE, PODS
 from berth.api.storage import OLD_REGION, OLD_ZONE, REGION, WAIT_FOR_FIRST_CONSUMER, ZONE
 from berth.api.topology import GROUP_VERSION, HyperNode
 from berth.core.config.plugin_args import NetworkTopologyArgs
+from berth.core.config.releases import MINORS
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.simulated.controllers.pods import belongs_to_node, is_active
 from berth.simulated.controllers.state import Id
-from berth.simulated.worlds.simulated_api_server import naming
+from berth.simulated.worlds.simulated_api_server import SimulatedApiServer, naming
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.simulated.worlds.workloads import has_template
+from berth.simulated.worlds.workloads import PLAYED, has_template
 from berth.tools.explain.words import HOSTNAME, counted, listed
 from berth.tools.repairs.edits import exact_text
 from berth.tools.simulate.sizing.daemons import daemons_of_pods
@@ -92,13 +93,22 @@ class NodeShape(msgspec.Struct, frozen=True):
         return [self.node(f"node-{index + 1}", self.zones[index % len(self.zones)]) for index in range(count)]
 
 
-def without_nodes(snapshot: Snapshot, assumed: Sequence[Id]) -> Snapshot:
-    """Return the sources without their nodes, and with the *assumed* objects and all others that pods need."""
-    daemons, on_daemons = daemons_of_pods(snapshot)
+def without_nodes(snapshot: Snapshot, assumed: Sequence[Id], *, is_strict: bool = False) -> Snapshot:
+    """Return the sources without their nodes, and with the *assumed* objects and all others that pods need.
+
+    With *is_strict*, those others are added only for the pods that exported workloads lack.
+    """
+    daemons, on_daemons = daemons_of_pods(replace(snapshot, objects=list(_checked(snapshot))))
     wanted, on_wanted = with_wanted_pods(snapshot.objects)
     objects = [*_moved(wanted), *daemons]
     added = [_assumed(each) for each in assumed]
     missing = missing_objects([*added, *objects])
+    if is_strict:
+        given = [*_moved(snapshot.objects), *daemons]
+        needed = missing_objects(given)
+        # Only admission reads a RuntimeClass, and an existing pod has passed it.
+        of_new = missing_objects([obj for obj in given if not obj["metadata"].get("uid")])
+        missing = [key for key in missing if key not in (of_new if key.kind == "RuntimeClass" else needed)]
     added += map(_assumed, missing)
     notes = (*snapshot.notes, *on_daemons, *on_wanted, *_on_assumed(missing))
     if any(map(is_from_table, objects)):
@@ -141,6 +151,16 @@ def in_one_domain(
     return snapshot, replace(shape, labels={**labels, **shape.labels})
 
 
+def _checked(snapshot: Snapshot) -> Iterator[JsonObject]:
+    """Yield the objects that are read before a world has seen them, with checked types."""
+    server = SimulatedApiServer(MINORS[-1], snapshot.now_s)
+    for obj in snapshot.objects:
+        if obj["kind"] in ("Pod", "Node", "RuntimeClass", "StorageClass", "PersistentVolumeClaim", *PLAYED):
+            with naming(obj, snapshot.places):
+                checked = server.checked(obj)
+            yield checked
+
+
 def _on_assumed(missing: Sequence[Id]) -> Iterator[str]:
     for kind, effect in _EFFECTS.items():
         if names := ["/".join(filter(None, each[1:])) for each in missing if each.kind == kind]:
@@ -154,7 +174,7 @@ def _assumed(key: Id) -> JsonObject:
 
 def _moved(objects: Sequence[JsonObject]) -> Iterator[JsonObject]:
     """Yield the objects as a new cluster would get them: pods are pending again, and DaemonSets and claims are new."""
-    static = {"", *(each["metadata"]["name"] for each in objects if each.get("provisioner") == _NO_PROVISIONER)}
+    static = {"", *(each["metadata"].get("name") for each in objects if each.get("provisioner") == _NO_PROVISIONER)}
     for obj in objects:
         kind = obj["kind"]
         meta = obj["metadata"]

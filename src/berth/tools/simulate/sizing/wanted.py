@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.json_objects import JsonObject, items, replaced, section, without, without_nulls
 from berth.simulated.controllers.pods import is_active
 from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.controllers.volumes import class_name_of
@@ -25,19 +25,25 @@ _CLASSES: Final = {"priorityClassName": "PriorityClass", "runtimeClassName": "Ru
 
 def with_wanted_pods(objects: Sequence[JsonObject]) -> tuple[list[JsonObject], list[str]]:
     """Return the objects with a new workload in place of each that lacks pods, and notes on that."""
-    owners = {uid: each for each in objects if (uid := each["metadata"].get("uid")) and each["kind"] in _WORKLOADS}
+    owners = {
+        uid: without_nulls(each)
+        for each in objects
+        if (uid := each["metadata"].get("uid")) and _is_of(each, _WORKLOADS)
+    }
 
     def top_of(obj: JsonObject) -> str:
-        owner = owners.get((controller_of(obj) or {}).get("uid", ""))
-        return top_of(owner) if owner and obj["kind"] in ("Pod", "ReplicaSet") else obj["metadata"].get("uid", "")
+        for kind in ("Pod", "ReplicaSet"):
+            if obj["kind"] == kind:
+                obj = owners.get((controller_of(obj) or {}).get("uid", ""), obj)
+        return str(obj["metadata"].get("uid", ""))
 
     pods = defaultdict[str, list[JsonObject]](list)
     for each in objects:
         if each["kind"] == "Pod" and is_active(each):
-            pods[top_of(each)].append(each)
+            pods[top_of(each)].append({"spec": {}, **without_nulls(each)})
     short = {uid: it for uid, it in owners.items() if top_of(it) == uid and len(pods[uid]) < _wanted(it)}
     anew = {uid: _anew(each, pods[uid]) for uid, each in short.items() if has_template(each)}
-    kept = (each for each in objects if top_of(each) not in anew or each["metadata"]["uid"] in anew)
+    kept = (each for each in objects if top_of(each) not in anew or each["metadata"].get("uid") in anew)
     notes = []
     for has_one, effect in ((True, "All are counted"), (False, "The others are not counted, for lack of a template")):
         if names := [
@@ -47,6 +53,11 @@ def with_wanted_pods(objects: Sequence[JsonObject]) -> tuple[list[JsonObject], l
         ]:
             notes.append(f"The sources have only some pods of {listed(names)}. {effect}.")
     return [anew.get(each["metadata"].get("uid"), each) for each in kept], notes
+
+
+def _is_of(obj: JsonObject, kinds: Sequence[str]) -> bool:
+    """Tell whether an object has one of these built-in *kinds*. The fields of a custom kind may have any type."""
+    return obj["kind"] in kinds and obj["apiVersion"] in ("v1", "apps/v1", "batch/v1")
 
 
 def _wanted(workload: JsonObject) -> int:
@@ -75,9 +86,10 @@ def _anew(workload: JsonObject, pods: Sequence[JsonObject]) -> JsonObject:
     for pod in pods[-1:]:
         new = with_injected_containers(new, pod)
         for field in (each for each in CONTAINER_LISTS if each in pod_spec(new)):
-            admitted = {each["name"]: section(each, "resources") for each in items(pod["spec"], field)}
+            admitted = {each.get("name"): section(each, "resources") for each in items(pod["spec"], field)}
             containers = [
-                it | {"resources": it.get("resources") or admitted.get(it["name"], {})} for it in pod_spec(new)[field]
+                it | {"resources": it.get("resources") or admitted.get(it.get("name"), {})}
+                for it in pod_spec(new)[field]
             ]
             new = replaced(new, ("spec", "template", "spec", field), containers)  # a LimitRange may have set them
     return new
@@ -91,7 +103,9 @@ def missing_objects(objects: Sequence[JsonObject]) -> list[Id]:
     }
     pods = (section(each, "spec") for each in objects if each["kind"] == "Pod" and each["metadata"].get("uid"))
     known.update(Id("PriorityClass", "", each.get("priorityClassName", "")) for each in pods)  # a pod shows its value
-    named = (key for each in objects for key in _named_by(each))
+    named = (
+        key for each in objects if _is_of(each, ("Pod", _CLAIM, "DaemonSet", *_WORKLOADS)) for key in _named_by(each)
+    )
     return [key for key in dict.fromkeys(named) if key.name and key not in known and not key.name.startswith("system-")]
 
 
