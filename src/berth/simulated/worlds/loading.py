@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, replaced, section
+from berth.api.json_objects import JsonObject, items, parse_time, replaced, section
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
@@ -24,6 +24,7 @@ from berth.simulated.worlds.workloads import PLAYED
 
 _STRUCTS: Final[dict[str, type[Pod | Node]]] = {"Pod": Pod, "Node": Node}
 _THE_DEFAULT: Final = "that is the default, so claims without a class get no volume"
+_END_YEAR: Final = 3000  # a world waits for deleted pods, also repeatedly, and Python's dates end with the year 9999
 _NAMED: Final = 3  # objects in a note, which should fit on a line
 # Admission reads the first kinds. Then come all kinds without pods, at 1.
 _ORDER: Final = {
@@ -80,25 +81,39 @@ def _completed(server: SimulatedApiServer, obj: JsonObject) -> JsonObject:
     kind = server.resource_of(obj).built_in_kind
     if kind not in _STRUCTS or not _is_well_formed(obj, _STRUCTS[kind]):
         obj = server.checked(obj)
+    if kind == "Pod" and (text := obj["metadata"].get("deletionTimestamp")) and not _is_in_reach(text):
+        rule = f"want a valid time before the year {_END_YEAR}"
+        raise msgspec.ValidationError(f"metadata.deletionTimestamp: {rule}, got {text!r}")
     if kind == "Pod" and obj["spec"].get("nodeName") and not section(obj, "status").get("phase"):
         return in_phase(obj, "Running", server.registry.now())
     return obj
+
+
+def _is_in_reach(time_text: str) -> bool:
+    try:
+        return parse_time(time_text).year < _END_YEAR
+    except ValueError:
+        return False
 
 
 def _is_well_formed(obj: JsonObject, struct: type[Pod | Node]) -> bool:
     try:
         typed = msgspec.convert(obj, struct)
         if isinstance(typed, Pod):
-            lists = [each.resources.requests for each in (*typed.spec.containers, *typed.spec.init_containers)]
+            msgspec.msgpack.encode(typed.spec)  # as the core does, which fails for a number beyond 64 bits
+            containers = (*typed.spec.containers, *typed.spec.init_containers)
+            lists = [each.resources.requests for each in containers]
+            is_whole = bool(containers) and all(each.name for each in containers)
         else:
             lists = [typed.status.allocatable]
+            is_whole = "status" in obj and all(taint.key and taint.effect for taint in typed.spec.taints)
         for amounts in lists:
             for text in amounts.values():
                 canonical(text)
-    except (msgspec.ValidationError, QuantityError):
+    except (msgspec.ValidationError, QuantityError, OverflowError):
         return False
     has_owners = all(each.uid and each.kind and each.name for each in typed.metadata.owner_references)
-    return has_owners and "spec" in obj and "deletionTimestamp" not in obj["metadata"]
+    return is_whole and has_owners and "spec" in obj and "deletionTimestamp" not in obj["metadata"]
 
 
 def _add_implied(server: SimulatedApiServer, obj: JsonObject) -> None:

@@ -14,6 +14,7 @@ from berth.simulated.controllers.pods import is_active, is_terminating
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer, key_in_store, naming
+from berth.simulated.worlds.snapshot import InputError, title_of
 from berth.simulated.worlds.time_annotations import RUNS_FOR, WAITS_AT_MOST, annotated_s
 from berth.simulated.worlds.workloads import PLAYED, SimulatedControllers
 
@@ -111,8 +112,7 @@ class PodLives:
         elif not _node(pod):
             self._limit_wait(pod)
         elif self._timing.pods_end and is_active(pod):
-            start = pod["status"].get("startTime")
-            self._started(pod, parse_time(start).timestamp() if start else self._server.now_s)
+            self._started(pod, _start_s(pod) if pod["status"].get("startTime") else self._server.now_s)
 
     def changed(self, old: JsonObject | None, new: JsonObject) -> None:
         if old is None:
@@ -272,6 +272,14 @@ def _is_nominated(pod: JsonObject) -> bool:
 
 def _keep_pods_running(workloads: list[JsonObject]) -> bool:
     return any(each["kind"] in ROLLED_OUT for each in workloads)
+
+
+def _start_s(pod: JsonObject) -> float:
+    text = pod["status"]["startTime"]
+    try:
+        return parse_time(text).timestamp()
+    except ValueError as error:
+        raise InputError(f"{title_of(pod)}: status.startTime: want a valid time, got {text!r:.80}") from error
 
 
 def _deletion_s(pod: JsonObject) -> float:

@@ -16,6 +16,7 @@ from berth.api import kueue, storage, topology, volcano
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, DeviceClass, OpaqueDeviceConfiguration, ResourceClaim
 from berth.api.meta import ApiStruct, Condition, ObjectMeta
 from berth.api.placeholders import FOR_POD
+from berth.api.pod import Pod
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.scheduling.shared_rules import POLICY_ANNOTATION
 from berth.tools.records import lines
@@ -159,6 +160,8 @@ def _check_objects(line: Line) -> None:
     may_be_new = isinstance(line, AssumedLine)  # the claim for extended resources gets its name later
     if not (may_be_new or all(each is None or each.metadata.name for each in objects)):
         raise msgspec.ValidationError("metadata.name is missing")
+    if any(isinstance(each, Pod) and not each.metadata.namespace for each in objects):
+        raise msgspec.ValidationError("metadata.namespace of a pod is missing")
 
 
 @cache

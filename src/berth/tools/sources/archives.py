@@ -17,6 +17,7 @@ _GZIP: Final = b"\x1f\x8b"
 _ZIP: Final = b"PK\x03\x04"
 _MAX_UNPACKED_MIB: Final = 1024  # a small archive could otherwise fill the memory
 _DAMAGE: Final = (OSError, EOFError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
+_OF_ZIP: Final = (RuntimeError, ValueError)  # for a password or an unknown method, and for a damaged name or offset
 
 
 class Member(NamedTuple):
@@ -60,7 +61,7 @@ def files_in_archive(file: IO[bytes], name: str) -> list[Member]:
             if left_bytes < 0:
                 raise _too_large(name)
             members.append(Member(path, data))
-    except (*_DAMAGE, RuntimeError) as error:  # the last is zipfile's for a password or an unknown method
+    except (*_DAMAGE, *_OF_ZIP) as error:
         raise InputError(f"{name}: the archive cannot be read: {error}") from error
     return sorted(members, key=lambda each: each.path)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final
 
@@ -26,7 +26,9 @@ from berth.simulated.apiserver.kinds.served_resources import ServedResource
 
 _TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 _MICRO_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)")
+_MICRO_LAYOUT: Final = "2006-01-02T15:04:05.000000Z07:00"
 _QUANTITY_RULE: Final = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
+_INT64: Final = range(-(2**63), 2**63)
 _JSON_NAMES: Final = {str: "string", bool: "bool", int: "number", float: "number", dict: "object", list: "array"}
 _GO_NAMES: Final = {
     Letter.TEXT: "string",
@@ -171,7 +173,7 @@ def _single(known: Message, field: Field, value: Any, old: Any, place: str, unkn
             error.place = place
             error.value = value
             raise
-    if type(value) not in _ALLOWED[kind]:
+    if type(value) not in _ALLOWED[kind] or (type(value) is int and value not in _INT64):
         raise _mismatch(known, field, value, place)
     return value
 
@@ -193,19 +195,19 @@ def _time(value: Any) -> str:
 
 def _micro_time(value: Any) -> str:
     if isinstance(value, str) and _MICRO_TIME.fullmatch(value):
-        return value if value.endswith("Z") else rfc3339_micro(parse_time(value))
+        return value if value.endswith("Z") else rfc3339_micro(_moment(value, _MICRO_LAYOUT))
     # Six decimals are required, unlike in other times.
-    raise _bad_time(value, "2006-01-02T15:04:05.000000Z07:00")
+    raise _bad_time(value, _MICRO_LAYOUT)
 
 
 def _moment(value: Any, layout: str) -> datetime:
     try:
         moment = parse_time(value)
-    except (TypeError, ValueError) as error:
+        if moment.tzinfo is not None:
+            return moment.astimezone(UTC)
+    except (TypeError, ValueError, OverflowError) as error:
         raise _bad_time(value, layout) from error
-    if moment.tzinfo is None:
-        raise _bad_time(value, layout)
-    return moment
+    raise _bad_time(value, layout)
 
 
 def _bad_time(value: Any, layout: str) -> MismatchError:
