@@ -39,8 +39,8 @@ __all__ = ["Form", "Group", "GroupKey", "Groups", "group_key", "is_of_job"]
 class QuotaView(Protocol):
     """The facts of quotas by which a gang chooses among unequal members."""
 
-    def bounded_amounts(self, members: Sequence[PodInfo]) -> list[list[int]]:
-        """Return what each member asks for, with one list for each resource that their queue limits or guarantees."""
+    def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
+        """Return the sizes of the members, with one list for each way in which their quota can compare them."""
 
     def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
         """Return a key that is least for the members that their queue can start most easily."""

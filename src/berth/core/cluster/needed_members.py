@@ -53,13 +53,13 @@ def needed_of_tree(members: Mapping[Group, Sequence[PodInfo]]) -> list[PodInfo]:
 def _orders(group: Group, members: Sequence[PodInfo]) -> list[Sequence[PodInfo]]:
     """Sort by priority. Then comes a launcher, which is alone in its role and its requests, and then the smallest.
 
-    The first order compares all requests. Each further one begins with a resource that the queue's quota names.
+    The first order compares all requests. Each further one begins with a size by the queue's quota.
     """
     if all(member.spec_template == members[0].spec_template for member in members):
         return [members]
     try:
         sizes = [(has_devices(member), *sorted(member.asked.items())) for member in members]
-        bounded = group.quotas.bounded_amounts(members)
+        by_quota = group.quotas.sizes_of(members)
     except QuantityError:  # the group's attempt reports that
         return [members]
     roles = [rank_of(member.pod.metadata).role for member in members]
@@ -70,7 +70,7 @@ def _orders(group: Group, members: Sequence[PodInfo]) -> list[Sequence[PodInfo]]
     ]
     orders = dict.fromkeys(
         tuple(index for *_, index in sorted(zip(ranks, amounts, sizes, range(len(members)), strict=True)))
-        for amounts in ([0] * len(members), *bounded)
+        for amounts in ([0] * len(members), *by_quota)
     )
     return [[members[index] for index in order] for order in orders]
 

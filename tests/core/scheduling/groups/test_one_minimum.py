@@ -189,3 +189,10 @@ def test_unequal_members_reclaim_for_those_that_the_guarantee_covers(order):
     teams = Teams(8, default=2, b=0).arrive(*team_pods("b", 8)).arrive(*unequal_gang(order))
     assert sorted(teams.end_victims().bound("gang")) == ["gang-few-gpus-0", "gang-few-gpus-1"]
     assert len(teams.evicted) == 2
+
+
+def test_with_two_limits_the_members_that_suit_both_start():
+    sizes = {"gpus": {GPU: 4, "cpu": 1}, "cpus": {GPU: 1, "cpu": 15}, "both": {GPU: 2, "cpu": 8}}
+    pods = (pod for name, asked in sizes.items() for pod in team_pods("default", 2, asked, prefix=name))
+    teams = Teams(16).arrive(a_quota("default", None, {GPU: 4, "cpu": 16}), FORM.group("gang", 2))
+    assert sorted(teams.arrive(*(FORM.join(pod, "gang") for pod in pods)).bound()) == ["both-0", "both-1"]

@@ -178,15 +178,16 @@ class Quotas(Accounts):
             return None
         return Unit(queue, members, loads, demand_of(loads))
 
-    def bounded_amounts(self, members: Sequence[PodInfo]) -> list[list[int]]:
-        """Return what each member asks for, with one list for each resource that their queue limits or guarantees."""
+    def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
+        """Return lists of the members' sizes: in each resource that their quota names, and as a part of its limits."""
         queue = self.queue_of(members[0].pod)
         if queue is None:
             return []
         demands = [demand_of([self._loads.of(member)]) for member in members]
         named = {name for level in queue.path for name in (*level.spec.limit, *level.guarantee)}
         asked = {name for demand in demands for name in demand}
-        return [[demand.get(name, 0) for demand in demands] for name in sorted(named & asked)]
+        by_resource = ([demand.get(name, 0) for demand in demands] for name in sorted(named & asked))
+        return [*by_resource, [_part_of_limits(queue, demand) for demand in demands]]
 
     def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
         """Return a sort key for a gang's choices: those within the limits come first, and of these the due ones.
@@ -198,9 +199,7 @@ class Quotas(Accounts):
             return ()
         if self._over_limit(unit, []) is None:
             return 0, not any(self.is_due(unit, level) for level in unit.queue.path)
-        limits = (item for level in unit.queue.path for item in level.spec.limit.items())
-        parts = (unit.demand[name] / most if most else math.inf for name, most in limits if name in unit.demand)
-        return 1, max(parts, default=0)
+        return 1, _part_of_limits(unit.queue, unit.demand)
 
     def over_limit(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
         """Return the first limit that a unit would exceed, if the placed pods *without* were gone.
@@ -508,3 +507,9 @@ class Quotas(Accounts):
         if contested or (queue and queue.guarantee and self.root.guarantee):
             return contested
         return (used & self._sum_allocatable().keys()) - {PODS}
+
+
+def _part_of_limits(queue: QuotaQueue, demand: Demand) -> float:
+    """Return the largest part that a demand takes of any limit in or above a queue."""
+    limits = (item for level in queue.path for item in level.spec.limit.items())
+    return max((demand[name] / most if most else math.inf for name, most in limits if demand.get(name)), default=0.0)
