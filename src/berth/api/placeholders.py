@@ -44,12 +44,13 @@ def is_placeholder(pod: Pod) -> bool:
     return any(gate.name == PLACEHOLDER for gate in pod.spec.scheduling_gates)
 
 
-def placeholder_name(pod: Pod, node_name: str) -> str:
+def placeholder_name(pod: Pod, node_name: str, variant: str = "") -> str:
     """Return the name of the placeholder that keeps room for *pod* on a node.
 
     Each node gets a new placeholder, because only a deletion wakes the pods that kube-scheduler has kept off a node.
+    A *variant* tells two placeholders on one node apart.
     """
-    digest = sha256(f"{pod.uid}/{node_name}".encode()).hexdigest()[:_HASH_LENGTH]
+    digest = sha256(f"{pod.uid}/{node_name}{variant}".encode()).hexdigest()[:_HASH_LENGTH]
     start = f"{pod.metadata.namespace}-{pod.metadata.name}".replace(".", "-")
     return f"{start[: _LONGEST_NAME - _HASH_LENGTH - 1]}-{digest}"
 
@@ -62,6 +63,7 @@ def placeholder_for(
     *,
     namespace: str,
     scheduler_name: str,
+    variant: str = "",
 ) -> NewPlaceholder:
     """Return a placeholder for *pod*. It still has to be nominated, because a pod's creation drops its status.
 
@@ -72,6 +74,7 @@ def placeholder_for(
         host_ports: address, protocol and number of each port to keep.
         namespace: that of all placeholders.
         scheduler_name: the other scheduler.
+        variant: see `placeholder_name`.
     """
     amounts = {CPU: 0, MEMORY: 0, **requests}  # a LimitRange would fill in what is not named
     quantities = {name: f"{count}m" if name == CPU else str(count) for name, count in amounts.items()}
@@ -87,7 +90,7 @@ def placeholder_for(
         "securityContext": _RESTRICTED,
     }
     metadata = ObjectMeta(
-        name=placeholder_name(pod, node_name),
+        name=placeholder_name(pod, node_name, variant),
         namespace=namespace,
         labels={PLACEHOLDER: "true", **_NO_SIDECAR_LABELS},
         annotations={FOR_POD: pod.key, FOR_SCHEDULER: pod.spec.scheduler_name, **_NO_SIDECAR_ANNOTATIONS},

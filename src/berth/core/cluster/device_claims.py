@@ -8,6 +8,7 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dra_manager.go, ``c
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
+from typing import Protocol
 
 import msgspec
 
@@ -18,6 +19,15 @@ from berth.core.cluster.assumed import AssumeCache, AssumeError
 from berth.core.cluster.feeds import Feed
 from berth.core.cluster.kinds import RESOURCE_CLAIM
 from berth.core.cluster.objects import Objects
+from berth.core.cluster.pods import PodInfo
+
+
+class AllocationWait(Protocol):
+    """The waits of one pod's binding for another scheduler. Each returns why the pod must be tried again, if so."""
+
+    async def before_write(self, claims: Sequence[ResourceClaim]) -> str: ...
+
+    async def after_write(self, claims: Sequence[ResourceClaim]) -> str: ...
 
 
 class _Pending(msgspec.Struct):
@@ -37,6 +47,9 @@ class DeviceClaims:
         is_hiding: True during a search that hides consumers. Results of that time are of no use to a later cycle.
         is_freeing: True within `freeing`.
         num_timeouts: how often a search for devices was reported as timed out. A replay cannot repeat such a cycle.
+        are_shared: says whether another scheduler allocates devices too.
+        wait_for_others: begins the waits of a pod's binding. It returns None unless the devices *are_shared*.
+        collided: the uids of the claims whose allocation has collided with another. No pod may start with them.
     """
 
     def __init__(self, objects: Objects) -> None:
@@ -48,6 +61,9 @@ class DeviceClaims:
         self.is_hiding = False
         self.is_freeing = False
         self.num_timeouts = 0
+        self.are_shared: Callable[[], bool] = bool
+        self.wait_for_others: Callable[[PodInfo], AllocationWait | None] = lambda _pod: None
+        self.collided: set[str] = set()
         self._hidden_consumers: set[str] = set()
         self._by_consumer: dict[str, dict[str, ResourceClaim]] = {}  # allocated claims; both keys are uids
         self._released = objects.released

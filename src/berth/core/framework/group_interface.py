@@ -3,12 +3,13 @@
 Source: k8s staging/src/k8s.io/kube-scheduler/framework/interface.go.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
 import msgspec
 from msgspec.structs import replace
 
+from berth.api.dra import ResourceClaim
 from berth.api.meta import PodUid
 from berth.api.node import Node
 from berth.core.cluster.cache import Cluster
@@ -137,8 +138,8 @@ class PrePlacePlugin(Plugin, Protocol):
 
 
 @runtime_checkable
-class SlotCountingPlugin(Plugin, Protocol):
-    """A filter that can count how many equal members fit on a node."""
+class AllocatorPlugin(Plugin, Protocol):
+    """The filter that allocates devices. It counts the members that fit on a node, and foresees foreign allocations."""
 
     def member_slots(
         self, members: Sequence[PodInfo], rows: Rows, progress: Progress | None, *, counts_all: bool
@@ -146,6 +147,19 @@ class SlotCountingPlugin(Plugin, Protocol):
         """Return an upper bound for each of *rows*, or None if there is no bound. May raise `Unfinished`.
 
         Unless it *counts_all*, the plugin may stop once it has seen room for all members.
+        """
+
+    def foresee(
+        self,
+        row: int,
+        lines: Iterable[Iterable[PodInfo]],
+        unseen: Iterable[ResourceClaim],
+        ours: Sequence[ResourceClaim],
+    ) -> list[ResourceClaim]:
+        """Return the allocations that another scheduler could make on a node, if it does not know the *unseen* ones.
+
+        Each of the *lines* has equal pods. In doubt, they choose the slices of *ours*, and a pod whose claims do not
+        exist yet asks for the same. The results have made-up uids.
         """
 
 

@@ -16,13 +16,13 @@ from berth.core.config.faults import no_such_plugin, plugin_type
 from berth.core.config.features import Behaviours
 from berth.core.config.types import MULTI_POINT, KubeSchedulerProfile, PluginEntry, PluginSet
 from berth.core.framework.group_interface import (
+    AllocatorPlugin,
     GangPlugin,
     PlacementFeasiblePlugin,
     PlacementGeneratePlugin,
     PlacementScorePlugin,
     PodGroupPostFilterPlugin,
     PrePlacePlugin,
-    SlotCountingPlugin,
     TopologyPlugin,
 )
 from berth.core.framework.handle import Handle
@@ -128,7 +128,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     placement_score: tuple[PlacementScorePlugin, ...]
     pod_group_post_filter: tuple[PodGroupPostFilterPlugin, ...]
     pre_place: tuple[PrePlacePlugin, ...]
-    slot_counters: tuple[SlotCountingPlugin, ...]
+    allocators: tuple[AllocatorPlugin, ...]
     background: tuple[BackgroundPlugin, ...]
     filter_for: Mapping[Checks, str]
     gang_plugins: Mapping[Form, GangPlugin]
@@ -206,7 +206,7 @@ def build_profile(
         placement_score=at["placementScore"],
         pod_group_post_filter=at["podGroupPostFilter"],
         pre_place=tuple(sorted(pre_place, key=lambda p: p is not quota_plugin)),
-        slot_counters=tuple(p for p in at["filter"] if implements(p, SlotCountingPlugin)),
+        allocators=tuple(p for p in at["filter"] if implements(p, AllocatorPlugin)),
         background=tuple(p for p in plugins.values() if implements(p, BackgroundPlugin)),
         filter_for={traits[p.name].checks: p.name for p in at["filter"]},
         gang_plugins={form: p for p in plugins.values() if implements(p, GangPlugin) for form in p.traits.gang_forms},

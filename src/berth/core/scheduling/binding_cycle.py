@@ -187,6 +187,9 @@ class Bindings:
             status = await self._wait_on_permit(placement)
             if not status.ok or not (status := self.others.judge_again(placement.info, placement.profile)).ok:
                 return status
+        return await self._wait_for_rivals(placement)
+
+    async def _wait_for_rivals(self, placement: AssumedPod) -> Status:
         if not self.others:
             return SUCCESS
         task = self._tasks.start(self.others.binding_wait.wait(placement.info, placement.profile))
@@ -228,8 +231,11 @@ class Bindings:
         placement.steps.ran("PreBind", status.code.label, start_s)
         if status.rejected:
             schedule_one.rejected_in_binding("PreBind", pod, placement.node_name, status.plugin, status.message)
-        has_waited = self._tasks.now_s > since_s
-        return self.others.judge_again(pod, placement.profile) if status.ok and has_waited else status
+        if not status.ok or self._tasks.now_s == since_s:
+            return status
+        status = self.others.judge_again(pod, placement.profile)
+        is_last_step = self._parts.cluster.group_of(pod.pod) is None
+        return await self._wait_for_rivals(placement) if status.ok and is_last_step else status
 
     async def bind(self, placement: AssumedPod) -> Status:
         pod = placement.info

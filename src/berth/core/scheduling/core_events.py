@@ -38,7 +38,10 @@ class Stopping(msgspec.Struct, frozen=True):
     """The process ends soon.
 
     No group may begin to bind its members, because it might not finish. Berth removes its placeholders.
+    If it *has_successor*, as with leader election, those of preemptors stay.
     """
+
+    has_successor: bool = False
 
 
 class PastsLoaded(msgspec.Struct, frozen=True):

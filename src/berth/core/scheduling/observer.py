@@ -109,6 +109,9 @@ class Observer(QueueObserver):
     def pod_refused_by_kubelet(self) -> None:
         """A pod of ours has failed on its node without having been admitted."""
 
+    def devices_collided(self) -> None:
+        """A device, or a part of one, is allocated twice."""
+
     def audit_found(self, kind: str) -> None:
         """The self-audit found a difference with this label."""
 

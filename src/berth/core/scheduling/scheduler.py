@@ -189,7 +189,7 @@ class Scheduler:
             case Delayed():
                 self._tasks.binding_writes.discard(event.id)
             case Stopping():
-                self._others.stop()
+                self._others.stop(has_successor=event.has_successor)
                 self._commits.stop()
             case PastsLoaded():
                 self._quotas.pasts.load(event.pasts)

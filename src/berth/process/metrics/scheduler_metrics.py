@@ -104,6 +104,10 @@ class SchedulerFamilies:
             "berth_pods_refused_by_kubelet_total",
             "Bound pods of Berth's profiles that failed before their kubelet admitted them, as with OutOfcpu.",
         )
+        self.device_collisions = registry.counter(
+            "berth_device_collisions_total",
+            "Times that a device, its capacity or a shared counter was allocated twice, beside another scheduler.",
+        )
 
     def _attempts(self, registry: MetricRegistry, versioned: VersionedRegistry) -> None:
         self.attempts = registry.counter(
@@ -360,6 +364,9 @@ class SchedulerMetrics(Observer):
 
     def pod_refused_by_kubelet(self) -> None:
         self._cycle.refused_by_kubelet[()].inc()
+
+    def devices_collided(self) -> None:
+        self._cycle.device_collisions[()].inc()
 
     def audit_found(self, kind: str) -> None:
         self._cycle.audit_differences[kind,].inc()

@@ -92,6 +92,7 @@ class Process:
         self._recorder = EventRecorder(
             session, hostname=socket.gethostname(), qps=qps, burst=burst, clock=clock, busy=self._is_busy
         )
+        self._has_election = config.leader_election.leader_elect
         self.leadership = Leadership(config, election_session, self._recorder, client_metrics, clock, self._schedule)
         self.leadership.slowed = lambda: self._slowdowns.latest
         writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
@@ -157,7 +158,7 @@ class Process:
     async def _drain(self) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_GROUP_DRAIN_S):
-                await self._loop.finish_groups()
+                await self._loop.finish_groups(has_successor=self._has_election)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_DRAIN_S):
                 await self._loop.drain()

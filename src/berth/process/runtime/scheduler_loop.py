@@ -94,10 +94,10 @@ class SchedulerLoop:
             if self._extenders is not None:
                 await self._extenders.close()
 
-    async def finish_groups(self) -> None:
+    async def finish_groups(self, *, has_successor: bool = False) -> None:
         """Start no more scheduling cycles, and wait for the groups whose first binding has been sent."""
         self._is_draining = True
-        self._take_or_log(Stopping())
+        self._take_or_log(Stopping(has_successor))
         while self._scheduler.is_binding_group and not self._has_ended:
             await self._clock.sleep(_DRAIN_POLL_S)
 

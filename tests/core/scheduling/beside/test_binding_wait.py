@@ -1,6 +1,6 @@
 import pytest
 from msgspec.structs import replace
-from testkit.builders.devices import a_device_claim, a_device_class, a_pod_with, a_slice
+from testkit.builders.devices import a_device_claim, a_device_class, a_slice
 from testkit.builders.groups import a_group, members_of
 from testkit.builders.storage import a_claim, a_class, a_volume, claim, with_objects
 from testkit.drivers.shared_nodes import SharedNodes, theirs
@@ -106,13 +106,6 @@ def with_claims(*devices):
 def test_a_foreign_pod_that_waits_for_a_device_is_a_rival_only_where_one_is_free():
     assert with_claims().add(a_pod("own", cpu="1")).run().writes == [BindPod]
     assert with_claims("gpu").add(a_pod("own", cpu="1")).run().writes == []
-
-
-def test_the_last_device_is_not_given_twice():
-    world = with_claims("gpu").add(a_pod_with("ours", name="own")).run(0.2)
-    assert world.writes == []
-    world.they_bind("rival", "n1")
-    assert any("filled by another scheduler" in note for note in world.notes)
 
 
 def test_a_foreign_pod_that_a_taint_keeps_off_is_no_rival():
@@ -322,12 +315,12 @@ def with_slow_volume(*cpus, **options):
     return world
 
 
-def provide_volume(world):
+def provide_volume(world, seconds=2):
     node_name = world.cluster.placed(world.pod("db").uid).node_name
     bound = a_claim(class_name="slow", volume="pv", selected_node=node_name, version="99")
     world.put(kinds.PERSISTENT_VOLUME, a_volume(claimed_by=bound, class_name="slow"))
     world.put(kinds.PERSISTENT_VOLUME_CLAIM, bound)
-    return world.run(2)
+    return world.run(seconds)
 
 
 WITH_CLAIM = {"volumes": (claim("data"),)}
@@ -358,3 +351,46 @@ def test_a_pod_that_waits_for_its_volume_has_no_placeholder_if_berth_is_alone():
     world = SharedNodes(4)
     with_objects(world.cluster, a_class("slow"), a_claim(class_name="slow"))
     assert provide_volume(world.add(a_pod("db", cpu="3", spec=WITH_CLAIM)).run(5)).writes == [PatchObject, BindPod]
+
+
+HIGH = {"priority": 9, "spec": {"priority_class_name": "high"}}
+
+
+def with_high_priority_long_ago(world):
+    """A foreign pod of a high priority was seen once. The recent ones, of 3 CPUs, have none."""
+    world.set_node(a_node("full", cpu="3"))
+    world.add(theirs("long-ago", "0", is_tried=False, **HIGH)).they_bind("long-ago", "full").run(60)
+    return world.add(theirs("recent", "3", is_tried=False)).they_bind("recent", "full")
+
+
+def kept_priority(world):
+    return max((placeholder.priority for placeholder in world.placeholders()), default=None)
+
+
+def test_a_pod_with_a_volume_keeps_the_highest_priority_out_only_for_the_last_moment():
+    world = with_high_priority_long_ago(with_slow_volume(4)).add(a_pod("db", cpu="3", spec=WITH_CLAIM))
+    assert kept_priority(world.run(3)) == 0
+    provide_volume(world, 0.2)
+    assert (kept_priority(world), world.node_of("db")) == (9, "")
+    assert (world.run(0.5).node_of("db"), world.kept()) == ("n1", [])
+
+
+def test_so_does_a_preemptor():
+    world = SharedNodes(3).add(theirs("victim", "3", on="n1", priority=-1))
+    assert kept_priority(with_high_priority_long_ago(world).add(a_pod("own", cpu="3")).run(2)) == 0
+    assert (kept_priority(world.end("victim").run(0.2)), world.node_of("own")) == (9, "")
+    assert (world.run(0.5).node_of("own"), world.kept()) == ("n1", [])
+
+
+def test_a_foreign_class_that_is_refused_costs_no_namespace_its_placeholders():
+    world = with_high_priority_long_ago(SharedNodes(3))
+    world.admit = lambda pod: WriteResult.REFUSED if pod.priority else pod
+    assert kept_priority(world.add(a_pod("own", cpu="3")).run(0.3)) == 0
+    assert (world.run(0.5).node_of("own"), world.reasons("PlaceholderRefused")) == ("n1", [])
+
+
+@pytest.mark.parametrize("has_successor", [False, True])
+def test_a_preemptors_room_stays_kept_for_the_next_leader(has_successor):
+    world = SharedNodes(1).add(theirs("victim", on="n1"), theirs("low"), a_pod("own", cpu="1", priority=9)).run(1)
+    world.send(Stopping(has_successor))
+    assert (world.run(1).kept(), world.scheduler.has_placeholders) == (["n1"] * has_successor, False)

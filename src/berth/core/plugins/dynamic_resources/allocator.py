@@ -13,18 +13,20 @@ import logging
 import math
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from hashlib import sha256
-from itertools import count, islice
+from itertools import chain, count, islice
 from typing import Any, Final
 from uuid import UUID, uuid5
 from weakref import WeakValueDictionary
 
 import msgspec
 import numpy as np
+from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from berth.api.affinity import NodeSelector, NodeSelectorTerm
+from berth.api.device_ledger import taken_devices
 from berth.api.dra import (
     ALL,
     FROM_CLAIM,
@@ -57,6 +59,7 @@ from berth.core.plugins.dynamic_resources.allocator_types import (
     RequestInfo,
 )
 from berth.core.plugins.dynamic_resources.cel import load_library
+from berth.core.plugins.dynamic_resources.device_orders import last_first, slices_first
 from berth.core.plugins.dynamic_resources.device_search import ChosenDevice, DeviceSearch, all_mode_fault, selects
 from berth.core.plugins.dynamic_resources.slices import ANY_NODE, NodePools, SliceIndex
 
@@ -208,18 +211,60 @@ class Allocator:
     def _fit_in_turn(self, pools: NodePools, wanted: Sequence[ClaimRequests]) -> bool:
         with ExitStack() as taken:
             for each in wanted:
-                search = DeviceSearch(each, self._slices, pools, self._allocated)
                 try:
-                    deque(islice(search.run(), _WHAT_IF_STEPS), maxlen=0)
+                    chosen = self._short_search(pools, each)
                 except AllocationError:
                     if each is wanted[-1]:
                         raise
                     continue  # another pod's faulty claim gets no devices, and its own attempt reports that
-                if search.chosen is None:
+                if chosen is None:
                     return False
-                for claim, devices in zip(each.claims, _by_claim(each, search.chosen, self.features), strict=True):
+                for claim, devices in zip(each.claims, chosen, strict=True):
                     taken.enter_context(self._allocated.pretending(list(self._device_results(claim, devices)), 1))
         return True
+
+    def _short_search(self, pools: NodePools, wanted: ClaimRequests) -> list[list[ChosenDevice]] | None:
+        """Return the devices for each claim, if a search without a pause finds them."""
+        search = DeviceSearch(wanted, self._slices, pools, self._allocated)
+        deque(islice(search.run(), _WHAT_IF_STEPS), maxlen=0)
+        return None if search.chosen is None else _by_claim(wanted, search.chosen, self.features)
+
+    def foresee(
+        self,
+        row: int,
+        lines: Iterable[Iterable[Sequence[ResourceClaim]]],
+        unseen: Iterable[ResourceClaim],
+        ours: Iterable[ResourceClaim],
+    ) -> list[ResourceClaim]:
+        """Return claims as kube-scheduler could allocate them on a node, if it does not know the *unseen* allocations.
+
+        Each of the *lines* has the claims of equal pods. The search begins in the slices of *ours*.
+        """
+        first = {(result.driver, result.pool, result.device) for claim in ours for result in taken_devices(claim)}
+        pools = slices_first(self._slices.pools_of(self._table.node(row)), first)
+        results = (result for claim in unseen for result in taken_devices(claim))
+        foreseen = []
+        with ExitStack() as taken:
+            here = [result for result in results if (result.driver, result.pool) in pools.by_id]
+            taken.enter_context(self._allocated.pretending(here, -1))
+            for line in lines:
+                for claim in self._allocated_in_turn(pools, line):
+                    taken.enter_context(self._allocated.pretending(taken_devices(claim), 1))
+                    foreseen.append(claim)
+        return foreseen
+
+    def _allocated_in_turn(self, pools: NodePools, line: Iterable[Sequence[ResourceClaim]]) -> Iterator[ResourceClaim]:
+        """Yield the claims of equal pods with their devices, until a pod finds none."""
+        for claims in line:
+            try:
+                chosen = self._short_search(pools, self.requests_of(claims))
+            except AllocationError:  # the pod's own scheduler reports that
+                return
+            if chosen is None:
+                return
+            for claim, devices in zip(claims, chosen, strict=True):
+                results = DeviceAllocationResult(results=tuple(self._device_results(claim, devices)))
+                yield replace(claim, status=replace(claim.status, allocation=AllocationResult(devices=results)))
 
     def pool_fault(self, wanted: ClaimRequests, row: int) -> str:
         """Return the reason for a row whose result is `INVALID_POOLS`: faulty pools, or a search that took too long."""
@@ -234,11 +279,16 @@ class Allocator:
         self._cluster.device_claims.num_timeouts += 1
         return "timed out trying to allocate devices"
 
-    def allocate(self, node: Node, wanted: ClaimRequests) -> tuple[AllocationResult, ...]:
+    def allocate(self, node: Node, wanted: ClaimRequests, *, takes_last: bool = False) -> tuple[AllocationResult, ...]:
         """Return an allocation for each claim, or nothing if the claims do not fit on *node* together."""
         chosen = self._chosen(node, wanted)
         if not chosen:
             return ()
+        if takes_last:
+            with suppress(AllocationError):  # of a device that the usual order does not reach
+                last = self._short_search(last_first(self._slices.pools_of(node)), wanted)
+                if last and _score(chain(*last)) == _score(chain(*chosen)):
+                    chosen = last
         is_compact = self.features.behaviours.dra_compact_config
         return tuple(
             AllocationResult(

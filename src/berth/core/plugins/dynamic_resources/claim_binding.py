@@ -28,7 +28,7 @@ from berth.api.meta import PodUid
 from berth.api.numbers import is_older
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.device_claims import DeviceClaims
+from berth.core.cluster.device_claims import AllocationWait, DeviceClaims
 from berth.core.framework.group_interface import UnfitGroup
 from berth.core.framework.handle import ClaimWriter, Wait, WriteConflictError, WriteError
 from berth.core.framework.status import Status, unresolvable, unschedulable
@@ -57,13 +57,27 @@ class _NotReadyError(WriteError):
         self.status = status
 
 
+class DevicesTakenError(WriteError):
+    """Another scheduler has given the pod's devices to another claim."""
+
+
 class ClaimBinder:
     """Writes the claims of one pod. Its methods raise `WriteError`, and do not undo earlier writes.
 
     *clock* gives the timestamp of allocations, in seconds since 1970. If it is None, they get none.
+    *others* is None unless another scheduler allocates devices too.
     """
 
-    def __init__(self, pod: Pod, cluster: Cluster, writer: ClaimWriter, clock: Callable[[], float] | None) -> None:
+    def __init__(
+        self,
+        pod: Pod,
+        cluster: Cluster,
+        writer: ClaimWriter,
+        clock: Callable[[], float] | None,
+        others: AllocationWait | None = None,
+    ) -> None:
+        self._others = others
+        self._assumed_uids: Sequence[str] = ()
         self._pod = pod
         self._writer = writer
         self._clock = clock
@@ -72,10 +86,13 @@ class ClaimBinder:
 
     async def bind(self, claims: PodClaims) -> None:
         """Write the assumed allocations, and reserve all claims for the pod."""
+        self._assumed_uids = [used.assumed_uid for used in claims.in_use()]
         for each in claims.named:
             await (self._bind_named(each) if claims.shared is None else self._bind_in_turn(each, claims.shared))
         if claims.extended and claims.extended_requests:
             await self._bind_extended(claims.extended, claims.extended_requests)
+        if self._others and (reason := await self._others.after_write([used.claim for used in claims.in_use()])):
+            raise DevicesTakenError(reason)
 
     async def write_extra_resources(self, extra: ExtraResources) -> None:
         """Write what the devices take from the node. It comes first, so that a refusal leaves no claim allocated."""
@@ -180,6 +197,8 @@ class ClaimBinder:
         if assumed and FINALIZER not in claim.metadata.finalizers:
             with _prefixed(f"add finalizer to claim {claim.key}"):
                 claim = await self._writer.update_finalizers(claim, with_finalizer(claim))
+        if assumed:
+            await self._wait_to_allocate()
         if assumed and self._clock:
             now = dt.datetime.fromtimestamp(int(self._clock()), dt.UTC)
             assumed = replace(assumed, allocation_timestamp=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
@@ -195,6 +214,13 @@ class ClaimBinder:
                 if not isinstance(fault, WriteConflictError | GeneratorExit):
                     self._keep_devices(claim, each.assumed_uid)
                 raise
+
+    async def _wait_to_allocate(self) -> None:
+        """Wait for all claims of the pod that are still to be written, so that it gets all or none."""
+        if self._others:
+            pending = list(filter(None, map(self._claims.pending_allocation, self._assumed_uids)))
+            if reason := await self._others.before_write(pending):
+                raise DevicesTakenError(reason)
 
     def _keep_devices(self, claim: ResourceClaim, uid: str) -> None:
         """Keep the allocation *uid* pending until the watch has had time to show whether its write took effect.

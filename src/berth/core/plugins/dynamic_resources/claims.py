@@ -147,6 +147,10 @@ def _owner_fault(claim: ResourceClaim, pod: Pod, kind: str, *, of_groups: bool) 
     return f"neither Pod nor PodGroup {name} is the owner"
 
 
+def collision_text(claim: ResourceClaim) -> str:
+    return f"resource claim {claim.key} has a device that is allocated twice, and waits until the other claim ends"
+
+
 def is_reserved_for(claim: ResourceClaim, consumer_uid: str) -> bool:
     return any(consumer.uid == consumer_uid for consumer in claim.status.reserved_for)
 

@@ -9,7 +9,7 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go
 """
 
 import math
-from collections.abc import Callable, Coroutine, Hashable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Hashable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -57,6 +57,7 @@ from berth.core.plugins.dynamic_resources.allocator import (
 )
 from berth.core.plugins.dynamic_resources.claim_binding import (
     ClaimBinder,
+    DevicesTakenError,
     deallocate_claim,
     delete_claim,
     release_claims,
@@ -70,6 +71,7 @@ from berth.core.plugins.dynamic_resources.claims import (
     PodClaim,
     PodClaims,
     SharedClaims,
+    collision_text,
     find_claims,
     group_claim_names,
     has_binding_conditions,
@@ -185,7 +187,7 @@ class DynamicResources:
         shared = None if group_state is None else self._share(group_state, pod.pod, named)
         for each in named:
             fault = fault or self._prepare_claim(each)
-        if fault:
+        if fault := fault or self._collision_of(pod, found):
             return PreFilterResult(unresolvable(fault))
         class_for = self._cluster.device_classes.class_for
         extended = None
@@ -199,6 +201,11 @@ class DynamicResources:
         if state.progress is not None:
             state.write(_SEARCHES, CycleSearches(self._allocator, self._filter_limit, state.progress))
         return ALL_NODES
+
+    def _collision_of(self, pod: PodInfo, named: Sequence[ResourceClaim]) -> str:
+        """Return the reason why a pod must wait for the release of an allocation, if there is one."""
+        claims = filter(None, (*named, self._claims.extended_claim_of(pod.uid)))
+        return next((collision_text(claim) for claim in claims if claim.metadata.uid in self._claims.collided), "")
 
     def _share(self, group_state: CycleState, pod: Pod, named: list[PodClaim]) -> SharedClaims:
         """Let a member use the allocations that other members have assumed, and the claims of its PodGroup."""
@@ -348,6 +355,23 @@ class DynamicResources:
                 found.append(with_requests(new_extended_claim(pod.pod), requests))
         return found
 
+    def foresee(
+        self,
+        row: int,
+        lines: Iterable[Iterable[PodInfo]],
+        unseen: Iterable[ResourceClaim],
+        ours: Sequence[ResourceClaim],
+    ) -> list[ResourceClaim]:
+        def claims_of(pod: PodInfo) -> list[ResourceClaim]:
+            is_unknown = bool(self._find_claims(pod.pod)[1])
+            claims = ours if is_unknown else self._unallocated_on(pod, row)
+            return [
+                replace(claim, metadata=replace(claim.metadata, uid=f"{pod.uid}/{number}"))
+                for number, claim in enumerate(claims)
+            ]
+
+        return self._allocator.foresee(row, (map(claims_of, line) for line in lines), unseen, ours)
+
     def _is_unavailable(self, each: PodClaim, rows: Rows) -> Mask:
         """Return a mask over *rows* of the nodes that cannot use an allocated claim."""
         if self._binding_timeout and has_binding_failed(each.claim, self._binding_timeout.seconds, self._clock()):
@@ -454,7 +478,9 @@ class DynamicResources:
         wanted, claims.extended_requests = claims.groups[claims.group_of[row]]
         if claims.extended and claims.extended_requests:
             unallocated.append(claims.extended)
-        allocations = self._allocator.allocate(self._table.node(row), wanted)
+        # Filter has counted what the first devices take of the node's own resources.
+        takes_last = self._claims.are_shared() and not self._room.has_devices
+        allocations = self._allocator.allocate(self._table.node(row), wanted, takes_last=takes_last)
         if len(allocations) != len(unallocated):
             return error("claim allocation not found for node")
         for each, claim, allocation in zip(unallocated, wanted.claims, allocations, strict=True):
@@ -482,7 +508,7 @@ class DynamicResources:
         for each in claims.named:
             if each.claim.status.allocation and is_reserved_for(each.claim, pod.uid):
                 self._write_later(lambda writer, claim: writer.release(claim, pod.uid), each.claim)
-        if created := claims.created_extended():
+        if (created := claims.created_extended()) and created.metadata.uid not in self._claims.collided:
             self._write_later(delete_claim, created)
 
     def pre_bind_pre_flight(self, state: CycleState, pod: PodInfo, node_name: str) -> Status:
@@ -496,7 +522,8 @@ class DynamicResources:
         if writer is None:
             return error("nobody writes claims here")
         claims.is_in_pre_bind = True
-        binder = ClaimBinder(pod.pod, self._cluster, writer, self._clock if self._features.binding_conditions else None)
+        clock = self._clock if self._features.binding_conditions else None
+        binder = ClaimBinder(pod.pod, self._cluster, writer, clock, self._claims.wait_for_others(pod))
         state.extra_resources = None  # it has an entry for each node, and a binding may take long
         extra = pod.pod.status.extra_node_allocatable_resources
         try:
@@ -508,6 +535,8 @@ class DynamicResources:
                 note = f"waiting for binding conditions for device on node {node_name}"
                 writer.record_event(pod.pod, "BindingConditionsPending", "Scheduling", note)
                 await binder.wait_until_ready(bound, self._binding_timeout.seconds)
+        except DevicesTakenError as fault:
+            return unschedulable(str(fault))
         except WriteError as fault:
             return error(str(fault))
         return SUCCESS

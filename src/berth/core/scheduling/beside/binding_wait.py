@@ -5,7 +5,10 @@ moment. If the other one binds, Berth's pod is tried again. If it does not, Bert
 and waits for bindings that were on their way. Then it runs the filters again, and binds. That takes less than a second,
 unless the other scheduler's `Pace` is slow. A pod gives way only to waiting pods that have at least its priority.
 
-That second check does not ask the extenders again.
+The room is given away by then, so the placeholder has the highest priority that foreign pods have had. If the binding
+goes on to wait, as for a volume, the placeholder gets the pod's own priority, and this wait is repeated afterwards.
+
+The second check does not ask the extenders again.
 """
 
 import math
@@ -13,7 +16,6 @@ import zlib
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -22,16 +24,16 @@ from berth.core.framework.preemption.eligibility import terminating_victims
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status, error, unschedulable
 from berth.core.framework.traits import Checks
+from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.foreign_pods import (
     ForeignPods,
     Template,
     exclude_each_other,
     has_valid_requests,
-    needs_devices,
 )
 from berth.core.scheduling.beside.one_node import as_if, run_on_node
-from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace
+from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace, pause_after
 from berth.core.scheduling.beside.placeholders import Placeholders, Reason
 from berth.core.scheduling.instructions import PatchPodStatus, Write
 from berth.core.scheduling.tasks import TimedWait
@@ -39,9 +41,6 @@ from berth.core.scheduling.tasks import TimedWait
 _GIVE_WAY_S: Final = 0.3  # an idle kube-scheduler binds within some tens of milliseconds
 # Each wait gives way for up to so much longer. Of two Berths, the one that nominates its pod first gets the room.
 _JITTER_MS: Final = 200
-_POLL_S: Final = 0.1  # a foreign pod on the node itself ends the wait at once
-_POLL_SHARE: Final = 0.1  # of the time waited so far, if that is more; hundreds of pods may wait on a busy machine
-_HIGHEST_USER_PRIORITY: Final = 1_000_000_000  # the system's classes may need a quota, which placeholders lack
 
 _REJECTER: Final = "OtherScheduler"  # in place of a plugin's name, in the log and in metrics
 _FILLED: Final = unschedulable("node(s) were filled by another scheduler meanwhile").by(_REJECTER)
@@ -51,12 +50,14 @@ class _Waiter(msgspec.Struct, eq=False):
     """An assumed pod that waits.
 
     Attributes:
+        mirrored: the pod with the priority of its placeholder.
         newcomers: the foreign pods that were bound or nominated to its node since the last look.
         fitting: see `ForeignPods.rivals`.
         nominated_s: the time at which it has stopped giving way.
     """
 
     pod: PodInfo
+    mirrored: PodInfo
     profile: Profile
     wait: TimedWait
     newcomers: list[PodInfo] = []
@@ -92,7 +93,9 @@ class BindingWait:
 
     async def wait(self, pod: PodInfo, profile: Profile) -> Status:
         """Return when the assumed *pod* can be bound, or with the reason why it must be tried again."""
-        waiter = _Waiter(pod, profile, TimedWait(self._tasks, LONGEST_WAIT_S))
+        # The binding of a group may take long, and must not keep out a higher priority meanwhile.
+        mirrored = pod if self._cluster.group_of(pod.pod) else self._foreign.with_highest_priority(pod)
+        waiter = _Waiter(pod, mirrored, profile, TimedWait(self._tasks, LONGEST_WAIT_S))
         if not (rivals := self._rivals(waiter)):
             return SUCCESS
         name = pod.pod.spec.node_name
@@ -115,11 +118,11 @@ class BindingWait:
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")
-            poll_s = max(_POLL_S, _POLL_SHARE * (tasks.now_s - start_s))
+            poll_s = pause_after(tasks.now_s - start_s)
             if tasks.now_s + 1e-6 < nominate_at_s:
                 poll_s = min(poll_s, nominate_at_s - tasks.now_s)
             elif waiter.nominated_s == math.inf:
-                self._nominate(waiter, rivals)
+                self._nominate(waiter)
             if not await waiter.wait.pause(poll_s):
                 break
             if waiter.newcomers and not (status := self._judge(waiter)).ok:
@@ -129,18 +132,13 @@ class BindingWait:
                 self._foreign.left_unused(rivals, row)
         return self._judge(waiter)
 
-    def _nominate(self, waiter: _Waiter, rivals: list[Template]) -> None:
+    def _nominate(self, waiter: _Waiter) -> None:
         pod = waiter.pod
         name = pod.pod.spec.node_name
         waiter.nominated_s = self._tasks.now_s
         if not nomination_elsewhere(self._cluster, pod):
             self._tasks.emit(Write(0, PatchPodStatus(pod.pod, nominated_node_name=name, urgent=True)))
-        # Its room is given away, so a pod that is still to come must not take it, whatever its priority. But a binding
-        # that may wait long must not keep out a higher priority.
-        expected = (it.sample for it in rivals if not it.arrivals_s and it.sample.priority <= _HIGHEST_USER_PRIORITY)
-        highest = max([pod, *expected], key=lambda each: each.priority)
-        may_wait = pod.volumes or needs_devices(self._cluster, pod) or self._cluster.group_of(pod.pod)
-        self._placeholders.keep(pod if may_wait else _with_priority_of(highest, pod), name, Reason.CONTESTED)
+        self._placeholders.keep(waiter.mirrored, name, Reason.CONTESTED)
 
     def _is_open(self, waiter: _Waiter) -> bool:
         """Say whether other schedulers can see no nomination on a pod's node that could keep their pods off."""
@@ -157,19 +155,23 @@ class BindingWait:
         if row is None:
             return []
         rivals = self._foreign.rivals(pod, row, waiter.profile, waiter.fitting, was_open=self._is_open(waiter))
-        since_s = max(waiter.nominated_s, self._placeholders.settled_s(pod, name))
+        since_s = max(waiter.nominated_s, self._placeholders.settled_s(waiter.mirrored, name))
         return [
-            each
-            for each in rivals
-            if not self._pace.has_caught_up(each.scheduler_name, min(since_s, self._kept_off_s(each.sample, pod, row)))
+            rival
+            for rival in rivals
+            if not self._pace.has_caught_up(rival.scheduler_name, min(since_s, self._kept_off_s(rival, waiter, row)))
         ]
 
-    def _kept_off_s(self, rival: PodInfo, pod: PodInfo, row: int) -> float:
+    def _kept_off_s(self, rival: Template, waiter: _Waiter, row: int) -> float:
         """Return since when placeholders keep the room of all assumed pods on a node from a *rival*, or infinity."""
-        keeping = self._placeholders.keeping_off(rival.pod, pod.pod.spec.node_name)
-        if not keeping or exclude_each_other(self._cluster, pod, rival):
+        pod = waiter.pod
+        priority = rival.sample.priority
+        if not rival.arrivals_s and waiter.mirrored is not pod:  # a pod that is still to come may have any priority
+            priority = max(priority, waiter.mirrored.priority)
+        keeping = self._placeholders.keeping_off(rival.scheduler_name, priority, pod.pod.spec.node_name)
+        if not keeping or exclude_each_other(self._cluster, pod, rival.sample):
             return math.inf
-        return max(keeping.get(each.uid, math.inf) for each in self._foreign.unseen_on(row) or [pod])
+        return max(keeping.get(unseen.uid, math.inf) for unseen in self._foreign.unseen_on(row) or [pod])
 
     def _judge(self, waiter: _Waiter) -> Status:
         newcomers = waiter.newcomers
@@ -192,6 +194,9 @@ class BindingWait:
             return error(f"node {name} is gone")
         if not cluster.is_assumed(pod.uid):  # it is gone or bound, and its binding will find that out
             return SUCCESS
+        for claim in cluster.device_claims.reserved_for(pod.uid):
+            if claim.metadata.uid in cluster.device_claims.collided:
+                return unschedulable(collision_text(claim)).by(_REJECTER)
         skipped = {each.name for each in profile.reserve} | {name for name, it in profile.traits.items() if it.quotas}
         skipped |= profile.checking(Checks.DEVICES)
         nominated = [
@@ -208,11 +213,6 @@ class BindingWait:
                 is_filled = status.plugin in profile.checking(Checks.RESOURCES, Checks.HOST_PORTS)
                 return _FILLED if is_filled else status
         return SUCCESS
-
-
-def _with_priority_of(other: PodInfo, pod: PodInfo) -> PodInfo:
-    spec = replace(pod.pod.spec, priority=other.priority, priority_class_name=other.pod.spec.priority_class_name)
-    return PodInfo(replace(pod.pod, spec=spec), pod.rules)
 
 
 def nomination_elsewhere(cluster: Cluster, pod: PodInfo) -> str:

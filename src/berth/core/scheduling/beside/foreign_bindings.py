@@ -20,6 +20,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
 from berth.core.framework.events import ASSIGNED_POD_DELETE
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.beside.device_rivals import DeviceRivals
 from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests, is_ready, needs_devices
 from berth.core.scheduling.beside.one_node import free_on, lacks
 from berth.core.scheduling.wakeups import wake_pods
@@ -39,11 +40,14 @@ class _Binding(msgspec.Struct):
 class ForeignBindings:
     """The foreign pods that Berth has assumed. *came* is called with each of them, and the name of its node."""
 
-    def __init__(self, parts: Parts, foreign: ForeignPods, came: Callable[[PodInfo, str], None]) -> None:
+    def __init__(
+        self, parts: Parts, foreign: ForeignPods, devices: DeviceRivals, came: Callable[[PodInfo, str], None]
+    ) -> None:
         self._parts = parts
         self._cluster = parts.cluster
         self._tasks = parts.tasks
         self._foreign = foreign
+        self._devices = devices
         self._came = came
         self._users: dict[_ClaimKey, dict[PodUid, Pod]] = {}  # the pending foreign pods of each claim
         self._bindings: dict[PodUid, _Binding] = {}
@@ -92,6 +96,8 @@ class ForeignBindings:
         self._cluster.assume(placed, name)
         self._bindings[pod.uid] = _Binding(placed, self._tasks.now_s + _LONGEST_S)
         self._foreign.remove(pod.uid)
+        if not all(claim.is_bound for claim in self._claims(pod)):
+            self._devices.assume(pod, row)
         self._came(placed, name)
         if not self._is_checking:
             self._is_checking = True
@@ -116,6 +122,7 @@ class ForeignBindings:
 
     def _forget(self, pod: PodInfo) -> None:
         del self._bindings[pod.uid]
+        self._devices.forget(pod.uid)
         self._cluster.forget(pod, pod.pod.spec.node_name)
         self._foreign.room_freed(pod.pod.spec.node_name)
         wake_pods(self._parts, ASSIGNED_POD_DELETE, pod.pod, None)

@@ -9,9 +9,11 @@ A pod may also come at the very moment of our binding. So pods like the latest o
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from heapq import nlargest
+from operator import itemgetter
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
@@ -29,20 +31,24 @@ from berth.core.framework.unfinished import MustWait
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks, run_on_node
-from berth.core.scheduling.beside.pace import Pace
+from berth.core.scheduling.beside.pace import UNUSED_LAGS, Pace
 
 DEFAULT_SCHEDULER: Final = "default-scheduler"  # it runs in every cluster, however long it has been silent
 # Pods may name a scheduler that does not exist. One that has bound nothing for so long is taken for such a one.
 _SILENT_S: Final = 600.0
-_UNUSED_LAGS: Final = 2.5  # room counts as unused after so many `Pace.lag_s`; less would mistake a busy moment for a no
-_OPEN_S: Final = 5.0  # a placeholder gives way to a pod for so long; if it stays pending, it waits for something else
+OPEN_S: Final = 5.0  # Berth gives way to one pod for so long; if it stays pending, it waits for something else
 _IGNORED_S: Final = 60.0  # then the pods get another chance, because the reason for their wait may have ended
 _EXPECTED_S: Final = 30.0  # after a quiet time of this length, a collision is too unlikely to be worth a placeholder
 _MOST_EXPECTED: Final = 8  # specs; each binding looks at all of them
 _REPLACED_AT_THE_END: Final = frozenset({"StatefulSet", "DaemonSet"})  # their next pod comes just as the room is free
 _MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
 _MOST_COMPARED: Final = 64  # the newest templates that are compared with each node of a placeholder
-_FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
+FILTERING_S: Final = 0.02  # the same limit as a time, because a search for devices takes longer
+_HIGHEST_USER_PRIORITY: Final = 1_000_000_000  # the system's classes may need a quota, which placeholders lack
+
+
+class RaisedPod(PodInfo):
+    """A pod of ours with the higher priority that its placeholder gets."""
 
 
 class Template(msgspec.Struct, eq=False):
@@ -89,6 +95,7 @@ class ForeignPods:
         self._expected_until_s = 0.0
         self._at_work_s: dict[str, float] = {}  # by scheduler name: its last sign of life
         self._freed_s: dict[int | None, float] = {}  # by row: the last change that may let a further pod in
+        self._priorities: dict[str, int] = {}  # by the classes that foreign pods have had
 
     def __bool__(self) -> bool:
         return bool(self._templates) or self._tasks.now_s < self._expected_until_s
@@ -104,10 +111,7 @@ class ForeignPods:
         if not is_ready(info) or self._cluster.is_assumed(pod.uid):
             self.remove(pod.uid)
             return False
-        verdicts = (
-            it.message for it in pod.status.conditions if (it.type, it.reason) == ("PodScheduled", "Unschedulable")
-        )
-        verdict = next(verdicts, None)
+        verdict = verdict_of(pod)
         labels = frozenset(each for each in pod.metadata.labels.items() if each[0] not in INDEX_LABELS)
         key = pod.metadata.namespace, labels, info.spec_template, info.volumes, verdict is None
         template = self._templates.setdefault(key, Template(key, info, verdict))
@@ -125,6 +129,8 @@ class ForeignPods:
         template.arrivals_s[pod.uid] = arrival_s
         template.newest_s = now_s
         self._template_of[pod.uid] = template
+        if pod.priority <= _HIGHEST_USER_PRIORITY:
+            self._priorities[pod.spec.priority_class_name] = pod.priority
         return verdict is not None and len(template.arrivals_s) == 1
 
     def remove(self, uid: PodUid) -> None:
@@ -156,6 +162,10 @@ class ForeignPods:
         if len(self._expected) > _MOST_EXPECTED:
             del self._expected[next(iter(self._expected))]
 
+    def forget_class(self, name: str) -> None:
+        """Forget a PriorityClass until a foreign pod has it again. It may have been deleted."""
+        self._priorities.pop(name, None)
+
     def is_at_work(self, scheduler_name: str) -> None:
         self._at_work_s[scheduler_name] = self._tasks.now_s
 
@@ -175,7 +185,7 @@ class ForeignPods:
             if not self._pace.is_behind(each.scheduler_name, since_s):
                 each.unused_s += now_s - max(each.counted_s, since_s)
             each.counted_s = now_s
-            if each.unused_s >= _UNUSED_LAGS * self._pace.lag_s:
+            if each.unused_s >= UNUSED_LAGS * self._pace.lag_s:
                 each.unused_s = 0.0
                 each.ignored_until_s = now_s + _IGNORED_S
 
@@ -200,6 +210,14 @@ class ForeignPods:
             for each in self._templates.values()
             if self.is_foreign(each.sample.pod) and (each.verdict is not None or each.scheduler_name in at_work)
         ]
+
+    def with_highest_priority(self, pod: PodInfo) -> PodInfo:
+        """Return a pod of ours with at least the priority of each foreign pod so far, below those of the system."""
+        name, priority = max(self._priorities.items(), key=itemgetter(1), default=("", pod.priority))
+        if priority <= pod.priority:
+            return pod
+        spec = replace(pod.pod.spec, priority=priority, priority_class_name=name)
+        return RaisedPod(replace(pod.pod, spec=spec), pod.rules)
 
     def below(self, priority: int) -> list[Template]:
         """Return the newest waiting pods of a lower priority."""
@@ -230,7 +248,7 @@ class ForeignPods:
                 continue
             free = free_on(self._table, row)
             priority = max(each.priority for each in pods)
-            since_s = self._tasks.now_s - _OPEN_S
+            since_s = self._tasks.now_s - OPEN_S
             hindered = (
                 it for it in refused if it.sample.priority <= priority and self._chance_since_s(it, row) > since_s
             )
@@ -292,9 +310,7 @@ class ForeignPods:
         return [each for each in pods if self._cluster.is_assumed(each.uid) and not self.is_foreign(each.pod)]
 
     def _has_left_unused(self, template: Template, row: int) -> bool:
-        since_s = self._chance_since_s(template, row)
-        is_long = self._tasks.now_s >= since_s + _UNUSED_LAGS * self._pace.lag_s
-        return is_long and not self._pace.is_behind(template.scheduler_name, since_s)
+        return self._pace.has_declined(template.scheduler_name, self._chance_since_s(template, row))
 
     def _chance_since_s(self, template: Template, row: int) -> float:
         return max(template.newest_s, self._freed_s.get(row, 0.0))
@@ -313,7 +329,7 @@ class ForeignPods:
         rules = (Checks.RESOURCES, Checks.DEVICES) if needs_devices(self._cluster, ours) else (Checks.RESOURCES,)
         skipped = {name for name, it in profile.traits.items() if it.is_users or it.quotas or it.checks in rules}
         stopwatch = self._parts.observer.stopwatch
-        end_s = stopwatch() + _FILTERING_S
+        end_s = stopwatch() + FILTERING_S
         for each in templates:
             try:
                 is_judged = not each.sample.is_large and stopwatch() < end_s
@@ -345,6 +361,21 @@ def _newest(templates: Iterable[Template]) -> list[Template]:
     return nlargest(_MOST_COMPARED, templates, key=lambda each: each.newest_s)
 
 
+def verdict_of(pod: Pod) -> str | None:
+    """Return the message with which a scheduler has found no node for a pod, if it has."""
+    for condition in pod.status.conditions:
+        if (condition.type, condition.reason) == ("PodScheduled", "Unschedulable"):
+            return condition.message
+    return None
+
+
+def room_taken(cluster: Cluster, pod: PodInfo, now_s: float) -> None:
+    """Note that a pod of ours has lost its room to another scheduler, so that it does not evict again and again."""
+    group = cluster.group_of(pod.pod)
+    for uid in group.pending if group else (pod.uid,):
+        cluster.preemption_backoff.room_taken(uid, now_s)
+
+
 def is_ready(pod: PodInfo) -> bool:
     """Say whether a scheduler may bind a pending pod."""
     return not (pod.pod.spec.scheduling_gates or pod.pod.metadata.deletion_timestamp) and has_valid_requests(pod)
@@ -355,9 +386,7 @@ def needs_devices(cluster: Cluster, pod: PodInfo) -> bool:
 
 
 def exclude_each_other(cluster: Cluster, one: PodInfo, other: PodInfo) -> bool:
-    """True if two pods repel each other, want the same host port, or may be given the same device."""
-    if needs_devices(cluster, one) and needs_devices(cluster, other):
-        return True
+    """True if two pods repel each other, or want the same host port."""
     if _repels(cluster, one, other) or _repels(cluster, other, one):
         return True
     return bool(one.host_ports and other.host_ports and WantedPorts(one.host_ports).conflicts(other.host_ports))

@@ -1,20 +1,25 @@
 """`OtherSchedulers`: the calls with which the rest of the core reaches this folder."""
 
 from collections.abc import Sequence
+from functools import partial
 from itertools import chain
 from typing import Final
 
+from berth.api.device_ledger import DeviceLedger
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
-from berth.core.cluster.kinds import PERSISTENT_VOLUME_CLAIM
+from berth.core.cluster.kinds import PERSISTENT_VOLUME_CLAIM, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.binding_wait import BindingWait
+from berth.core.scheduling.beside.claim_wait import ClaimWait
+from berth.core.scheduling.beside.collisions import Collisions
+from berth.core.scheduling.beside.device_rivals import DeviceRivals
 from berth.core.scheduling.beside.foreign_bindings import ForeignBindings
-from berth.core.scheduling.beside.foreign_pods import ForeignPods, exclude_each_other
+from berth.core.scheduling.beside.foreign_pods import ForeignPods, exclude_each_other, needs_devices, room_taken
 from berth.core.scheduling.beside.pace import Pace
 from berth.core.scheduling.beside.passed_over import PassedOver
 from berth.core.scheduling.beside.placeholders import Placeholders
@@ -38,9 +43,18 @@ class OtherSchedulers:
         self._passed_over = PassedOver(parts, self._foreign)
         self.placeholders = Placeholders(parts, self._foreign, self._passed_over, pace)
         self.binding_wait = BindingWait(parts, self._foreign, self.placeholders, pace)
-        self._bindings = ForeignBindings(parts, self._foreign, self.binding_wait.foreign_pod_came)
+        ledger = DeviceLedger(shares_hold_counters=parts.features.behaviours.dra_shares_hold_counters)
+        self._device_rivals = DeviceRivals(parts, self._foreign, pace, ledger)
+        self._in_claim_wait: set[PodUid] = set()
+        self._bindings = ForeignBindings(parts, self._foreign, self._device_rivals, self.binding_wait.foreign_pod_came)
         if self._is_live:
-            parts.cluster.objects.feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
+            claim_wait = partial(ClaimWait, parts, self._device_rivals, ledger, pace, self._in_claim_wait)
+            parts.cluster.device_claims.are_shared = self._are_known
+            parts.cluster.device_claims.wait_for_others = lambda pod: claim_wait(pod) if self._are_known() else None
+            feed = parts.cluster.objects.feed
+            feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
+            feed(RESOURCE_SLICE).follow(ledger.slice_changed)
+            feed(RESOURCE_CLAIM).follow(Collisions(parts, self._device_rivals, ledger, pace).claim_changed)
 
     def __bool__(self) -> bool:
         return bool(self._foreign)
@@ -50,12 +64,17 @@ class OtherSchedulers:
         """True if another scheduler uses the nodes."""
         return self._is_live and bool(self._foreign or self._foreign.at_work())
 
+    def _are_known(self) -> bool:
+        """Say whether another scheduler really runs. A pod with a mistyped scheduler name is no sign of one."""
+        return bool(self._foreign.at_work() or self._foreign.waiting())
+
     def pod_waits(self, pod: Pod) -> None:
         """Follow a pending pod of another scheduler. The cache has its nomination already."""
         if not self._is_live:
             return
         info = self._cluster.info(pod)
         self._bindings.pod_waits(info)
+        self._device_rivals.pod_waits(info)
         if self._foreign.update(info):
             self._passed_over.foreign_pod_waits(pod.priority)
         if (nominated := self._cluster.nominations.info_of(pod.uid)) is not None:
@@ -67,6 +86,7 @@ class OtherSchedulers:
         """Follow the deletion of a pending pod or a placeholder."""
         self._foreign.remove(pod.uid)
         self._bindings.pod_left(pod)
+        self._device_rivals.pod_left(pod.uid)
         self.placeholders.deleted(pod)
 
     def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
@@ -89,6 +109,7 @@ class OtherSchedulers:
             self._passed_over.own_pod_bound(placed.info)
         self._foreign.remove(pod.uid)
         self._bindings.pod_left(pod)
+        self._device_rivals.pod_left(pod.uid)
         self.placeholders.pod_bound(pod.uid)
 
     def _foreign_pod_bound(self, pod: Pod) -> None:
@@ -102,13 +123,11 @@ class OtherSchedulers:
             self.placeholders.check_soon()
         if not (waiting := (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name))):
             return
-        keeping = self.placeholders.keeping_off(pod, name)
+        keeping = self.placeholders.keeping_off(pod.spec.scheduler_name, pod.priority, name)
         for own in waiting:
-            if own.uid in keeping and not exclude_each_other(self._cluster, own, placed.info):
-                continue
-            group = self._cluster.group_of(own.pod)
-            for uid in group.pending if group else (own.uid,):
-                self._cluster.preemption_backoff.room_taken(uid, self._tasks.now_s)
+            want_devices = needs_devices(self._cluster, own) and needs_devices(self._cluster, placed.info)
+            if own.uid not in keeping or want_devices or exclude_each_other(self._cluster, own, placed.info):
+                room_taken(self._cluster, own, self._tasks.now_s)
 
     def attempt_failed(self, entry: QueueEntry) -> None:
         """Follow an attempt that found no node and evicts no pod."""
@@ -138,7 +157,7 @@ class OtherSchedulers:
         """Keep a pod's room as soon as *pre_bind* waits for more than a write. A placeholder takes writes itself."""
         while not pre_bind.is_done:
             await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
-            if not (pre_bind.is_done or pre_bind.awaits_write):
+            if not (pre_bind.is_done or pre_bind.awaits_write or pod.uid in self._in_claim_wait):
                 self.keep_for_binding(pod)
                 return
 
@@ -151,6 +170,6 @@ class OtherSchedulers:
                 self._foreign.is_at_work(each.pod.spec.scheduler_name)
         await self.placeholders.keep_before_evicting(nominated)
 
-    def stop(self) -> None:
-        self.placeholders.stop()
+    def stop(self, *, has_successor: bool) -> None:
+        self.placeholders.stop(has_successor=has_successor)
         self.binding_wait.stop()

@@ -18,7 +18,15 @@ _LEAST_LAG_S: Final = 0.4  # for the other's watch to show a change, and for our
 _LONGEST_LAG_S: Final = 5.0  # one stalled request must not stop all contested bindings
 _LAG_PER_WRITE: Final = 4  # the other side needs a watch, a cycle and a write, and may get less CPU than Berth
 _REMEMBERED_S: Final = 15.0  # a slow write counts for so long, since an overload rarely ends sooner
+UNUSED_LAGS: Final = 2.5  # room counts as unused after so many lags; less would mistake a busy moment for a no
 _ROUNDING_S: Final = 1e-6
+_POLL_S: Final = 0.1  # a foreign pod on the node itself ends a wait at once
+_POLL_SHARE: Final = 0.1  # of the time waited so far, if that is more; hundreds of pods may wait on a busy machine
+
+
+def pause_after(waited_s: float) -> float:
+    """Return the seconds until a binding that waits for another scheduler looks again."""
+    return max(_POLL_S, _POLL_SHARE * waited_s)
 
 
 class _Writes(msgspec.Struct):
@@ -64,6 +72,10 @@ class Pace:
 
     def has_caught_up(self, scheduler_name: str, time_s: float) -> bool:
         return self._has_passed(time_s) and not self.is_behind(scheduler_name, time_s)
+
+    def has_declined(self, scheduler_name: str, time_s: float) -> bool:
+        """Say whether a scheduler would by now have used a chance that its waiting pods have had since *time_s*."""
+        return self._clock() >= time_s + UNUSED_LAGS * self.lag_s and not self.is_behind(scheduler_name, time_s)
 
     def _has_passed(self, time_s: float) -> bool:
         return self._clock() + _ROUNDING_S >= time_s + self.lag_s

@@ -26,7 +26,7 @@ from berth.core.cluster.kinds import POD
 from berth.core.cluster.pods import HostPort, PodInfo
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.beside.foreign_pods import DEFAULT_SCHEDULER, ForeignPods, has_valid_requests
+from berth.core.scheduling.beside.foreign_pods import DEFAULT_SCHEDULER, ForeignPods, RaisedPod, has_valid_requests
 from berth.core.scheduling.beside.pace import Pace
 from berth.core.scheduling.beside.passed_over import PassedOver
 from berth.core.scheduling.core_events import Answered, WriteResult
@@ -95,14 +95,21 @@ class Placeholders:
         self._warnings = FewWarnings(_LOG, monotonic=parts.tasks.clock)
         self._is_checking = False
         self._has_led = False
-        self._is_stopping = False
+        self._lasting_reasons = set(Reason)  # fewer while the process stops
 
     # -- questions --------------------------------------------------------------------------------------------------
 
     @property
     def must_be_removed(self) -> bool:
-        """True if the end of the process would leave a placeholder of this leader."""
-        return self._has_led and bool(self._existing or self._num_creating)
+        """True if the end of the process would leave a placeholder of this leader that no successor needs."""
+        unwanted = self._existing.keys() - self._inherited()
+        return self._has_led and bool(unwanted or self._num_creating)
+
+    def _inherited(self) -> set[str]:
+        if self._lasting_reasons != {Reason.PREEMPTING}:
+            return set()
+        node_of = self._cluster.nominations.node_of
+        return {name for name, kept in self._kept.items() if node_of(kept.pod.uid) == kept.node_name}
 
     def counts(self) -> dict[str, int]:
         counts = Counter(each.reason for each in self._kept.values() if each.nominated_s < math.inf)
@@ -111,18 +118,18 @@ class Placeholders:
     def nodes(self) -> set[str]:
         return {each.node_name for each in self._kept.values() if each.nominated_s < math.inf}
 
-    def keeping_off(self, foreign: Pod, node_name: str) -> dict[PodUid, float]:
-        """Return our pods whose placeholders keep their room on a node from a *foreign* pod, and since when."""
-        return {
-            each.pod.uid: each.nominated_s
-            for each in self._kept.values()
-            if each.node_name == node_name and each.nominated_s < math.inf
-            if each.scheduler_name == foreign.spec.scheduler_name and each.pod.priority >= foreign.priority
-        }
+    def keeping_off(self, scheduler_name: str, priority: int, node_name: str) -> dict[PodUid, float]:
+        """Return our pods whose placeholders keep their room on a node from such a foreign pod, and since when."""
+        since_s: dict[PodUid, float] = {}
+        for kept in self._kept.values():
+            is_there = kept.node_name == node_name and kept.scheduler_name == scheduler_name
+            if is_there and kept.pod.priority >= priority and kept.nominated_s < since_s.get(kept.pod.uid, math.inf):
+                since_s[kept.pod.uid] = kept.nominated_s
+        return since_s
 
     def settled_s(self, pod: PodInfo, node_name: str) -> float:
         """Return since when a pod's placeholder is nominated. Infinity if it is still to come, and 0 if none comes."""
-        kept = self._kept.get(placeholder_name(pod.pod, node_name))
+        kept = self._kept.get(_name_for(pod, node_name))
         if kept is None:
             return 0.0
         is_given_up = self._is_refused(pod) or self._tasks.now_s >= kept.wanted_s + _PATIENCE_S
@@ -148,17 +155,15 @@ class Placeholders:
             self.check_soon()
 
     def keep_for_binding(self, pods: Iterable[PodInfo]) -> None:
-        """Keep the room of assumed *pods* of one namespace, and let go of their room on other nodes."""
+        """Keep the room of assumed *pods* of one namespace, and let go of their other placeholders."""
         counts = Counter(it.pod.pod.metadata.namespace for it in self._kept.values() if it.reason is Reason.BINDING)
-        nodes = {}
+        names = {}
         for number, pod in enumerate(pods):
+            names[pod.uid] = _name_for(pod, pod.pod.spec.node_name)
             if number + counts[pod.pod.metadata.namespace] >= _MOST_FOR_BINDINGS:
                 break
-            nodes[pod.uid] = pod.pod.spec.node_name
             self.keep(pod, pod.pod.spec.node_name, Reason.BINDING)
-        self._kept = {
-            name: it for name, it in self._kept.items() if nodes.get(it.pod.uid, it.node_name) == it.node_name
-        }
+        self._kept = {name: kept for name, kept in self._kept.items() if names.get(kept.pod.uid, name) == name}
 
     async def keep_before_evicting(self, nominated: Sequence[tuple[PodInfo, str]]) -> None:
         """Keep the room of nominated pods, and wait for that. All schedulers then see it before the victims go."""
@@ -167,7 +172,7 @@ class Placeholders:
         for pod, node_name in nominated:
             while self.settled_s(pod, node_name) == math.inf:
                 await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
-        wanted = filter(None, (self._kept.get(placeholder_name(pod.pod, node_name)) for pod, node_name in nominated))
+        wanted = filter(None, (self._kept.get(_name_for(pod, node_name)) for pod, node_name in nominated))
         if late := next((it for it in wanted if it.nominated_s == math.inf and not self._is_refused(it.pod)), None):
             note = f"Evicts without a placeholder, which the API server has not taken within {_PATIENCE_S:g} s"
             self._parts.observer.placeholder_refused()
@@ -180,9 +185,9 @@ class Placeholders:
             if name in self._existing:
                 self._start(name, self._remove, self._existing[name])
 
-    def stop(self) -> None:
-        """Remove all placeholders but those of pods that are being bound, because the process may have no successor."""
-        self._is_stopping = True
+    def stop(self, *, has_successor: bool) -> None:
+        """Remove all placeholders but those of pods that are being bound. A successor inherits those of preemptors."""
+        self._lasting_reasons = {Reason.PREEMPTING} if has_successor else set()
 
     def check_soon(self) -> None:
         if self._namespace and not self._is_checking:
@@ -233,11 +238,11 @@ class Placeholders:
         )
 
     def _room_for(self, pod: PodInfo, node_name: str, reason: Reason, scheduler_name: str) -> _Kept | None:
-        if self._is_stopping or not self._namespace or not (scheduler_name or self._existing):
+        if reason not in self._lasting_reasons or not self._namespace or not (scheduler_name or self._existing):
             return None
-        name = placeholder_name(pod.pod, node_name)
-        if kept := self._kept.get(name):  # a higher priority than the pod's own lasts only while the pod is assumed
-            return kept if kept.pod.priority <= pod.priority else None
+        name = _name_for(pod, node_name)
+        if kept := self._kept.get(name):
+            return kept
         if inherited := self._existing.get(name):
             scheduler_name = inherited.spec.scheduler_name
         if not (scheduler_name and has_valid_requests(pod)):
@@ -304,7 +309,13 @@ class Placeholders:
     async def _post(self, kept: _Kept, ports: Sequence[HostPort]) -> Answered:
         pod = kept.pod
         body = placeholder_for(
-            pod.pod, kept.node_name, pod.asked, ports, namespace=self._namespace, scheduler_name=kept.scheduler_name
+            pod.pod,
+            kept.node_name,
+            pod.asked,
+            ports,
+            namespace=self._namespace,
+            scheduler_name=kept.scheduler_name,
+            variant=_variant(pod),
         )
         return await self._tasks.write(CreateObject(POD, body))
 
@@ -366,6 +377,11 @@ class Placeholders:
         return _RETRY_S
 
     def _refused(self, kept: _Kept, cause: str) -> None:
+        if isinstance(kept.pod, RaisedPod):  # the class of another tenant may be the cause
+            self._foreign.forget_class(kept.pod.pod.spec.priority_class_name)
+            if self._kept.pop(kept.name, None) and (placed := self._cluster.placed(kept.pod.uid)):
+                self.keep(placed.info, kept.node_name, kept.reason)
+            return
         now_s = self._tasks.now_s
         namespace = kept.pod.pod.metadata.namespace
         self._parts.observer.placeholder_refused()
@@ -382,3 +398,12 @@ class Placeholders:
     def _tell(self, kept: _Kept, event_type: str, reason: str, note: str) -> None:
         pod = kept.pod.pod
         self._tasks.emit(RecordEvent(pod, event_type, reason, "Scheduling", note, pod.spec.scheduler_name))
+
+
+def _variant(pod: PodInfo) -> str:
+    """A pod's priority cannot change, so a higher one needs a placeholder of its own."""
+    return f"/{pod.priority}" if isinstance(pod, RaisedPod) else ""
+
+
+def _name_for(pod: PodInfo, node_name: str) -> str:
+    return placeholder_name(pod.pod, node_name, _variant(pod))

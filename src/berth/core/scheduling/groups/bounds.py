@@ -164,7 +164,7 @@ class Bounds:
     def count_devices(self, profile: Profile, shape: Shape, progress: Progress | None, *, counts_all: bool) -> None:
         """Lower the slots of *shape* to the free devices. May raise `Unfinished`."""
         rows = np.flatnonzero(shape.slots)
-        for plugin in profile.slot_counters if len(rows) else ():
+        for plugin in profile.allocators if len(rows) else ():
             with suppress(PluginError):  # the greedy run reports it, if it concerns a member
                 slots = plugin.member_slots(shape.members, rows, progress, counts_all=counts_all)
                 enough = UNLIMITED if counts_all else len(shape.members)

@@ -195,6 +195,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
         start: see `Sampler`.
         refused: the pods in `PreemptionBackoff` after a refused binding.
         futile: those in it because other schedulers took their room.
+        shared_devices, collided: see `DeviceClaims`.
     """
 
     t: Time
@@ -214,6 +215,8 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
     start: int = 0
     refused: tuple[PodKey, ...] = ()
     futile: tuple[PodKey, ...] = ()
+    shared_devices: bool = False
+    collided: tuple[str, ...] = ()
     group: GroupInputs | None = None
     extenders: ExtenderAnswers | None = None
 

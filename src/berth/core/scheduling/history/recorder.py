@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from berth.api.meta import PodKey, PodUid
 from berth.core.cluster.groups import Group
-from berth.core.cluster.kinds import NODE, POD
+from berth.core.cluster.kinds import NODE, POD, RESOURCE_SLICE
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
@@ -163,6 +163,7 @@ class Recorder:
     ) -> DecisionLine:
         backoff = self._cluster.preemption_backoff
         now_s = self._tasks.now_s
+        claims = self._cluster.device_claims
         return DecisionLine(
             t=now_s,
             out="bind",
@@ -172,6 +173,8 @@ class Recorder:
             cut_short=progress is not None and CUT_SHORT in progress.kept,
             refused=tuple(each.key for each in pods if backoff.must_wait(each.pod, now_s)) if backoff else (),
             futile=tuple(each.key for each in pods if backoff.is_futile(each.pod, now_s)) if backoff else (),
+            shared_devices=claims.are_shared() and self._cluster.objects.version(RESOURCE_SLICE) > 0,
+            collided=tuple(sorted(claims.collided)),
             extenders=None if extenders is None else _answers_of(extenders),
         )
 

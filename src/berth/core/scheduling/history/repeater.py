@@ -101,6 +101,8 @@ class Repeater:
         if line.cut_short:
             raise NotRepeatableError(_TIME_LIMIT)
         self._repetition.clear()
+        self._cluster.device_claims.are_shared = lambda: line.shared_devices
+        self._cluster.device_claims.collided = set(line.collided)
         try:
             if line.group is None:
                 self._repeat_pod(line)
