@@ -163,6 +163,10 @@ priorityClassName: system-cluster-critical
 priorityQuota:
   create: false
 
+# A FlowSchema that lets the renewal of the lease pass Berth's other requests. Set it outside of kube-system.
+flowSchema:
+  enabled: false  # whoever installs the chart then needs the right to create FlowSchemas
+
 nodeSelector: {}
 tolerations:
   - key: node-role.kubernetes.io/control-plane
