@@ -81,6 +81,13 @@ def restart(stage: Stage, _rounds: int) -> list[Faults]:
         return [Faults(int(not is_kept), clear(scene))]  # room that is lost was given twice
 
 
+def upgrade(stage: Stage, _rounds: int) -> list[Faults]:
+    with stage.play("alone") as scene:  # the scene starts two replicas of Berth itself
+        is_kept = shared_nodes.keeps_room_in_upgrade(scene)
+        print(f"while Berth's leader changes, a preemptor's room is {'kept' if is_kept else 'lost'}")
+        return [Faults(int(not is_kept), clear(scene))]
+
+
 SCENES: dict[str, Callable[[Stage, int], list[Faults]]] = {
     "freed-slots": freed_slots,
     "victims": victims,
@@ -88,4 +95,5 @@ SCENES: dict[str, Callable[[Stage, int], list[Faults]]] = {
     "devices": devices,
     "slow-victims": slow_victims,
     "restart": restart,
+    "upgrade": upgrade,
 }

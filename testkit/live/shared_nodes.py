@@ -230,3 +230,24 @@ def room_kept_by_placeholder(scene):
     """Let a preemptor wait for a slow victim on a node whose other room a foreign pod could take."""
     scene.create(a_node("node", cpu=str(SLOTS)), a_filler("victim", nodeName="node"), a_large_pod())
     scene.until("room is kept", lambda: kept_nodes(scene.api) == ["node"])
+
+
+def keeps_room_in_upgrade(scene):
+    """Stop the leader while a preemptor waits, and a foreign pod wants its room. Returns whether the room was kept."""
+    config = {"leaderElection": {"resourceName": "upgraded"}, "profiles": [{"schedulerName": OURS}]}
+    leader = scene.start_scheduler(config=config).wait_synced()
+    room_kept_by_placeholder(scene)
+    standby = scene.start_scheduler(config=config).wait_synced()
+    scene.create(a_pod("rival", cpu="1"))
+    scene.unschedulable("rival", "0/")
+    leader.terminate()
+    scene.create(a_pod("probe", cpu="99", schedulerName=OURS))
+    scene.unschedulable("probe", "0/")
+    time.sleep(1)  # for the new leader's first review of the placeholders
+    is_kept = "rival" in scene.pending()
+    for name in ("rival", "victim"):
+        scene.delete_pod(name)
+    scene.bound("large")
+    scene.until("the placeholder is gone", lambda: not kept_nodes(scene.api))
+    standby.terminate()
+    return is_kept

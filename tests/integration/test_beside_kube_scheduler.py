@@ -3,7 +3,7 @@
 import subprocess
 
 import pytest
-from testkit.live import contested_room, permissions, shared_nodes
+from testkit.live import contested_room, permissions, shared_devices, shared_nodes
 from testkit.live.contested_room import a_table
 from testkit.live.manifests import a_pod
 from testkit.live.pod_groups import CustomGroups, install_crd
@@ -81,6 +81,18 @@ def test_a_pod_that_needs_four_victims_evicts_four(shared, deployed):
         assert shared_nodes.preempt(shared, kubelets, [shared_nodes.a_large_pod()]).evictions == 4
     assert kubelets.refused == []
     shared.until("the placeholder is gone", lambda: not kept_nodes(shared.api))
+
+
+@pytest.mark.usefixtures("deployed")
+def test_a_preemptor_keeps_its_room_while_the_leader_changes(shared):
+    assert shared_nodes.keeps_room_in_upgrade(shared)
+
+
+def test_a_device_that_appears_goes_to_one_pod(shared, deployed):
+    start(shared, deployed)
+    contest = shared_devices.Contest(shared, OURS)
+    shared_devices.appears(contest, 2)
+    assert contest.used_twice == set()
 
 
 def test_slow_victims_change_no_node_and_keep_no_foreign_pod_from_the_room_beside_them(shared, deployed):
