@@ -2,6 +2,7 @@
 
 import pytest
 from testkit.drivers.core_driver import name_in
+from testkit.drivers.recordings import Tape
 from testkit.drivers.shared_devices import SharedDevices
 from testkit.live.device_claims import GPU, a_device_class, a_pod_asking, a_slice
 from testkit.live.manifests import a_node
@@ -58,3 +59,11 @@ def test_a_share_that_exceeds_the_capacity_is_given_back_at_once(their_share, de
 def test_admin_access_is_no_collision():
     world = SharedDevices().ours().after(0.2).theirs().they_give("rival", "d0", adminAccess=True).after(1)
     assert (told(world), sorted(world.bound())) == ([], ["own", "rival"])
+
+
+def test_a_recording_repeats_the_choice_of_the_last_device_and_the_wait_after_a_collision():
+    world = SharedDevices(2).after(1)
+    tape = Tape(world.scheduler)
+    world.ours().after(0.2).theirs().they_give("rival", "d1").after(5).end("rival").after(5)
+    assert {decision.out for decision in tape.decisions()} == {"bind", "wait"}
+    tape.check()
