@@ -98,6 +98,11 @@ placeholders:
 namespaceLabel:
   enabled: false  # needs the API MutatingAdmissionPolicy, which Kubernetes serves by default from 1.36 on
 
+# The same for each new pod with spec.resourceClaims, so that only Berth allocates their devices. The pod goes to the
+# first profile, unless namespaceLabel chooses another. Set it in one release only.
+claimPods:
+  enabled: false  # needs the same API
+
 # Adds a copy of the first profile, named volcano, and implies podGroups.volcano. Stop Volcano's scheduler first.
 volcanoProfile: false
 

@@ -41,6 +41,8 @@ ALL_ON: dict[str, Any] = {
     },
     "record": {"enabled": True},
     "namespaceLabel": {"enabled": True},
+    "claimPods": {"enabled": True},
+    "flowSchema": {"enabled": True},
     "priorityQuota": {"create": True},
     "quotas": {"from": "ElasticQuota"},
     "podGroups": {"builtIn": True, "coscheduling": True},
@@ -327,6 +329,23 @@ def test_a_cluster_without_mutating_policies_is_refused_only_with_the_label_for_
     assert "namespaceLabel.enabled needs the API MutatingAdmissionPolicy" in refusal.value.stderr
 
 
+def test_the_policy_for_claims_needs_the_api_unless_berth_has_all_pods(render):
+    values = {"claimPods": {"enabled": True}}
+    assert "MutatingAdmissionPolicy" not in render(values | {"mode": "replacement"}, flags=OF_CLUSTER)
+    with pytest.raises(subprocess.CalledProcessError) as refusal:
+        render(values, flags=OF_CLUSTER)
+    assert "claimPods.enabled needs the API MutatingAdmissionPolicy" in refusal.value.stderr
+
+
+def test_the_flow_schema_is_optional_and_covers_only_the_leases_of_the_scheduler(render):
+    assert "FlowSchema" not in render({}, namespace="own")
+    found = objects(render({"flowSchema": {"enabled": True}, "mode": "replacement"}, namespace="own"))
+    (rule,) = found["FlowSchema", "own.berth.lease"]["spec"]["rules"]
+    assert [subject["serviceAccount"] for subject in rule["subjects"]] == [{"name": "berth", "namespace": "own"}]
+    (covered,) = rule["resourceRules"]
+    assert (covered["resources"], covered["namespaces"]) == (["leases"], ["kube-system"])
+
+
 def profile_names(text):
     config = yaml.safe_load(objects(text)["ConfigMap", "berth"]["data"]["config.yaml"])
     return [profile["schedulerName"] for profile in config["profiles"]]
@@ -565,6 +584,7 @@ def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: A
 def test_alerts_and_dashboard_ask_only_for_metrics_that_berth_has(render):
     asked = set(re.findall(r"\b(berth_\w+?)(?:_bucket)?\{", render(ALL_ON)))
     assert {"berth_placeholders_refused_total", "berth_pods_refused_by_kubelet_total"} <= asked
+    assert "berth_device_collisions_total" in asked
     assert asked <= set(re.findall(r"berth_\w+", metrics()))
 
 

@@ -97,6 +97,13 @@ spec:
           annotations:
             summary: A kubelet has refused a pod that Berth had bound to its node.
             description: Another scheduler may have given away the same room. Find the pod with "kubectl get pods -A --field-selector status.phase=Failed".
+        - alert: BerthDeviceAllocatedTwice
+          expr: sum(increase(berth_device_collisions_total{ {{- $job -}} }[15m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: Two ResourceClaims have got the same device.
+            description: List them with "berth doctor". Do not delete just one of the claims or pods, because kube-scheduler would give the device to a third pod.
         {{- with .extraRules }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,0 +1,105 @@
+{{/*
+An admission policy, with its binding, that sends new pods from the default scheduler to Berth. It takes a dict:
+  root: the chart's context
+  value: the chart value that asks for the policy
+  profile: a CEL expression for the profile that gets the pod
+  namespaces: optional, a requirement for the labels of the pod's namespace
+  condition: optional, a further match condition
+  annotation: optional, a key under which the pod is told that profile, even if it names one of Berth's itself
+*/}}
+{{- define "berth.sendPods" -}}
+{{- $root := .root }}
+{{- $group := "admissionregistration.k8s.io" }}
+{{- $version := "v1" }}
+{{- if not ($root.Capabilities.APIVersions.Has (printf "%s/v1/MutatingAdmissionPolicy" $group)) }}
+{{- if $root.Capabilities.APIVersions.Has (printf "%s/v1beta1/MutatingAdmissionPolicy" $group) }}
+{{- $version = "v1beta1" }}
+{{- else if include "berth.knowsCluster" $root }}
+{{- fail (printf "%s.enabled needs the API MutatingAdmissionPolicy, which this cluster of %s does not serve. Kubernetes has it from 1.36 on. In 1.34 and 1.35, the API server needs --feature-gates=MutatingAdmissionPolicy=true and --runtime-config=%s/v1beta1=true" .value $root.Capabilities.KubeVersion.Version $group) }}
+{{- end }}
+{{- end }}
+{{- $profiles := include "berth.profileNames" $root }}
+{{- $name := printf "%s.%s" (include "berth.clusterName" $root | replace ":" ".") (kebabcase .value) -}}
+apiVersion: {{ $group }}/{{ $version }}
+kind: MutatingAdmissionPolicy
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "berth.labels" $root | nindent 4 }}
+spec:
+  # A pod that the policy fails on still runs, on the default scheduler.
+  failurePolicy: Ignore
+  reinvocationPolicy: Never
+  matchConstraints:
+    {{- with .namespaces }}
+    namespaceSelector:
+      matchExpressions:
+        {{- list . | toYaml | nindent 8 }}
+    {{- end }}
+    objectSelector:
+      matchExpressions:
+        # Berth cannot place its own first pod.
+        - key: {{ include "berth.ownPodKey" $root }}
+          operator: DoesNotExist
+        # A placeholder keeps room only in the queue of the other scheduler.
+        - key: berth.dev/placeholder
+          operator: DoesNotExist
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [pods]
+  matchConditions:
+    {{- with .condition }}
+    {{- list . | toYaml | nindent 4 }}
+    {{- end }}
+    # The API server has filled in this name before admission.
+    - name: names-no-other-scheduler
+      expression: >-
+        object.spec.schedulerName == "default-scheduler"
+        {{- if .annotation }}
+        || request.operation == "CREATE" && object.spec.schedulerName in {{ $profiles }}
+        {{- end }}
+    # A mirror pod has a node too.
+    - name: has-no-node
+      expression: request.operation == "UPDATE" || object.spec.?nodeName.orValue("") == ""
+    # A second kubectl apply writes default-scheduler again. The field is immutable, so the pod must keep its profile.
+    - name: is-new-or-was-sent
+      expression: request.operation == "CREATE" || oldObject.spec.schedulerName in {{ $profiles }}
+    # A new node may need these pods before any other pod can run on it.
+    - name: is-of-no-daemon-set
+      expression: '!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == "DaemonSet")'
+    # Berth's own pods may need these. In other namespaces, the exemption would let tenants past their quotas.
+    - name: is-no-critical-system-pod
+      expression: >-
+        request.operation == "UPDATE" || request.namespace != "kube-system"
+        || !(object.spec.?priorityClassName.orValue("") in ["system-cluster-critical", "system-node-critical"])
+  variables:
+    - name: profile
+      expression: >-
+        request.operation == "UPDATE" ? string(oldObject.spec.schedulerName) : string({{ .profile }})
+  mutations:
+    # An ApplyConfiguration would have to merge the whole pod, whose lists may have duplicate keys.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: >-
+          [JSONPatch{op: "replace", path: "/spec/schedulerName",
+          value: object.spec.schedulerName == "default-scheduler" ? variables.profile : object.spec.schedulerName}]
+    {{- with .annotation }}
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: >-
+          has(object.metadata.annotations)
+          ? [JSONPatch{op: "add", path: "/metadata/annotations/{{ replace "/" "~1" . }}", value: variables.profile}]
+          : [JSONPatch{op: "add", path: "/metadata/annotations", value: {"{{ . }}": variables.profile}}]
+    {{- end }}
+---
+apiVersion: {{ $group }}/{{ $version }}
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "berth.labels" $root | nindent 4 }}
+spec:
+  policyName: {{ $name }}
+{{- end -}}
