@@ -1,4 +1,4 @@
-"""The chart's policy that sends the pods of a labelled namespace to Berth, with Helm and a real API server."""
+"""The chart's policies that send a labelled namespace's pods, or those with claims, to Berth, on a real API server."""
 
 import json
 import subprocess
@@ -10,12 +10,14 @@ from deploy.render import CHART
 from e2e import helm
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene
+from testkit.servers.client import ApiError, object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 
 from berth.api.placeholders import placeholder_for
 from berth.api.pod import Pod
 from berth.core.config.releases import numbers_of
+from berth.tools.explain.sent_pods import CLAIM_PODS_ANNOTATION
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -53,15 +55,21 @@ def installed(envtest_assets, real_minor, tmp_path_factory):
     """The release `berth`, which gets the namespace `default`. Other tests would not expect its policy."""
     with ControlPlane(envtest_assets, apiserver_flags=BETA if numbers_of(real_minor) < (1, 36) else ()) as plane:
         scene = Installed(RealCluster(plane), tmp_path_factory.mktemp("installed"))
-        scene.install("berth", ON, TWO_PROFILES)
+        scene.install("berth", ON, TWO_PROFILES, "--set=claimPods.enabled=true")
+        scene.add_namespace("gpus", {})
         scene.api.patch("/api/v1/namespaces/default", {"metadata": {"labels": {LABEL: "berth"}}})
         scene.until_sent("default", "berth")
+        scene.until("claims count", lambda: scene.scheduler_of(with_claim(a_pod("web")), "gpus") == "berth")
         yield scene
         scene.close()
 
 
 def with_metadata(pod, **fields):
     return pod | {"metadata": pod["metadata"] | fields}
+
+
+def with_claim(pod):
+    return pod | {"spec": pod["spec"] | {"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]}}
 
 
 def owned_by(kind):
@@ -99,6 +107,60 @@ def test_a_new_pod_goes_to_berth_unless_it_is_spared(pod, wanted, installed):
     assert installed.scheduler_of(pod, "default") == wanted
 
 
+@pytest.mark.parametrize("case", [case for case in PODS if case != "a mirror pod"])  # which can have no claim
+def test_a_pod_with_a_claim_needs_no_label_and_is_spared_alike(case, installed):
+    pod, wanted = PODS[case]
+    assert installed.scheduler_of(with_claim(pod), "gpus") == wanted
+    assert installed.scheduler_of(pod, "gpus") == pod["spec"].get("schedulerName", DEFAULT)
+
+
+@pytest.mark.parametrize("name", [DEFAULT, "berth"])
+@pytest.mark.parametrize("annotations", [{}, {"team": "a"}])
+def test_a_pod_with_a_claim_is_told_of_the_policy(name, annotations, installed):
+    pod = with_metadata(with_claim(a_pod("web", schedulerName=name)), namespace="default", annotations=annotations)
+    admitted = installed.api.post("/api/v1/namespaces/default/pods", pod, {"dryRun": "All"})
+    assert admitted["metadata"]["annotations"] == annotations | {CLAIM_PODS_ANNOTATION: "berth"}
+
+
+@pytest.mark.parametrize("name", ["system-cluster-critical", "system-node-critical"])
+def test_critical_pods_are_spared_only_in_kube_system(name, installed):
+    installed.api.patch("/api/v1/namespaces/kube-system", {"metadata": {"labels": {LABEL: "berth"}}})
+    installed.until_sent("kube-system", "berth")
+    pod = a_pod("web", priorityClassName=name)
+    assert installed.scheduler_of(pod, "kube-system") == DEFAULT
+    assert installed.scheduler_of(with_claim(pod), "kube-system") == DEFAULT
+    assert installed.scheduler_of(pod, "default") == "berth"
+    assert installed.scheduler_of(with_claim(pod), "gpus") == "berth"
+
+
+@pytest.mark.parametrize(("pod", "namespace"), [(a_pod("again"), "default"), (with_claim(a_pod("again")), "gpus")])
+def test_a_sent_pod_can_be_applied_again(pod, namespace, installed):
+    api = installed.api
+    path = object_path(api.create(with_metadata(pod, namespace=namespace)))
+    again = {"spec": {"schedulerName": DEFAULT}}
+    assert api.patch(path, again)["spec"]["schedulerName"] == "berth"
+    api.post(f"{path}/binding", {"metadata": {"name": "again"}, "target": {"name": "elsewhere"}})
+    assert api.patch(path, again)["spec"]["schedulerName"] == "berth"
+    with pytest.raises(ApiError, match="pod updates may not change"):
+        api.patch(path, {"spec": {"schedulerName": "packing"}})
+    api.delete(path)
+
+
+def test_an_older_pod_keeps_its_scheduler_when_it_is_updated(installed):
+    installed.add_namespace("late", {})
+    path = object_path(installed.api.create(with_metadata(a_pod("older"), namespace="late")))
+    installed.api.patch("/api/v1/namespaces/late", {"metadata": {"labels": {LABEL: "berth"}}})
+    installed.until_sent("late", "berth")
+    assert installed.api.patch(path, {"metadata": {"labels": {"a": "b"}}})["spec"]["schedulerName"] == DEFAULT
+
+
+def test_the_policy_for_claims_works_without_that_for_labels(envtest_assets, real_minor, tmp_path):
+    with ControlPlane(envtest_assets, apiserver_flags=BETA if numbers_of(real_minor) < (1, 36) else ()) as plane:
+        scene = Installed(RealCluster(plane), tmp_path)
+        scene.install("berth", "--set=claimPods.enabled=true")
+        scene.until("claims count", lambda: scene.scheduler_of(with_claim(a_pod("web")), "default") == "berth")
+
+
 def test_all_pods_of_any_release_are_spared(installed):
     values = "--set=podGroups.coscheduling=true,packing.moves.enabled=true,serviceAccount.create=false"
     text = helm.render(CHART, "other", "default", values, "--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
@@ -122,6 +184,8 @@ def test_the_label_chooses_release_and_profile_until_that_release_is_removed(ins
     installed.until_sent("second", "second-berth")
     found = {name: installed.scheduler_of(a_pod("web"), name) for name in ("default", "plain", "mistyped", "packed")}
     assert found == {"default": "berth", "plain": DEFAULT, "mistyped": DEFAULT, "packed": "packing"}
+    assert installed.scheduler_of(with_claim(a_pod("web")), "packed") == "packing"
+    assert installed.scheduler_of(with_claim(a_pod("web")), "mistyped") == "berth"
 
     assert installed.helm("uninstall", "second").returncode == 0
     installed.until_sent("second", DEFAULT)

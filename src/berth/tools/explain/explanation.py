@@ -24,6 +24,7 @@ from berth.tools.explain.leaving_pods import MOST_PODS_READ, with_leaving_pods
 from berth.tools.explain.node_scores import choice_text, node_scores
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.repair import Repair
+from berth.tools.explain.sent_pods import is_sent, reachable_profiles, senders
 from berth.tools.explain.survey import Survey
 from berth.tools.explain.words import (
     SEES_ALL,
@@ -408,7 +409,6 @@ def _with_kept_room(questions: Questions, pod: PodInfo, obstacle: Obstacle, view
 
 def _without_profile(questions: Questions, pod: Pod) -> Obstacle:
     name = pod.spec.scheduler_name
-    known = questions.profiles
     if pod.spec.scheduling_gates:
         return _of_scheduling_gates(pod)
     if last_message(pod):
@@ -416,13 +416,19 @@ def _without_profile(questions: Questions, pod: Pod) -> Obstacle:
         advice = "name that scheduler's configuration with --config"
         more = f"it reports {quoted(last_message(pod))}"
         return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=(more,))
+    policies = senders(questions.cluster, pod)
+    causes = tuple(policy.clause for policy in policies)
+    known = reachable_profiles(questions, pod) or dict.fromkeys(policy.profile for policy in policies)
+    way_out = f"set spec.schedulerName to {listed(known, 'or')}"
+    if was_sent := is_sent(questions.cluster, pod):
+        way_out = listed([*(policy.undoing for policy in policies), "create the pod again without schedulerName"])
     if _may_run(questions.cluster, name):
         clause = f'it is left to the scheduler "{name}", whose rules are not known here'
-        advice = f"check that this scheduler runs, or set spec.schedulerName to {listed(known, 'or')}"
-        return Obstacle(Because("other-scheduler", subject=name), clause, advice)
+        advice = f"check that this scheduler runs, or {way_out}"
+        return Obstacle(Because("other-scheduler", subject=name), clause, advice, more=causes)
     clause = f'nobody schedules it: no scheduler here is called "{name}"'
-    advice = f"set spec.schedulerName to {listed(known, 'or')}, or start that scheduler"
-    return Obstacle(Because("no-scheduler", subject=name), clause, advice)
+    advice = f"start Berth with that profile, or {way_out}" if was_sent else f"{way_out}, or start that scheduler"
+    return Obstacle(Because("no-scheduler", subject=name), clause, advice, more=causes)
 
 
 def _may_run(cluster: Cluster, scheduler_name: str) -> bool:
@@ -493,7 +499,9 @@ def _of_group(questions: Questions, pod: Pod, cause: Cause | None, alone: Obstac
 def _group_advice(questions: Questions, pod: Pod, group: Group, cause: Cause) -> str:
     if cause.kind == "quorum" and (outsider := next(iter(group.outsiders.values()), None)):
         if outsider.spec.scheduler_name != pod.spec.scheduler_name:
-            return f"set spec.schedulerName to {pod.spec.scheduler_name} in all pods with the label"
+            is_undone = pod.spec.scheduler_name == DEFAULT_SCHEDULER_NAME and is_sent(questions.cluster, outsider)
+            name = (outsider if is_undone else pod).spec.scheduler_name
+            return f"set spec.schedulerName to {name} in all pods with the label"
         return "let all pods of the gang name the same PodGroup"
     if group.form is Form.KUEUE and cause.kind in _KUEUE_ADVICE:  # a Workload's minimum cannot be edited
         return _KUEUE_ADVICE[cause.kind]

@@ -19,6 +19,7 @@ from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.scheduling.shared_rules import POLICY_ANNOTATION
+from berth.tools.explain.sent_pods import CLAIM_PODS_ANNOTATION
 from berth.tools.records import lines
 from berth.tools.records.lines import KINDS, AssumedLine, Line, ObjectLine
 
@@ -34,6 +35,7 @@ _KEPT_ANNOTATIONS: Final = frozenset(
         ELASTIC_ANNOTATION,
         POLICY_ANNOTATION,
         FOR_POD,
+        CLAIM_PODS_ANNOTATION,
         *kueue.READ_ANNOTATIONS,
         *topology.READ_ANNOTATIONS,
         *volcano.READ_ANNOTATIONS,

@@ -14,6 +14,7 @@ from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
 from berth.core.scheduling.asking.questions import Questions
 from berth.tools.explain.kueue_refusals import has_kueue_gate
+from berth.tools.explain.sent_pods import reachable_profiles
 from berth.tools.explain.words import amount_text, taint_text
 from berth.tools.repairs.changes import YOU, Change, Offer, costs_of_cut, lowered, pod_offer, units_in
 from berth.tools.repairs.edits import (
@@ -55,7 +56,7 @@ def offers_before_filters(questions: Questions, pod: Pod) -> Iterator[Offer]:
         edit = partial(with_spec, patch={"schedulingGates": None})
         change = Change(text, "owner of the gate", {"gate": 1}, {"gates": gates}, edit)
         yield Offer("gate", "gate", lambda _: change)
-    for name in () if pod.spec.scheduler_name in questions.profiles else questions.profiles:
+    for name in () if pod.spec.scheduler_name in questions.profiles else reachable_profiles(questions, pod):
         old = pod.spec.scheduler_name
         edit = partial(with_spec, patch={"schedulerName": name})
         text = f"set schedulerName to {name}"

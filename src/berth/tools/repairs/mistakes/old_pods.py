@@ -5,10 +5,12 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from berth.api.json_objects import JsonObject, items, section, without
+from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.controllers.revisions import REVISION_HASH
 from berth.simulated.controllers.state import controller_of
 from berth.tools.explain.quotes import NOT_STARTED
 from berth.tools.explain.room import LIMIT_RANGER
+from berth.tools.explain.sent_pods import is_sent
 from berth.tools.explain.words import listed, resource_text
 from berth.tools.repairs.changes import YOU, Change, Offer
 from berth.tools.repairs.edits import CONTAINER_LISTS, amount_in, as_written, pod_spec, with_field
@@ -94,7 +96,8 @@ def older_than_template(case: Case) -> Iterator[Mistake]:
     old = (newer and newer.made_from) or case.obj
     if not (newer and pod_spec(newer.owner).get("containers") and pod_spec(old).get("containers")):
         return
-    differences = list(_differences(pod_spec(old), pod_spec(_renewed(newer.owner, old))))
+    was_sent = is_sent(case.world.cluster, case.pod)
+    differences = list(_differences(pod_spec(old), pod_spec(_renewed(newer.owner, old, was_sent=was_sent))))
     if not differences:
         return
     title = f"{newer.owner['kind']} {newer.owner['metadata']['name']}"
@@ -102,7 +105,7 @@ def older_than_template(case: Case) -> Iterator[Mistake]:
     if newer.advice:
         yield Mistake(clause, newer.advice, keeps_cause=True, is_prior=True)
         return
-    edit = partial(_renewed_if_owned, newer.owner)
+    edit = partial(_renewed_if_owned, newer.owner, was_sent=was_sent)
     change = Change(_DELETE, YOU, {"renew": 1}, {"template": title}, edit, renews=True)
     yield Mistake(clause, _DELETE, (Offer("renew", "renew", lambda _: change),), keeps_cause=True, is_prior=True)
 
@@ -126,15 +129,17 @@ def older_image(case: Case) -> Iterator[Mistake]:
             yield Mistake(clause, newer.advice or _DELETE, is_prior=True, because=NOT_STARTED)
 
 
-def _renewed_if_owned(workload: JsonObject, obj: JsonObject) -> JsonObject:
+def _renewed_if_owned(workload: JsonObject, obj: JsonObject, *, was_sent: bool) -> JsonObject:
     """Renew a pod of the *workload*. The other members of its group may have other templates."""
     is_owned = (controller_of(obj) or {}).get("uid") == workload["metadata"]["uid"]
-    return _renewed(workload, obj) if is_owned else obj
+    return _renewed(workload, obj, was_sent=was_sent) if is_owned else obj
 
 
-def _renewed(workload: JsonObject, obj: JsonObject) -> JsonObject:
+def _renewed(workload: JsonObject, obj: JsonObject, *, was_sent: bool) -> JsonObject:
     """Give a pod the rules, requests and ports of the template. What admission may have added to the pod stays."""
     template = pod_spec(workload)
+    if was_sent and template.get("schedulerName") == DEFAULT_SCHEDULER_NAME:
+        template = without(template, "schedulerName")
     spec = pod_spec(obj)
     for name in _RULES:
         rule = template.get(name)
