@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 import yaml
+from deploy.render import CHART
+from e2e import helm
 from testkit.builders.config import a_document, names
-from testkit.live import shared_nodes
+from testkit.live import device_claims, shared_nodes
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
 from testkit.live.scene import Scene
@@ -50,7 +52,11 @@ def test_the_printed_roles_mend_the_missing_rights_and_suffice(
     kubeconfig.write_text(json.dumps(credentials))
     flags = flags_for(scene.folder, kubeconfig, ("batch/v1", "jobs"), leaderElection=ELECTION)
     assert doctor(flags) == 1
-    assert "wrong  may not list or watch jobs.batch; needed for Mine\n" in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert "wrong  may not list or watch jobs.batch; needed for Mine\n" in printed
+    assert "note   whether a device is allocated twice is not checked: 403" in printed
+    assert "note   the labels of namespaces are not checked: 403" in printed
+    assert "note   whether the lease has a FlowSchema is not checked" in printed
 
     assert doctor(["--rbac", *flags]) == 0
     for role in yaml.safe_load_all(capsys.readouterr().out):
@@ -204,3 +210,71 @@ def test_it_finds_the_autoscaler_and_names_what_does_not_suit_it(
     plugin = real_scene.folder / "mine.py"
     plugin.write_text(plugin.read_text().replace("pre_filter(self, pod)", "filter(self, pod, node)"))
     assert "note   Cluster Autoscaler does not know the filter of the plugin Mine" in report("--cluster-grows")
+
+
+@pytest.fixture
+def findings(real_scene, capsys):
+    """Returns the output of a doctor that finds nothing wrong."""
+
+    def report(**fields):
+        connection = {"kubeconfig": str(real_scene.cluster.kubeconfig)}
+        config = a_document(clientConnection=connection, profiles=[{"schedulerName": "berth"}], **fields)
+        (real_scene.folder / "examined.yaml").write_text(json.dumps(config))
+        assert doctor([f"--config={real_scene.folder / 'examined.yaml'}"]) == 0
+        return capsys.readouterr().out
+
+    return report
+
+
+@pytest.mark.parametrize(
+    ("version", "kind", "name"),
+    [("v1", "ConfigMap", "cluster-autoscaler-status"), ("coordination.k8s.io/v1", "Lease", "cluster-autoscaler")],
+)
+def test_it_finds_cluster_autoscaler_in_any_namespace(version, kind, name, real_scene, findings, request):
+    sign = {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": "default"}}
+    request.addfinalizer(partial(real_scene.api.delete, object_path(real_scene.api.create(sign))))
+    assert "note   Cluster Autoscaler adds nodes" in findings()
+
+
+def test_it_advises_the_flow_schema_until_the_chart_has_made_it(real_scene, findings, request):
+    schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
+    assert "FlowSchema" not in findings()
+    for namespace in ("other", "default"):
+        assert "note   no FlowSchema for the lease was found" in findings(leaderElection=ELECTION)
+        flags = "--set=flowSchema.enabled=true", "--show-only=templates/flowschema.yaml"
+        schema = real_scene.api.post(schemas, yaml.safe_load(helm.render(CHART, "berth", namespace, *flags)))
+        request.addfinalizer(partial(real_scene.api.delete, f"{schemas}/{schema['metadata']['name']}"))
+    assert "FlowSchema" not in findings(leaderElection=ELECTION)
+
+
+def test_it_names_mistyped_and_risky_labels_of_namespaces(real_scene, findings, request):
+    def label(namespace, value):
+        real_scene.api.patch(
+            f"/api/v1/namespaces/{namespace}", {"metadata": {"labels": {"berth.dev/scheduler": value}}}
+        )
+
+    for namespace, value in {"default": "berth", "kube-public": "breth", "kube-system": "berth"}.items():
+        label(namespace, value)
+        request.addfinalizer(partial(label, namespace, None))
+    mistyped, risky = (line for line in findings().splitlines() if "has the label" in line)
+    assert "kube-public has the label berth.dev/scheduler=breth, which is none of the profiles berth" in mistyped
+    assert "kube-system has the label berth.dev/scheduler=berth: while Berth is down" in risky
+
+
+def test_it_lists_a_device_that_is_allocated_twice(real_scene, findings):
+    def allocate(name, device):
+        claim = real_scene.api.create(device_claims.a_device_claim(name))
+        result = {"request": "req", "driver": device_claims.DRIVER, "pool": "node", "device": device}
+        user = {"resource": "pods", "name": f"pod-{name}", "uid": name}
+        status = {"allocation": {"devices": {"results": [result]}}, "reservedFor": [user]}
+        real_scene.api.patch(f"{object_path(claim)}/status", {"status": status})
+
+    with device_claims.devices(real_scene, device_claims.a_slice("node", "gpu-0", "gpu-1")):
+        allocate("a", "gpu-0")
+        allocate("b", "gpu-1")
+        assert "ok     no device is allocated twice" in findings()
+        allocate("c", "gpu-0")
+        printed = findings()
+    claims = "the claim default/a (pods/pod-a) and the claim default/c (pods/pod-c)"
+    assert printed.count(f"/node/gpu-0 is allocated twice: to {claims}\n") == 1
+    assert "note   do not delete just one" in printed

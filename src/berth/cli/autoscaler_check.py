@@ -3,17 +3,24 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from berth.cli.paged_lists import Page, list_objects
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.framework.profile import Profile
 from berth.kube.discovery import discover
 from berth.kube.errors import KubeError, NotFoundError
 from berth.kube.session import Api
+from berth.simulated.worlds.snapshot import InputError
 
 _KARPENTER: Final = "karpenter.sh/v1"
 _SIGNS_OF_CLUSTER_AUTOSCALER: Final = (
     "/api/v1/namespaces/kube-system/configmaps/cluster-autoscaler-status",
     "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/cluster-autoscaler",
 )
+# Its chart puts both into the namespace of the release. To look there takes more rights.
+_SIGNS_IN_ANY_NAMESPACE: Final = {
+    "/apis/coordination.k8s.io/v1/leases": "metadata.name=cluster-autoscaler",
+    "/api/v1/configmaps": "metadata.name=cluster-autoscaler-status",
+}
 
 
 async def running_autoscaler(session: Api) -> str:
@@ -21,22 +28,29 @@ async def running_autoscaler(session: Api) -> str:
 
     Raises:
         KubeError: there is no sign of one, but not all places could be read.
+        InputError: the same, if an answer was no list.
     """
     if (await discover(session, [_KARPENTER])).serves(_KARPENTER, "nodepools"):
         return "Karpenter"
-    refusal = None
-    for path in _SIGNS_OF_CLUSTER_AUTOSCALER:
+    refusal: KubeError | InputError | None = None
+    for path in (*_SIGNS_OF_CLUSTER_AUTOSCALER, *_SIGNS_IN_ANY_NAMESPACE):
         try:
-            await session.request("GET", path)
+            if await _exists(session, path):
+                return "Cluster Autoscaler"
         except NotFoundError:
             continue
-        except KubeError as error:
-            refusal = error
-        else:
-            return "Cluster Autoscaler"
+        except (KubeError, InputError) as error:
+            refusal = refusal or error
     if refusal is not None:
         raise refusal
     return ""
+
+
+async def _exists(session: Api, path: str) -> bool:
+    if selector := _SIGNS_IN_ANY_NAMESPACE.get(path):
+        return bool([sign async for sign in list_objects(session, path, Page[object], fieldSelector=selector)])
+    await session.request("GET", path)
+    return True
 
 
 def warnings(name: str, config: KubeSchedulerConfiguration, profiles: Mapping[str, Profile]) -> Iterator[str]:

@@ -16,8 +16,11 @@ from berth.api.holds import HOLD_KEY
 from berth.cli.autoscaler_check import running_autoscaler, warnings
 from berth.cli.checked_config import CheckedConfig, check_config, counted
 from berth.cli.connection_flags import usual_kubeconfigs
+from berth.cli.device_check import devices_allocated_twice
 from berth.cli.existing_holds import described, placeholders, taints_by_node
 from berth.cli.flags import EarlyExit, parse_flags
+from berth.cli.flow_check import is_lease_protected
+from berth.cli.label_check import label_warnings
 from berth.cli.other_binders import Leader, is_lease_of_kube_scheduler, other_binders
 from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.cli.rights import Right, readers_by_kind, rights_to_hold, rights_to_schedule, rights_to_serve, roles
@@ -43,6 +46,7 @@ _USAGE: Final = """Usage: berth doctor [--rbac] [flags of berth run]
 
 Checks configuration, API server, clock, API groups, rights, placeholders, extenders, lease and rate limit,
 whether another scheduler binds the pods of a profile, and whether the configuration suits the node autoscaler.
+Notes devices that are allocated twice, mistaken labels of namespaces, and a lease that needs a FlowSchema.
 Uses the credentials that berth run would use. If there are none, it uses --kubeconfig, $KUBECONFIG or ~/.kube/config.
 Exits with 1 if something is wrong.
 
@@ -129,6 +133,9 @@ async def _examine(options: RunOptions) -> Findings:
             "taints": _old_taints(session),
             "extenders": _extenders(checked.effective.config.extenders),
             "lease": _lease(session, checked.effective.config.leader_election),
+            "FlowSchema": _flow_schema(session, checked.effective.config.leader_election),
+            "namespaces": _namespace_labels(session, checked.scheduler),
+            "devices": _devices(session, checked.scheduler),
             "other schedulers": _other_binders(session, checked.effective.config.leader_election, checked.scheduler),
             "autoscaler": _autoscaler(session, checked.scheduler),
             "rate limit": _rate_limit(session, checked.effective.config),
@@ -328,6 +335,38 @@ def _is_held(lease: Lease) -> bool:
     return bool(spec.holder_identity) and time.time() < renewed_s + (spec.lease_duration_seconds or 0)
 
 
+async def _flow_schema(session: Api, election: LeaderElection) -> Findings:
+    if not election.leader_elect:
+        return
+    advice = "outside kube-system, set the chart's flowSchema.enabled, or slow bindings can end the leader"
+    try:
+        user = (await _review(session, "authentication.k8s.io/v1", "SelfSubjectReview"))["status"]["userInfo"]
+        if not await is_lease_protected(session, user["username"], election.resource_namespace):
+            yield _NOTE, f"no FlowSchema for the lease was found; {advice}"
+    except (KubeError, InputError) as error:  # the scheduler needs no right to list FlowSchemas
+        yield _NOTE, safe(f"whether the lease has a FlowSchema is not checked; {advice}: {error}")
+
+
+async def _namespace_labels(session: Api, scheduler: Scheduler) -> Findings:
+    try:
+        async for warning in label_warnings(session, scheduler.profiles):
+            yield _NOTE, safe(warning)
+    except (KubeError, InputError) as error:
+        yield _NOTE, safe(f"the labels of namespaces are not checked: {error}")
+
+
+async def _devices(session: Api, scheduler: Scheduler) -> Findings:
+    shares_hold_counters = scheduler.features.behaviours.dra_shares_hold_counters
+    try:
+        lines = [line async for line in devices_allocated_twice(session, shares_hold_counters=shares_hold_counters)]
+    except (KubeError, InputError) as error:
+        lines = [f"whether a device is allocated twice is not checked: {error}"]
+    for line in lines:
+        yield _NOTE, safe(line)
+    if not lines:
+        yield _OK, "no device is allocated twice"
+
+
 async def _other_binders(session: Api, election: LeaderElection, scheduler: Scheduler) -> Findings:
     """The schedulers that race Berth for its pods. They are notes, because an event outlasts the race that it shows."""
     shares_lease = is_lease_of_kube_scheduler(election)
@@ -354,7 +393,7 @@ async def _autoscaler(session: Api, scheduler: Scheduler) -> Findings:
     is_declared = settings is not None and settings.cluster_grows
     try:
         name = await running_autoscaler(session)
-    except KubeError as error:  # the scheduler needs no right to read the objects of Cluster Autoscaler
+    except (KubeError, InputError) as error:  # the scheduler needs no right to read the objects of Cluster Autoscaler
         name = ""
         if not is_declared:
             yield _NOTE, safe(f"whether Cluster Autoscaler runs is not checked; if so, set --cluster-grows: {error}")
