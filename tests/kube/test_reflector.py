@@ -341,8 +341,9 @@ async def test_a_server_that_fills_its_cache_is_a_problem_only_if_that_takes_lon
         assert [what for what, _ in it.problems] == [f"{verb} {PATH}" for verb in want]
 
 
-async def test_a_server_that_ends_every_watch_at_once_is_not_hammered() -> None:
-    ended = Answer(chunks=[])
+@pytest.mark.parametrize("cut", [False, True], ids=["properly", "by a cut"])
+async def test_a_server_that_ends_every_watch_at_once_is_not_hammered(cut: bool) -> None:
+    ended = Answer(chunks=[], cut=cut)
     async with scene(Answer(body=a_list()), *[ended] * 6, STAY) as it:
         await until(lambda: len(it.watches()) == 7)
         assert it.time.slept_s == [0.4, 0.8, 1.6, 3.2, 6.4, 10.0]

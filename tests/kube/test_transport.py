@@ -11,13 +11,16 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 
 import pytest
-from testkit.builders.kube import until
-from testkit.fakes.http_api import keeper_for
+from testkit.builders.kube import RecordingHandler, SkippedTime, Thing, a_list, until
+from testkit.fakes.http_api import Answer, FakeServer, keeper_for
+from testkit.servers.tcp_proxy import TcpProxy
 
 from berth.kube import curl_transport
 from berth.kube import session as session_module
 from berth.kube.errors import TooManyRequestsError, TransportError
+from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import ApiSession
+from berth.process.runtime.asyncio_tasks import end
 
 FINE = b"HTTP/1.1 201 Created\r\nContent-Length: 4\r\n\r\nfine"
 
@@ -136,6 +139,43 @@ async def test_a_connection_that_the_server_closed_is_not_used_again() -> None:
         assert await post(session) == b""
         assert await post(session) == b"fine"
     assert server.connections == 2
+
+
+@pytest.mark.usefixtures("transport")
+async def test_a_write_does_not_use_a_kept_connection_that_a_proxy_has_cut() -> None:
+    server = RawServer()
+    async with server.session():
+        with TcpProxy(server.url) as proxy:
+            async with ApiSession(keeper_for(proxy.url)) as session:
+                await post(session)
+                assert proxy.cut_idle(0.0) == 1
+                await until(lambda: server.lost == 1)
+                assert await post(session) == b"fine"
+    assert server.seen == [(1, "POST"), (2, "POST")]
+
+
+@pytest.mark.usefixtures("transport")
+async def test_a_watch_that_a_proxy_cuts_opens_again_at_once_without_a_warning(caplog) -> None:
+    time = SkippedTime()
+    server = FakeServer()
+    server.newest = "1"
+    server.on("GET", "/x", Answer(body=a_list()), Answer(chunks=[b"{\n"], stay=True))
+    opened = asyncio.Semaphore(0)  # the unreadable line shows that a watch is open, and is no event
+    async with server.running():
+        with TcpProxy(server.url) as proxy:
+            async with ApiSession(keeper_for(proxy.url)) as session:
+                things = ListWatch(path="/x", kind=Thing)
+                reflector = Reflector(
+                    session, things, RecordingHandler(), clock=time.clock, on_left_out=lambda *_: opened.release()
+                )
+                task = asyncio.create_task(reflector.run())
+                await opened.acquire()
+                for _ in range(3):
+                    time.now_s += 35.0
+                    proxy.cut_idle(0.0)
+                    await opened.acquire()
+                await end(task)
+                assert (time.slept_s, caplog.messages, reflector.is_behind) == ([], [], False)
 
 
 CUT_SHORT: dict[str, bytes] = {

@@ -124,6 +124,7 @@ class LeaderElector:
         on_started_leading: Callable[[], Awaitable[None]],
         on_stopped_leading: Callable[[], None],
         on_new_leader: Callable[[str], None] | None = None,
+        before_leading: Callable[[], Awaitable[None]] | None = None,
         contact: Callable[[], Contact | None] = lambda: None,
         slowed: Callable[[], Slowed | None] = lambda: None,
         clock: Clock = SYSTEM_CLOCK,
@@ -137,6 +138,7 @@ class LeaderElector:
             on_started_leading: the work. It is cancelled when leading ends.
             on_stopped_leading: called when the work has ended, before the lease is released, in every case.
             on_new_leader: called with the identity of each new leader, ours included.
+            before_leading: awaited when the lease is free, before it is taken. Another replica may take it meanwhile.
             contact: its result is written with each renewal.
             slowed: likewise. None removes the annotation, which may be that of an earlier leader.
             clock: for waits, jitter, expiry and time stamps.
@@ -153,6 +155,7 @@ class LeaderElector:
         self._on_started_leading = on_started_leading
         self._on_stopped_leading = on_stopped_leading
         self._on_new_leader = on_new_leader
+        self._before_leading = before_leading
         self._contact = contact
         self._slowed = slowed
         self._clock = clock
@@ -274,6 +277,7 @@ class LeaderElector:
         try:
             lease = await self._read()
         except NotFoundError:
+            await self._get_ready()
             await self._create()
             return True
         if self._observed is None or lease.spec != self._observed.spec:
@@ -288,8 +292,13 @@ class LeaderElector:
             self.slow_renewals += 1
             await self._write(lease, self._renewed(spec))
         else:
+            await self._get_ready()  # if the lease changes meanwhile, the write ends with a conflict
             await self._write(lease, self._claim((spec.lease_transitions or 0) + 1))
         return True
+
+    async def _get_ready(self) -> None:
+        if self._before_leading is not None and not self.is_leader:
+            await self._before_leading()
 
     async def _renew_unread(self) -> bool:
         """Renew the lease from our last written version, without reading it first. Return False if that fails."""

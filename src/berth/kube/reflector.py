@@ -3,6 +3,9 @@
 A `Reflector` lists in pages and then watches, with bookmarks. If the watch breaks, it resumes at the same version. If
 the server no longer has that version (410), it lists again and delivers only the differences to its copy.
 
+Proxies cut idle connections. So a watch that breaks after it has been open for a while is no failure, and opens again
+at once. If the server is away, that attempt fails, and is reported.
+
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.
 """
@@ -10,7 +13,9 @@ out. If the handler raises, the error is reported. The store keeps the object ev
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
+import math
 from collections.abc import Callable
 from functools import partial
 from typing import Generic, Protocol, TypeAlias, TypeVar
@@ -54,7 +59,7 @@ PAGE_LIMIT = 500  # objects of the first page, as in client-go
 _WATCH_TIMEOUT_S = 300.0  # with jitter of up to 100 %, so that watches do not end together
 _SILENCE_S = 75.0  # servers send a bookmark every minute; without one, the connection may be dead
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
-_SHORT_WATCH_S = 1.0  # a watch that ends sooner, without events, counts as a failure
+_SHORT_WATCH_S = 1.0  # a server sends what we missed, or its refusal, within this time; a longer watch has worked
 _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
 _BACKOFF_CAP_S = 10.0  # so that watches resume soon after a long outage
 _INITIALIZING = "storage is (re)initializing"  # the server fills its cache: for a new CRD, and after its start
@@ -198,6 +203,20 @@ class Reflector(Generic[T]):
         self._decode = self._wanted_decode = Decoders(resource.kind)
         self._is_decoding_again = False  # True until the whole store has gone through the new decoders
         self._interrupt: asyncio.Timeout | None = None
+        self._pause: asyncio.Timeout | None = None  # ends the running backoff
+        self._behind_until_s = math.inf
+
+    @property
+    def is_behind(self) -> bool:
+        """True if the store may lack changes, and waiting can help. It cannot if the kind is forbidden or gone."""
+        return self._clock.monotonic() < self._behind_until_s
+
+    def retry_now(self) -> None:
+        """End the backoff, because the server is known to answer again."""
+        self._backoff.reset()
+        if self._pause is not None and not self._pause.expired():
+            self._behind_until_s = math.inf  # even after a 403 or 404, which a starting server gives too
+            self._pause.reschedule(0)
 
     def decode_with(self, decoders: Decoders[T]) -> None:
         """Switch to other *decoders*: list again, and deliver each object that they read differently."""
@@ -242,7 +261,7 @@ class Reflector(Generic[T]):
                     await self._list()
                     self._report_recovery("list")
                 elif not await self._watch():
-                    await self._backoff.wait()
+                    await self._back_off()
             except KubeError as error:
                 self._report_problem("watch" if watching else "list", error)
                 if self._resource.is_optional and isinstance(error, ForbiddenError):
@@ -282,7 +301,17 @@ class Reflector(Generic[T]):
         self._was_gone = isinstance(error, GoneError)
         if isinstance(error, ApiError) and not isinstance(error, _KEEPS_POSITION):
             self._resource_version = ""
-        await self._backoff.wait(error.retry_after_s)
+        await self._back_off(error)
+
+    async def _back_off(self, error: KubeError | None = None) -> None:
+        """Wait before the next attempt, at most until `retry_now` is called."""
+        self._behind_until_s = -math.inf if isinstance(error, ForbiddenError | NotFoundError) else math.inf
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None) as self._pause:
+                    await self._backoff.wait(None if error is None else error.retry_after_s)
+        finally:
+            self._pause = None
 
     # -- list ---------------------------------------------------------------------------------------------------
 
@@ -300,6 +329,7 @@ class Reflector(Generic[T]):
         for key in [key for key in self.store if key not in seen]:
             self._drop(key)
         self._resource_version = meta.resource_version
+        self._behind_until_s = -math.inf
         self._in_doubt = False
         self._is_decoding_again = False
         if self._decode is self._wanted_decode:
@@ -354,8 +384,10 @@ class Reflector(Generic[T]):
     # -- watch --------------------------------------------------------------------------------------------------
 
     async def _watch(self) -> bool:
-        """Watch until the stream ends or falls silent. False if it ended at once without events."""
+        """Watch until the stream ends, is cut or falls silent. False if it ended at once without events."""
+        behind_until_s = self._behind_until_s
         if self._in_doubt:
+            self._behind_until_s = math.inf  # until the stream is open, since the server may hang
             await self._check_server_version()
         timeout_s = _WATCH_TIMEOUT_S * (1.0 + self._clock.chance())
         path = self._resource.watch_path(self._resource_version, int(timeout_s))
@@ -364,10 +396,11 @@ class Reflector(Generic[T]):
         lines = 0
         splitter = LineSplitter()
         self._in_doubt = True  # until the stream ends properly
-        is_open = False
+        works_from_s = math.inf
         try:
             async with self._session.stream(path, idle_timeout_s=_SILENCE_S) as chunks:
-                is_open = True
+                works_from_s = self._clock.monotonic() + _SHORT_WATCH_S
+                self._behind_until_s = min(behind_until_s, works_from_s)
                 async for chunk in chunks:
                     for line in splitter.feed(chunk):
                         self._take_line(line)
@@ -377,8 +410,11 @@ class Reflector(Generic[T]):
                     if self._resource_version != started_from:
                         self._watch_worked()
         except TransportError as error:
-            if not (is_open and isinstance(error.__cause__, TimeoutError)):
-                raise
+            fell_silent = works_from_s < math.inf and isinstance(error.__cause__, TimeoutError)
+            if not fell_silent:
+                if self._clock.monotonic() < works_from_s:
+                    raise
+                self._watch_worked()
             return True
         lasted_s = self._clock.monotonic() - started_s
         self._in_doubt = not lines or lasted_s < int(timeout_s)

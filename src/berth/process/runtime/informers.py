@@ -33,6 +33,8 @@ _DISCOVERY_FIRST_S: Final = 0.4  # short, because an API server that has just st
 _DISCOVERY_CAP_S: Final = 2.0  # short, because scheduling waits for discovery
 _STARTING_S: Final = 60.0  # longest wait for a starting API server; then its incomplete discovery has to do
 _DISCOVER_AGAIN_S: Final = 5.0  # while a custom resource is not installed; its pods wait this long after it is
+_CATCH_UP_S: Final = 30.0  # time for new lists; one kind that keeps failing must not leave the cluster without a leader
+_CATCH_UP_POLL_S: Final = 0.01  # adds no noticeable delay to a takeover
 _AUDIT_AT_ONCE: Final = 500  # objects that are compared before other tasks run
 
 
@@ -138,6 +140,17 @@ class Informers:
         freeze_first_lists()
         self.synced = True
         _LOG.info("synced: %d nodes, %d pods", len(self._nodes.store), len(self.pods.store))
+
+    async def catch_up(self) -> None:
+        """Retry the failed watches at once, and wait for a limited time until all are current."""
+        for reflector in self._reflectors.values():
+            reflector.retry_now()
+        until_s = self._clock.monotonic() + _CATCH_UP_S
+        while behind := [kind.plural for kind, reflector in self._reflectors.items() if reflector.is_behind]:
+            if self._clock.monotonic() >= until_s:
+                _LOG.warning("going on with an old view of %s: no watch after %g s", ", ".join(behind), _CATCH_UP_S)
+                return
+            await self._clock.sleep(_CATCH_UP_POLL_S)
 
     async def audit(self, period_s: float) -> None:
         """Compare the core's state with the informers' stores every *period_s* seconds.

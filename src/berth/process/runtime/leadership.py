@@ -1,7 +1,7 @@
 """This replica's part in the leader election, with its events, metrics and health check."""
 
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from berth.api.meta import ObjectReference
@@ -18,7 +18,7 @@ _LOG = logging.getLogger(__name__)
 class Leadership:
     """Takes part in the leader election, and runs *work* while this replica leads.
 
-    If the election is off, the replica always leads.
+    It awaits *before_leading* before it takes a free lease. If the election is off, the replica always leads.
 
     Attributes:
         contact: gets this replica's identity, and describes its port for the Lease.
@@ -33,11 +33,13 @@ class Leadership:
         metrics: ClientMetrics,
         clock: Clock,
         work: Callable[[], Coroutine[Any, Any, None]],
+        before_leading: Callable[[], Awaitable[None]],
     ) -> None:
         self._config = config
         self._recorder = recorder
         self._metrics = metrics
         self._work = work
+        self._before_leading = before_leading
         self._identity = new_identity()
         self._has_led = False
         self.contact: Callable[[str], Contact | None] = lambda _: None
@@ -73,6 +75,7 @@ class Leadership:
             on_started_leading=self._started_leading,
             on_stopped_leading=self._stopped_leading,
             on_new_leader=lambda identity: _LOG.info("leader: %s", identity),
+            before_leading=self._before_leading,
             contact=lambda: self.contact(self._identity),
             slowed=lambda: self.slowed(),  # noqa: PLW0108 - the attribute is set later
             clock=clock,

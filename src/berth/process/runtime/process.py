@@ -93,7 +93,9 @@ class Process:
             session, hostname=socket.gethostname(), qps=qps, burst=burst, clock=clock, busy=self._is_busy
         )
         self._has_election = config.leader_election.leader_elect
-        self.leadership = Leadership(config, election_session, self._recorder, client_metrics, clock, self._schedule)
+        self.leadership = Leadership(
+            config, election_session, self._recorder, client_metrics, clock, self._schedule, self._catch_up
+        )
         self.leadership.slowed = lambda: self._slowdowns.latest
         writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
         self.decisions = _recent_decisions(writes, clock) if options.ui else None
@@ -169,6 +171,10 @@ class Process:
         if not self.scheduler.config.delay_cache_until_active:
             await self.informers.sync()
         await self.leadership.run()
+
+    async def _catch_up(self) -> None:
+        if self.informers.synced:  # with `delayCacheUntilActive`, only the leader lists
+            await self.informers.catch_up()
 
     async def _schedule(self) -> None:
         await self.informers.sync()
