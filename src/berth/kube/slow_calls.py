@@ -4,6 +4,10 @@ A group is one operation on the objects of one workload, such as binding the pod
 takes longer than `SLOW_AFTER_S` or is retried. A slow call gives back its slot in the caller's semaphore, so other
 groups go on at full speed. While a group has slow calls, its new calls bypass the semaphore too. Instead, all slow
 groups share `SLOW_AT_ONCE` calls equally. This bounds connections and memory.
+
+It does not protect the lease. Priority and fairness may give the account only a dozen seats, and calls fill these
+before any is known to be slow. Renewals need another priority level: accounts in kube-system have one, and the chart's
+`flowSchema.enabled` gives it to others.
 """
 
 from __future__ import annotations
@@ -14,7 +18,7 @@ from collections.abc import Callable
 from typing import Final, Self
 
 SLOW_AFTER_S: Final = 0.25  # many times what a write takes on a healthy API server
-SLOW_AT_ONCE: Final = 128  # API servers with usual limits let a scheduler have some 190 requests under way
+SLOW_AT_ONCE: Final = 128  # keeps up the default 50 writes a second while each takes 2.5 s, if the server has seats
 
 
 def group_of(path: str) -> str:
