@@ -9,16 +9,22 @@ import argparse
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from e2e.controlplane import build
 from suites.api_servers import cluster_named
 from suites.chaos.gangs import GANG_SUITES
+from suites.chaos.production import CHECKOUT, PRODUCTION_SUITES, run_production_suite
 from suites.chaos.scenarios import SUITES
 from suites.chaos.stage import Figures, Stage
 from testkit.servers.clusters import Cluster
+
+SUITES_BY_SERVER = {
+    "embedded": [name for name in SUITES if name not in GANG_SUITES],
+    "real": [*SUITES],
+    "production": [*PRODUCTION_SUITES],
+}
 
 
 def run_suite(name: str, cluster: Cluster, folder: Path, seed: int) -> Figures:
@@ -40,18 +46,13 @@ def main(words: Sequence[str] | None = None) -> int:
     arguments = _parser().parse_args(words)
     began_s = time.monotonic()
     totals: list[Figures] = []
-    with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="berth-chaos-")))
-        for server in arguments.server or ("embedded", "real"):
-            cluster = stack.enter_context(cluster_named(server, folder, arguments.kubernetes, groups=True))
-            for name in arguments.suite or SUITES:
-                if name in GANG_SUITES and server != "real":
-                    continue
-                logs = folder / f"{server}-{name}"
-                logs.mkdir()
-                figures = run_suite(name, cluster, logs, arguments.seed)
+    with tempfile.TemporaryDirectory(prefix="berth-chaos-") as folder:
+        for server in arguments.server or SUITES_BY_SERVER:
+            for name, figures in _run_on(server, Path(folder), arguments):
                 totals.append(figures)
                 _tell(name, server, arguments.seed, figures)
+    if not totals:
+        sys.exit("none of these suites runs on these servers")
     violations = sum(len(figures.violations) for figures in totals)
     print(
         f"chaos seed={arguments.seed}: {len(totals)} suites in {time.monotonic() - began_s:.0f} s,"
@@ -62,6 +63,21 @@ def main(words: Sequence[str] | None = None) -> int:
     return 1 if violations else 0
 
 
+def _run_on(server: str, folder: Path, arguments: argparse.Namespace) -> Iterator[tuple[str, Figures]]:
+    """Run those of the chosen suites that are meant for *server*, and yield the name and the figures of each."""
+    known = SUITES_BY_SERVER[server]
+    logs = {name: folder / f"{server}-{name}" for name in arguments.suite or known if name in known}
+    for path in logs.values():
+        path.mkdir()
+    if server == "production":
+        for name, path in logs.items():
+            yield name, run_production_suite(name, arguments.kubernetes, path, arguments.release)
+    elif logs:
+        with cluster_named(server, folder, arguments.kubernetes, groups=True) as cluster:
+            for name, path in logs.items():
+                yield name, run_suite(name, cluster, path, arguments.seed)
+
+
 def _tell(name: str, server: str, seed: int, figures: Figures) -> None:
     print(
         f"  {name} ({server}): {figures.pods} pods, {figures.bindings} bindings, {figures.faults} faults,"
@@ -70,6 +86,8 @@ def _tell(name: str, server: str, seed: int, figures: Figures) -> None:
     )
     for what, took_s in figures.took.items():
         print(f"    {what}: {took_s:.1f} s")
+    for what, count in figures.counted.items():
+        print(f"    {what}: {count}")
     for violation in figures.violations:
         print(f"    {violation}")
     if figures.violations:
@@ -79,9 +97,14 @@ def _tell(name: str, server: str, seed: int, figures: Figures) -> None:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m suites.chaos", description="Nothing is lost, whatever happens.")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--server", action="append", choices=("embedded", "real"), help="both unless given")
-    parser.add_argument("--suite", action="append", choices=sorted(SUITES), help="all unless given")
+    parser.add_argument("--server", action="append", choices=SUITES_BY_SERVER, help="all unless given")
+    parser.add_argument(
+        "--suite", action="append", choices=sorted([*SUITES, *PRODUCTION_SUITES]), help="all unless given"
+    )
     parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, help="minor version of the real API server")
+    parser.add_argument(
+        "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, to run on the production server"
+    )
     return parser
 
 

@@ -42,6 +42,7 @@ class Figures(NamedTuple):
     recovered_s: float
     violations: list[str]
     took: Mapping[str, float] = MappingProxyType({})
+    counted: Mapping[str, int] = MappingProxyType({})
 
 
 class Stage:
