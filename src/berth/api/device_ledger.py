@@ -34,7 +34,7 @@ class _Pool:
     def __init__(self, slices: Sequence[ResourceSlice]) -> None:
         generation = max((piece.spec.pool.generation for piece in slices), default=0)
         specs = [piece.spec for piece in slices if piece.spec.pool.generation == generation]
-        self.is_local = all(spec.node_name for spec in specs)
+        self.node_names = {spec.node_name or "" for spec in specs if spec.devices}
         self.devices = {device.name: device for spec in specs for device in spec.devices}
         self.counters = defaultdict[str, list[tuple[str, str]]](list)  # on 1.34, two slices may use one name
         self.consumers = defaultdict[str, list[Device]](list)
@@ -73,9 +73,11 @@ class DeviceLedger:
         for device_id, use in _uses_of(new):
             self._uses.setdefault(device_id, []).append(use)
 
-    def is_local(self, claim: ResourceClaim) -> bool:
-        """Say whether only one node can reach the devices of a claim."""
-        return all(self._pool(device_id[:2]).is_local for device_id, _ in _uses_of(claim))
+    def node_of(self, claims: Iterable[ResourceClaim]) -> str:
+        """Return the only node that can reach the devices of some claims. It is empty if there may be several."""
+        pools = {device_id[:2] for claim in claims for device_id, _ in _uses_of(claim)}
+        names = {name for pool_id in pools for name in self._pool(pool_id).node_names}
+        return names.pop() if len(names) == 1 else ""
 
     def collisions(self, claim: ResourceClaim, unwritten: Iterable[ResourceClaim] = ()) -> list[Collision]:
         """Return the collisions of a claim with the known claims and the *unwritten* ones. It need not be known."""

@@ -49,6 +49,7 @@ class DeviceClaims:
         num_timeouts: how often a search for devices was reported as timed out. A replay cannot repeat such a cycle.
         are_shared: says whether another scheduler allocates devices too.
         wait_for_others: begins the waits of a pod's binding. It returns None unless the devices *are_shared*.
+        abandoned: is told of each claim that a failed binding was to allocate.
         collided: the uids of the claims whose allocation has collided with another. No pod may start with them.
     """
 
@@ -63,6 +64,7 @@ class DeviceClaims:
         self.num_timeouts = 0
         self.are_shared: Callable[[], bool] = bool
         self.wait_for_others: Callable[[PodInfo], AllocationWait | None] = lambda _pod: None
+        self.abandoned: Callable[[ResourceClaim], None] = lambda _claim: None
         self.collided: set[str] = set()
         self._hidden_consumers: set[str] = set()
         self._by_consumer: dict[str, dict[str, ResourceClaim]] = {}  # allocated claims; both keys are uids

@@ -94,6 +94,33 @@ def test_the_device_of_a_foreign_pod_that_waits_for_its_volume_stays_free(ours_f
     assert world.end("rival").after(12).bound() == {"own": "n"}
 
 
+@pytest.mark.parametrize("spec", [{"schedulerName": "typo"}, {"nodeSelector": {"pool": "other"}}])
+def test_no_device_stays_free_for_a_pod_that_no_scheduler_can_have_put_there(spec):
+    world = SharedDevices()
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+    volume = a_claim("data", "slow")
+    volume["metadata"]["annotations"] = {SELECTED_NODE: "n"}
+    pod = a_pod_with("rival", "rival", volumes=volumes, **{"schedulerName": "default-scheduler", **spec})
+    world.put(volume, a_device_claim("rival"), pod)
+    assert world.ours().after(1).bound() == {"own": "n"}
+
+
+def test_a_stream_in_which_one_pod_is_always_new_delays_it_only_for_some_seconds():
+    world = SharedDevices().theirs("new-0").ours()
+    for number in range(1, 35):
+        world.after(0.2).theirs(f"new-{number}").they_refuse(f"new-{number - 1}")
+    assert world.bound() == {"own": "n"}
+
+
+def test_a_gang_that_loses_one_device_gives_back_the_others():
+    world = SharedDevices(4).theirs()
+    names = [f"member-{number}" for number in range(4)]
+    members = (world.built_in.join(a_pod_with(name, name, schedulerName="berth"), "gang") for name in names)
+    world.put(world.built_in.group("gang", 4), *map(a_device_claim, names), *members)
+    assert world.after(0.2).they_give("rival", "d0").after(3).allocations() == {"rival": "d0"}
+    assert sorted(world.end("rival").after(3).bound()) == names
+
+
 def test_reclaim_ends_if_foreign_pods_take_each_freed_device():
     world = SharedDevices(4, **quota_profile())
     world.put(a_quota("default"))

@@ -500,6 +500,8 @@ class DynamicResources:
         claims = state.get(_STATE) or _NO_CLAIMS
         for each in claims.in_use():
             if each.assumed_uid:
+                if claims.is_in_pre_bind:
+                    self._claims.abandoned(each.claim)
                 self._claims.forget_allocation(each.assumed_uid)
                 each.assumed = None
                 each.assumed_uid = ""

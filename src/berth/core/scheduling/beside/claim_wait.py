@@ -4,7 +4,6 @@ Before the write, the pod waits while foreign pods could get its devices. If one
 write, it waits until the watch shows the allocation, and the other side has had the time to write what it had decided.
 """
 
-import math
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -16,7 +15,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.device_rivals import DeviceRivals
-from berth.core.scheduling.beside.foreign_pods import room_taken
+from berth.core.scheduling.beside.foreign_pods import OPEN_S, room_taken
 from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace, pause_after
 
 _TAKEN: Final = "its devices were taken by another scheduler meanwhile"
@@ -39,7 +38,8 @@ class ClaimWait:
         self._start_s = parts.tasks.now_s
 
     async def before_write(self, claims: Sequence[ResourceClaim]) -> str:
-        return await self._wait(claims, lambda: not self._has_rival(claims, math.inf))
+        """Wait for new pods only at first, or a stream of pods that fit nowhere would prolong the wait."""
+        return await self._wait(claims, lambda: not self._has_rival(claims, self._start_s + OPEN_S))
 
     async def after_write(self, claims: Sequence[ResourceClaim]) -> str:
         """Wait also for claims that an earlier attempt has allocated, because that may have been a moment ago."""

@@ -5,6 +5,9 @@ device for free, and gives it to a third pod. So Berth keeps its useless allocat
 device. It also waits until no foreign pod is about to get it, because a release just after that would do the same harm.
 
 Shares and counters are added up correctly, so an allocation that exceeds only these need not wait for the others.
+
+The allocations of a failed binding are released in the same way. Otherwise a gang that has lost one device would keep
+all the others, and would be tied to their nodes.
 """
 
 import logging
@@ -42,7 +45,7 @@ class Collisions:
         self._pace = pace
         self._writer = PluginWrites(parts.tasks, parts.observer, parts.cluster)
         self._warnings = FewWarnings(_LOG, monotonic=parts.tasks.clock)
-        self._collided: dict[str, ResourceClaim] = {}  # by uid
+        self._unwanted: dict[str, ResourceClaim] = {}  # by uid: those that have collided, or were abandoned
         self._alone_since_s: dict[str, float] = {}  # for those whose device no other claim has
         self._unreported: dict[str, Collision] = {}  # by subject
         self._is_checking = False
@@ -51,42 +54,51 @@ class Collisions:
         self._ledger.claim_changed(old, new)
         if taken_devices(old) == taken_devices(new):
             return
-        if old is not None and old.metadata.uid in self._collided:
+        if old is not None and taken_devices(old):
+            if old.metadata.uid in self._claims.collided:  # in old versions, the deletion of a claim wakes no pod
+                self._parts.queue.activate(pod for pod in self._users(old) if pod and self._is_ours_and_waits(pod))
             self._drop(old.metadata.uid)
-            # In old versions, the deletion of a claim wakes no pod.
-            self._parts.queue.activate(pod for pod in self._users(old) if pod and self._is_ours_and_waits(pod))
         if new is None or not self._claims.are_shared():
             return
         for collision in self._ledger.collisions(new):
             self._unreported[collision.subject] = collision
             for claim in collision.claims:
-                self._collided[claim.metadata.uid] = claim
+                self._unwanted[claim.metadata.uid] = claim
                 self._claims.collided.add(claim.metadata.uid)
                 self._alone_since_s.pop(claim.metadata.uid, None)
-        if self._collided and not self._is_checking:
+        self._check_soon()
+
+    def abandoned(self, claim: ResourceClaim) -> None:
+        """Follow the failure of a binding that may have written the allocation of a claim."""
+        if self._claims.are_shared():
+            self._unwanted[claim.metadata.uid] = claim
+            self._check_soon()
+
+    def _check_soon(self) -> None:
+        if self._unwanted and not self._is_checking:
             self._is_checking = True
             self._tasks.start(self._check())
 
     def _drop(self, uid: str) -> None:
-        self._collided.pop(uid, None)
+        self._unwanted.pop(uid, None)
         self._claims.collided.discard(uid)
         self._alone_since_s.pop(uid, None)
 
     async def _check(self) -> None:
         try:
-            while self._collided:
+            while self._unwanted:
                 # A new list may show an allocation a moment before the release that came first.
                 await self._tasks.sleep_until(self._tasks.now_s + self._pace.lag_s)
                 while self._unreported:
                     self._report(self._unreported.popitem()[1])
-                for uid in list(self._collided):
+                for uid in list(self._unwanted):
                     await self._review(uid)
         finally:
             self._is_checking = False
 
     def _report(self, collision: Collision) -> None:
         """Tell the pods of all claims. The note names no other claim, which may be that of another tenant."""
-        claims = [claim for claim in collision.claims if claim.metadata.uid in self._collided]
+        claims = [claim for claim in collision.claims if claim.metadata.uid in self._unwanted]
         if not any(map(self._ledger.collisions, claims)):
             return
         self._parts.observer.devices_collided()
@@ -99,8 +111,8 @@ class Collisions:
 
     async def _review(self, uid: str) -> None:
         """Release a claim that only waiting pods of ours have. One in use is accepted again once it is alone."""
-        claim = self._claims.current(self._collided[uid]) if uid in self._collided else None
-        if claim is None:
+        claim = self._claims.current(self._unwanted[uid]) if uid in self._unwanted else None
+        if claim is None or not taken_devices(claim):
             self._drop(uid)
             return
         collisions = self._ledger.collisions(claim)
@@ -111,7 +123,7 @@ class Collisions:
         is_from_scheduler = FINALIZER in claim.metadata.finalizers
         is_in_use = any(pod and pod.spec.node_name for pod in users)
         if is_from_scheduler and all(map(self._is_ours_and_waits, users)):
-            if not self._rivals.any_waits(self._alone_since_s.setdefault(uid, self._tasks.now_s)):
+            if not self._rivals.any_waits(claim, self._alone_since_s.setdefault(uid, self._tasks.now_s)):
                 await self._release(claim)
         elif (is_in_use or not is_from_scheduler) and not collisions:
             self._drop(uid)

@@ -7,7 +7,9 @@ A pod that waits for its volume has got its devices already, but its scheduler w
 assumes the allocation that it foresees for such a pod, so that its own pods go elsewhere.
 """
 
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cache
 from itertools import chain, takewhile
 from typing import NamedTuple
 
@@ -36,6 +38,7 @@ from berth.core.scheduling.beside.pace import Pace
 class _Waiting(NamedTuple):
     pod: PodInfo
     arrival_s: float
+    is_tried: bool
 
 
 class DeviceRivals:
@@ -55,6 +58,7 @@ class DeviceRivals:
         self._by_spec: dict[bytes, dict[PodUid, _Waiting]] = {}
         self._spec_of: dict[PodUid, bytes] = {}
         self._assumed: dict[PodUid, list[ResourceClaim]] = {}
+        self._in_doubt_until_s = 0.0  # after a search that ran out of time, the next would only do the same
         self.just_written: dict[PodUid, Sequence[ResourceClaim]] = {}
 
     # -- changes ----------------------------------------------------------------------------------------------------
@@ -64,7 +68,8 @@ class DeviceRivals:
         if is_ready(pod) and (pod.pod.spec.resource_claims or any(map(may_be_devices, pod.asked))):
             arrival_s = known.arrival_s if known else self._parts.tasks.now_s
             self._spec_of[pod.uid] = pod.spec_template
-            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s)
+            is_tried = verdict_of(pod.pod) is not None
+            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s, is_tried)
 
     def pod_left(self, uid: PodUid) -> None:
         self._remove(uid)
@@ -72,7 +77,8 @@ class DeviceRivals:
 
     def assume(self, pod: PodInfo, row: int) -> None:
         """Assume the devices of a foreign pod that waits on a node for its volume."""
-        if needs_devices(self._cluster, pod) and (allocator := self._allocator()):
+        is_credible = pod.pod.spec.scheduler_name in self._foreign.at_work() and suits(self._cluster.table, row, pod)
+        if is_credible and needs_devices(self._cluster, pod) and (allocator := self._allocator()):
             try:
                 self._assumed[pod.uid] = allocator.foresee(row, [[pod]], self._unseen(), ())
             except PluginError:  # a faulty slice gives no pod a device; the attempts of our pods report it
@@ -97,63 +103,77 @@ class DeviceRivals:
     def assumed(self) -> list[ResourceClaim]:
         return list(chain(*self._assumed.values()))
 
-    def any_waits(self, free_since_s: float) -> bool:
-        """Say whether a foreign pod may still take a device that its scheduler has seen free since that time."""
-        now_s = self._parts.tasks.now_s
-        lines = self._by_spec.values()
-        return any(self._is_undecided(waiting, free_since_s, now_s) for line in lines for waiting in line.values())
+    def any_waits(self, claim: ResourceClaim, free_since_s: float) -> bool:
+        """Say whether a foreign pod may still take a claim's devices, if they have seemed free since that time."""
+        row = self._cluster.table.row_of(self._ledger.node_of([claim]))
+        return any(chain.from_iterable(self._suitable(self._undecided(free_since_s, math.inf), row)))
 
     def could_take(self, ours: Sequence[ResourceClaim], row: int, chosen_s: float, came_by_s: float) -> bool:
         """Say whether foreign pods could get the devices that Berth chose at *chosen_s*. In doubt, they could."""
         allocator = self._allocator()
-        if allocator is None or not self._by_spec:
+        if allocator is None or not any(chain.from_iterable(self._undecided(chosen_s, came_by_s))):
             return False
+        now_s = self._parts.tasks.now_s
+        if now_s < self._in_doubt_until_s:
+            return True
         stopwatch = self._parts.observer.stopwatch
         end_s = stopwatch() + FILTERING_S
-        is_local = all(map(self._ledger.is_local, ours))
-        free = free_on(self._cluster.table, row, without=self._foreign.unseen_on(row))
-        is_late = False
 
-        def rivals_in(line: dict[PodUid, _Waiting]) -> Iterator[PodInfo]:
-            nonlocal is_late
-            for waiting in line.values():
-                if not self._is_undecided(waiting, chosen_s, came_by_s):
-                    continue
-                if is_late := stopwatch() >= end_s:
-                    return
-                if not is_local or self._may_go_to(waiting.pod, row, free):
-                    yield waiting.pod
+        def has_time(_: object) -> bool:
+            if stopwatch() >= end_s:
+                self._in_doubt_until_s = now_s + self._pace.lag_s
+            return now_s >= self._in_doubt_until_s
 
-        lines = takewhile(lambda _: not is_late, map(rivals_in, self._by_spec.values()))
-        theirs = allocator.foresee(row, lines, self._unseen(), ours)
-        unwritten = [*theirs, *self._unseen()] if theirs else []
-        return is_late or any(self._ledger.collisions(claim, unwritten) for claim in ours)
-
-    def _is_undecided(self, waiting: _Waiting, chance_s: float, came_by_s: float) -> bool:
-        """Say whether a pod's scheduler may be about to give it a device that has been free since *chance_s*.
-
-        A pod that came later has had its chance once it is unschedulable. So new pods that fit nowhere prolong no wait.
-        """
-        pod = waiting.pod.pod
-        name = pod.spec.scheduler_name
-        is_tried = verdict_of(pod) is not None
-        if pod.uid in self._assumed or not (
-            self._foreign.is_foreign(pod) and needs_devices(self._cluster, waiting.pod)
-        ):
-            return False
-        if waiting.arrival_s > came_by_s or not (is_tried or name in self._foreign.at_work()):
-            return False
-        if waiting.arrival_s <= chance_s and not self._pace.has_declined(name, chance_s):
+        unseen = self._unseen()
+        lines = takewhile(has_time, self._undecided(chosen_s, came_by_s))
+        suitable = self._suitable(lines, row if self._ledger.node_of(ours) else None)
+        theirs = allocator.foresee(row, (takewhile(has_time, line) for line in suitable), unseen, ours)
+        if now_s < self._in_doubt_until_s:
             return True
-        is_in_hand = self._cluster.is_assumed(pod.uid) or not (is_tried or find_claims(pod, self._claims)[1])
-        since_s = max(waiting.arrival_s, chance_s) if self._cluster.is_assumed(pod.uid) else waiting.arrival_s
-        return is_in_hand and (self._parts.tasks.now_s < since_s + OPEN_S or self._pace.is_behind(name, since_s))
+        return bool(theirs) and any(self._ledger.collisions(claim, [*theirs, *unseen]) for claim in ours)
 
-    def _may_go_to(self, pod: PodInfo, row: int, free: dict[str, int]) -> bool:
+    def _undecided(self, chance_s: float, came_by_s: float) -> Iterator[Iterator[PodInfo]]:
+        """Yield, by spec, the pods that may be about to get a device that has been free since *chance_s*.
+
+        A pod that came later has had its chance once it is unschedulable.
+        """
+        at_work = self._foreign.at_work()
+        has_declined = cache(lambda name: self._pace.has_declined(name, chance_s))
+
+        def is_undecided(waiting: _Waiting) -> bool:
+            name = waiting.pod.pod.spec.scheduler_name
+            if waiting.arrival_s > came_by_s or not (waiting.is_tried or name in at_work):
+                return False
+            is_woken = waiting.arrival_s <= chance_s and not has_declined(name)
+            return (is_woken or self._is_being_tried(waiting, chance_s)) and waiting.pod.uid not in self._assumed
+
+        for line in self._by_spec.values():
+            sample = next(iter(line.values())).pod
+            if self._foreign.is_foreign(sample.pod) and needs_devices(self._cluster, sample):
+                yield (waiting.pod for waiting in line.values() if is_undecided(waiting))
+
+    def _is_being_tried(self, waiting: _Waiting, chance_s: float) -> bool:
+        """Say whether a pod is new and has its claims, or has a node and is about to be bound."""
+        pod = waiting.pod.pod
+        has_node = self._cluster.is_assumed(waiting.pod.uid)
+        if waiting.is_tried and not has_node:
+            return False
+        since_s = max(waiting.arrival_s, chance_s) if has_node else waiting.arrival_s
+        is_recent = self._parts.tasks.now_s < since_s + OPEN_S or self._pace.is_behind(pod.spec.scheduler_name, since_s)
+        return is_recent and not find_claims(pod, self._claims, of_groups=True)[1]
+
+    def _suitable(self, lines: Iterable[Iterator[PodInfo]], row: int | None) -> Iterator[Iterator[PodInfo]]:
+        """Leave out of *lines* of equal pods those that cannot go to a node. Without a *row*, any node will do."""
+        if row is None:
+            yield from lines
+            return
         table = self._cluster.table
-        if placed := self._cluster.placed(pod.uid):
-            return placed.node_name == table.name(row)
-        return suits(table, row, pod) and not lacks(self._cluster, free, pod)
+        assumed = [pod for uid, pod in table.pods(row).items() if self._cluster.is_assumed(uid)]
+        free = free_on(table, row, without=assumed)
+        for line in lines:
+            if (first := next(line, None)) and suits(table, row, first) and not lacks(self._cluster, free, first):
+                pods = chain([first], line)
+                yield (pod for pod in pods if pod.uid in table.pods(row) or not self._cluster.is_assumed(pod.uid))
 
     def _unseen(self) -> list[ResourceClaim]:
         """Return our allocations that other schedulers may not know, each as the allocator counts it."""

@@ -129,8 +129,8 @@ class ForeignPods:
         template.arrivals_s[pod.uid] = arrival_s
         template.newest_s = now_s
         self._template_of[pod.uid] = template
-        if pod.priority <= _HIGHEST_USER_PRIORITY:
-            self._priorities[pod.spec.priority_class_name] = pod.priority
+        if verdict is not None or template.scheduler_name in self.at_work():
+            self._note_priority(pod)
         return verdict is not None and len(template.arrivals_s) == 1
 
     def remove(self, uid: PodUid) -> None:
@@ -142,6 +142,7 @@ class ForeignPods:
     def was_bound(self, pod: Pod) -> None:
         """Note that another scheduler has bound *pod*. So the pods that equal it can be bound too."""
         self.is_at_work(pod.spec.scheduler_name)
+        self._note_priority(pod)
         if template := self._template_of.get(pod.uid):
             template.count_again()
             self._pace.has_decided(pod.spec.scheduler_name, template.arrivals_s[pod.uid])
@@ -161,6 +162,10 @@ class ForeignPods:
         self._expected_until_s = now_s + _EXPECTED_S
         if len(self._expected) > _MOST_EXPECTED:
             del self._expected[next(iter(self._expected))]
+
+    def _note_priority(self, pod: Pod) -> None:
+        if pod.priority <= _HIGHEST_USER_PRIORITY:
+            self._priorities[pod.spec.priority_class_name] = pod.priority
 
     def forget_class(self, name: str) -> None:
         """Forget a PriorityClass until a foreign pod has it again. It may have been deleted."""

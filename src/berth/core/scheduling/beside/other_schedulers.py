@@ -51,10 +51,12 @@ class OtherSchedulers:
             claim_wait = partial(ClaimWait, parts, self._device_rivals, ledger, pace, self._in_claim_wait)
             parts.cluster.device_claims.are_shared = self._are_known
             parts.cluster.device_claims.wait_for_others = lambda pod: claim_wait(pod) if self._are_known() else None
+            collisions = Collisions(parts, self._device_rivals, ledger, pace)
+            parts.cluster.device_claims.abandoned = collisions.abandoned
             feed = parts.cluster.objects.feed
             feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
             feed(RESOURCE_SLICE).follow(ledger.slice_changed)
-            feed(RESOURCE_CLAIM).follow(Collisions(parts, self._device_rivals, ledger, pace).claim_changed)
+            feed(RESOURCE_CLAIM).follow(collisions.claim_changed)
 
     def __bool__(self) -> bool:
         return bool(self._foreign)
