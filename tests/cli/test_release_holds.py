@@ -31,7 +31,7 @@ def a_placeholder(namespace, name, scheduler_name):
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
-    monkeypatch.setattr("berth.cli.existing_holds._PAGE", 1)
+    monkeypatch.setattr("berth.cli.paged_lists._PAGE", 1)
     taints = {
         "a": [a_taint(HOLD_KEY, "berth"), FOREIGN, a_taint(NEW_KEY, "web")],
         "b": [a_taint(HOLD_KEY, hold_for(ODD).value), a_taint(OLD_KEY, "web"), a_taint(NEW_KEY, "berth-packing")],
