@@ -7,8 +7,12 @@ from berth.core.config.faults import ConfigError, Fault, other
 from berth.core.config.load import ConfigFile
 from berth.core.config.versions import VersionRow
 
-OWN_FIELDS: Final = {"heldRoom": "--held-room", "autoscaler": "--cluster-grows and its like"}
-"""The fields of the file that only Berth has, each with the flag that can replace it."""
+OWN_FIELDS: Final = {
+    "heldRoom": "--held-room",
+    "autoscaler": "--cluster-grows and its like",
+    "reportPluginRefusals": "",
+}
+"""The fields of the file that only Berth has, each with the flag that can replace it, if any."""
 
 
 def refused_by_kube_scheduler(file: ConfigFile, row: VersionRow) -> list[str]:
@@ -22,7 +26,8 @@ def _notes(file: ConfigFile, row: VersionRow) -> Iterator[Fault]:
         yield other("", f"{note} refuse {phrase}")
     for field, flag in OWN_FIELDS.items():
         if field in file.document:
-            yield other(field, f"{note} refuse this field; Berth also takes it as the flag {flag}")
+            instead = f"; Berth also takes it as the flag {flag}" if flag else ""
+            yield other(field, f"{note} refuse this field{instead}")
     known = {plugin.name for plugin in row.multi_point}  # each of its plugins is a default one, some behind a gate
     own = file.enabled_names() - known
     for index, profile in enumerate(file.document.get("profiles") or ()):
