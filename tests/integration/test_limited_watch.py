@@ -33,7 +33,7 @@ def test_the_example_works_with_the_printed_roles(real_scene: Scene, capsys, req
     )
     file.write_text(json.dumps(config))
     shutil.copy(EXAMPLE, scene.folder)
-    flags = [f"--config={file}", f"--plugin-dir={scene.folder}", "--secure-port=0"]
+    flags = [f"--config={file}", f"--plugin-dir={scene.folder}", "--secure-port=0", "--placeholder-namespace="]
 
     def create(*objects):
         for each in scene.create(*objects):
