@@ -390,3 +390,11 @@ def test_of_the_resources_that_lack_everywhere_devices_are_named_first(files):
     first = files("p --time=0", node, *pods).splitlines()[0]
     assert first.startswith(f"p waits: no node has 8 {GPU} free;")
     assert first.endswith("No node has 80 CPU free either.")
+
+
+@pytest.mark.parametrize("start", ["", "0/1 nodes are available: "])
+def test_a_pod_whose_device_is_allocated_twice_is_told_to_stay(live, start):
+    message = f"{start}resource claim default/gpu has a device that is allocated twice, and waits"
+    text = live("db", NODE, BOUND_CLAIM, rejected(a_pod_with("db", "data"), message))
+
+    assert "next step: delete neither the pod nor its claim" in text

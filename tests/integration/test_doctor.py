@@ -275,6 +275,11 @@ def test_it_lists_a_device_that_is_allocated_twice(real_scene, findings):
         assert "ok     no device is allocated twice" in findings()
         allocate("c", "gpu-0")
         printed = findings()
+        path = object_path(device_claims.a_device_claim("c"))
+        owner = {"apiVersion": "v1", "kind": "Pod", "name": "pod-c", "uid": "c"}
+        real_scene.api.patch(path, {"metadata": {"ownerReferences": [owner]}})
+        real_scene.api.patch(f"{path}/status", {"status": {"reservedFor": None}})
+        assert "default/c (owned by Pod pod-c)" in findings()
     claims = "the claim default/a (pods/pod-a) and the claim default/c (pods/pod-c)"
     assert printed.count(f"/node/gpu-0 is allocated twice: to {claims}\n") == 1
     assert "note   do not delete just one" in printed

@@ -32,4 +32,5 @@ async def devices_allocated_twice(session: Api, *, shares_hold_counters: bool) -
 
 def _described(claim: ResourceClaim) -> str:
     users = ", ".join(f"{user.resource}/{user.name}" for user in claim.status.reserved_for)
-    return f"the claim {claim.key} ({users or 'no pod'})"
+    owners = ", ".join(f"owned by {owner.kind} {owner.name}" for owner in claim.metadata.owner_references)
+    return f"the claim {claim.key} ({users or owners or 'a pod may wait with it'})"

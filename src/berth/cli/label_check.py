@@ -17,7 +17,7 @@ async def label_warnings(session: Api, profiles: Collection[str]) -> AsyncIterat
             continue
         fact = f"the namespace {namespace.metadata.name} has the label {NAMESPACE_LABEL}={value}"
         if value not in profiles:
-            harm = "unless another release has that profile, its pods go to the default scheduler"
+            harm = "unless another release has that profile, the label has no effect"
             yield f"{fact}, which is none of the profiles {', '.join(profiles)}: {harm}"
         elif namespace.metadata.name == "kube-system":
             yield f"{fact}: while Berth is down, new pods there wait, except critical ones and those of DaemonSets"

@@ -14,6 +14,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.framework.preemption.eligibility import FUTILE
 from berth.core.framework.status import Status
+from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.plugins.registry import IN_TREE
 from berth.core.scheduling.asking.questions import Attempt, Cause, CycleError, Questions, Turn
 from berth.core.scheduling.shared_rules import held_for_it_text, kept_room_text
@@ -299,6 +300,9 @@ def _if_neglected(found: Explanation, pod: Pod, now_s: float) -> Explanation:
 
 
 def _pending(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
+    if COLLIDED in last_message(pod):  # a copy does not know it, and the usual remedies would give the device away
+        obstacle = _of_last_attempt(questions, pod, "its scheduler reports", last_attempt.ON_COLLISION)
+        return replace(_waits(pod, obstacle), message=last_message(pod))
     if kept := of_kept_room(questions, pod, viewer):
         return replace(_waits(pod, kept), message=last_message(pod))
     if pod.spec.scheduler_name not in questions.profiles:

@@ -4,6 +4,7 @@ import re
 from collections.abc import Container
 from typing import Final, NamedTuple
 
+from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.tools.explain.words import counted, listed
 
 _COUNTED: Final = re.compile(r"0/\d+ nodes are available: (.*?)(?:\. .*|\.)?", re.DOTALL)
@@ -13,6 +14,7 @@ _OF_RECLAIM: Final = "cannot ask room back|is within its guarantee"
 _NO_NODES: Final = "no nodes available to schedule pods"
 _FIT: Final = "NodeResourcesFit"
 _ON_TAINTS: Final = "tolerate the taint if such nodes are meant for it (a taint may also mean a broken node)"
+ON_COLLISION: Final = "delete neither the pod nor its claim, and follow BerthDeviceAllocatedTwice in the manual"
 _FOR_DAEMONS: Final = "ask for less, or have room made on its own node"
 
 
@@ -31,6 +33,7 @@ _OF_QUOTAS: Final = _Rule(
 )
 _RULES: Final = (
     _OF_QUOTAS,
+    _Rule("DynamicResources", COLLIDED, ON_COLLISION),
     _Rule(_FIT, r"Insufficient [\w.-]+/", "wait for a free device, or have a node with such devices added"),
     _Rule(_FIT, "Too many pods", "have a node added"),
     _Rule(_FIT, "Insufficient ", "ask for less, or have a node added"),

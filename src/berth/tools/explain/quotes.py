@@ -18,6 +18,7 @@ from berth.tools.explain.events import Event, Events
 from berth.tools.explain.explanation import last_message, with_remedy
 from berth.tools.explain.kueue_objects import AllOf
 from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal, has_kueue_gate
+from berth.tools.explain.last_attempt import ON_COLLISION
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.taints import condition_text
 from berth.tools.explain.words import listed, quoted, sentence
@@ -31,6 +32,7 @@ _OF_DELAY: Final = re.compile(r"waits for a new node until \S+ and then evicts o
 _SANDBOX_IMAGE: Final = "sandbox image"  # in an event's message; the pod's pull secrets do not apply to this image
 _ADVICE: Final = {  # by a part of the reason of a container or an event
     _SANDBOX_IMAGE: "let the container runtime of its node pull that image: check its name, and the runtime's login",
+    "DeviceAllocatedTwice": ON_COLLISION,
     "Image": "correct the name of the image, or give the pod a pull secret",
     "ConfigError": "create the Secret or ConfigMap that it names, or correct the container",
     "CrashLoop": "read the log of that container",

@@ -21,6 +21,7 @@ from berth.core.framework.handle import Wait
 from berth.core.plugins.dynamic_resources.allocator_types import ClaimRequests
 from berth.core.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests
 
+COLLIDED: Final = "has a device that is allocated twice"
 GROUP_API: Final = "scheduling.k8s.io"
 OPTIONAL_OPERATIONS: Final = "DRAOptionalNodeOperations"  # the name of a gate, and of the feature that nodes declare
 
@@ -148,7 +149,7 @@ def _owner_fault(claim: ResourceClaim, pod: Pod, kind: str, *, of_groups: bool) 
 
 
 def collision_text(claim: ResourceClaim) -> str:
-    return f"resource claim {claim.key} has a device that is allocated twice, and waits until the other claim ends"
+    return f"resource claim {claim.key} {COLLIDED}, and waits until the other claim ends"
 
 
 def is_reserved_for(claim: ResourceClaim, consumer_uid: str) -> bool:
