@@ -141,8 +141,7 @@ class EventHandlers:
             self._cluster.add_pod(new)
         except QuantityError as fault:
             _LOG.error("pod %s appeared on node %s: %s", new.key, new.spec.node_name, fault)
-        if pending is not None:
-            self._others.pod_bound(new)
+        self._others.pod_bound(new, was_pending=pending is not None)
         if pending is not None and pending.spec.scheduler_name in self._profiles.by_name:
             eventhandlers.pod_deleted(pending, has_node=False)
             self._handled(self._delete_label, self._now() - start_s)

@@ -375,7 +375,21 @@ def test_a_pod_with_a_volume_keeps_the_highest_priority_out_only_for_the_last_mo
     assert (world.run(0.5).node_of("db"), world.kept()) == ("n1", [])
 
 
-def test_so_does_a_preemptor():
+def test_the_priority_of_a_pod_that_ran_before_berth_started_counts():
+    world = SharedNodes(3).add(theirs("old", "0", on="n1", **HIGH))
+    world.set_node(a_node("full", cpu="3"))
+    world.add(theirs("recent", "3", is_tried=False)).they_bind("recent", "full")
+    assert kept_priority(world.add(a_pod("own", cpu="3")).run(0.2)) == 9
+
+
+def test_many_workloads_of_one_size_leave_another_size_expected():
+    world = with_high_priority_long_ago(SharedNodes(3))
+    for number in range(20):
+        world.add(theirs(f"tiny-{number}", "0", is_tried=False, priority=-number)).they_bind(f"tiny-{number}", "full")
+    assert world.add(a_pod("own", cpu="3")).run(0.2).kept() == ["n1"]
+
+
+def test_a_preemptor_keeps_the_highest_priority_out_only_for_the_last_moment():
     world = SharedNodes(3).add(theirs("victim", "3", on="n1", priority=-1))
     assert kept_priority(with_high_priority_long_ago(world).add(a_pod("own", cpu="3")).run(2)) == 0
     assert (kept_priority(world.end("victim").run(0.2)), world.node_of("own")) == (9, "")

@@ -39,7 +39,7 @@ _SILENT_S: Final = 600.0
 OPEN_S: Final = 5.0  # Berth gives way to one pod for so long; if it stays pending, it waits for something else
 _IGNORED_S: Final = 60.0  # then the pods get another chance, because the reason for their wait may have ended
 _EXPECTED_S: Final = 30.0  # after a quiet time of this length, a collision is too unlikely to be worth a placeholder
-_MOST_EXPECTED: Final = 8  # specs; each binding looks at all of them
+_MOST_EXPECTED: Final = 8  # kinds of pods; each binding looks at all of them
 _REPLACED_AT_THE_END: Final = frozenset({"StatefulSet", "DaemonSet"})  # their next pod comes just as the room is free
 _MOST_FILTERED: Final = 32  # templates for one of our pods; each takes some tenths of a millisecond
 _MOST_COMPARED: Final = 64  # the newest templates that are compared with each node of a placeholder
@@ -91,7 +91,7 @@ class ForeignPods:
         self._tasks = parts.tasks
         self._templates: dict[Hashable, Template] = {}
         self._template_of: dict[PodUid, Template] = {}
-        self._expected: dict[bytes, Template] = {}  # by spec, the newest last
+        self._expected: dict[bytes, Template] = {}  # by `_needs_of`, the newest last
         self._expected_until_s = 0.0
         self._at_work_s: dict[str, float] = {}  # by scheduler name: its last sign of life
         self._freed_s: dict[int | None, float] = {}  # by row: the last change that may let a further pod in
@@ -130,7 +130,7 @@ class ForeignPods:
         template.newest_s = now_s
         self._template_of[pod.uid] = template
         if verdict is not None or template.scheduler_name in self.at_work():
-            self._note_priority(pod)
+            self.note_priority(pod)
         return verdict is not None and len(template.arrivals_s) == 1
 
     def remove(self, uid: PodUid) -> None:
@@ -142,7 +142,6 @@ class ForeignPods:
     def was_bound(self, pod: Pod) -> None:
         """Note that another scheduler has bound *pod*. So the pods that equal it can be bound too."""
         self.is_at_work(pod.spec.scheduler_name)
-        self._note_priority(pod)
         if template := self._template_of.get(pod.uid):
             template.count_again()
             self._pace.has_decided(pod.spec.scheduler_name, template.arrivals_s[pod.uid])
@@ -156,14 +155,14 @@ class ForeignPods:
 
     def _expect(self, sample: PodInfo) -> None:
         now_s = self._tasks.now_s
-        key = sample.spec_template
+        key = _needs_of(sample)
         self._expected.pop(key, None)
         self._expected[key] = Template(key, sample, None, newest_s=now_s)
         self._expected_until_s = now_s + _EXPECTED_S
         if len(self._expected) > _MOST_EXPECTED:
             del self._expected[next(iter(self._expected))]
 
-    def _note_priority(self, pod: Pod) -> None:
+    def note_priority(self, pod: Pod) -> None:
         if pod.priority <= _HIGHEST_USER_PRIORITY:
             self._priorities[pod.spec.priority_class_name] = pod.priority
 
@@ -360,6 +359,14 @@ class ForeignPods:
             for name, amount in amounts_of(each.sample.asked).items():
                 demand[name] += count * amount
         return any(demand[name] > max(0, free[name]) for name in amounts_of(pod.asked) if name in free)
+
+
+def _needs_of(pod: PodInfo) -> bytes:
+    """Return a key that is equal for pods that fit on the same nodes, so that they do not crowd out other kinds."""
+    spec = pod.pod.spec
+    if pod.volumes or pod.host_ports or spec.resource_claims or spec.affinity or spec.topology_spread_constraints:
+        return pod.spec_template
+    return msgspec.json.encode((spec.scheduler_name, pod.asked, spec.node_selector, spec.tolerations))
 
 
 def _newest(templates: Iterable[Template]) -> list[Template]:

@@ -103,9 +103,14 @@ class OtherSchedulers:
         if placed is not None and self._passed_over.pod_terminates(placed.info):
             self.placeholders.review()
 
-    def pod_bound(self, pod: Pod) -> None:
-        """Follow the binding of a pod that was seen pending. The cache has it already."""
-        if self._is_live and self._foreign.is_foreign(pod):
+    def pod_bound(self, pod: Pod, *, was_pending: bool) -> None:
+        """Follow a pod that is seen with a node for the first time. The cache has it already."""
+        is_foreign = self._is_live and self._foreign.is_foreign(pod)
+        if is_foreign:
+            self._foreign.note_priority(pod)
+        if not was_pending:
+            return
+        if is_foreign:
             self._foreign_pod_bound(pod)
         elif self._passed_over and (placed := self._cluster.placed(pod.uid)):
             self._passed_over.own_pod_bound(placed.info)
