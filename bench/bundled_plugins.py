@@ -22,8 +22,8 @@ from berth.contrib.load_sources import Measurement
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import POD
 from berth.core.extending.watches import watch_kind
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import ObjectDeleted, ObjectUpdated, ScheduleOne
-from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.config_loading import registry_of
 from berth.testing import a_node, a_pod
 from berth.testing.world_config import world_config

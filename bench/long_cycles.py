@@ -72,7 +72,7 @@ def measure_held_room(observer: Observer) -> None:
         end_s = time.process_time()
 
     world.after_event = after_event
-    assert world.settle(5).queue.held_room
+    assert world.settle(5).scheduler.questions().held_room
     print(f"{'held room':26} longest {max(times_ms):6.1f} ms, {sum(times_ms):6.0f} ms in {len(times_ms)} events")
 
 

@@ -15,9 +15,9 @@ from testkit.fakes.numa_kubelet import GPU, PLUGIN, Kubelet
 
 from berth.core.cluster.kinds import POD
 from berth.core.extending.watches import watch_kind
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import ObjectUpdated, ScheduleOne
 from berth.core.scheduling.instructions import BindPod, Write
-from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.garbage_collection import collect_rarely, freeze_first_lists
 from berth.testing import a_node, a_pod

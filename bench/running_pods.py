@@ -20,8 +20,8 @@ from testkit.builders.config import features_of, row_of
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.config.load import default_config
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import ObjectUpdated
-from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.list_watch_json import Decoders
 from berth.kube.reflector import PAGE_LIMIT
 from berth.process.runtime.garbage_collection import COLLECT_AFTER

@@ -20,7 +20,7 @@ from berth.api import pod as pod_api
 from berth.core.cluster.cache import Cluster
 from berth.core.config.load import default_config
 from berth.core.extending.plugin_class import describe
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.pod_cycle import run_cycle

@@ -46,7 +46,7 @@ from testkit.servers.usage import usage_of
 
 from berth.api.json_objects import JsonObject, merge_patch
 from berth.core.extending.plugin_class import describe
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import CoreEvent
 from berth.testing.builders import an_object

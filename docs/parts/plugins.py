@@ -5,7 +5,7 @@ from testkit.builders.objects import a_handle
 
 from berth.core.config.gates import resolve_gates
 from berth.core.config.versions import DEFAULT
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 DESCRIBED = ("DefaultPreemption", "CapacityScheduling", "Coscheduling", "VolcanoGangs", "KueueGangs", "NetworkTopology")
 """The plugins that have a section, because Kubernetes' documentation does not cover all that they do."""

@@ -12,7 +12,7 @@ from berth.core.config.features import Features
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.framework.handle import Handle
 from berth.core.framework.profile import Profile
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.profiles import Subscriptions, build_profiles
 
 NOW_S: Final = 1_782_864_000.0  # 2026-07-01, later than all timestamps in the vectors

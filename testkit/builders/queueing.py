@@ -19,7 +19,6 @@ from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import Action, ClusterEvent, Hint, HintFn, Registration, Resource
-from berth.core.framework.handle import QuotaChecks
 from berth.core.framework.interface import PreEnqueuePlugin
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Code, Status, unresolvable
@@ -286,10 +285,10 @@ class QueueWithClock:
         found = [
             name
             for name, place in (
-                ("A", self.queue._places.active),
-                ("B", self.queue._places.backoff._rejected),
-                ("E", self.queue._places.backoff._failed),
-                ("U", self.queue._places.unschedulable),
+                ("A", self.queue.places.active),
+                ("B", self.queue.places.backoff._rejected),
+                ("E", self.queue.places.backoff._failed),
+                ("U", self.queue.places.unschedulable),
             )
             if pod.key in place
         ]
@@ -318,7 +317,6 @@ def make_world(
         clock=clock,
         behaviours=behaviours,
         cluster=cluster,
-        quota_checks=QuotaChecks(),
         settings=settings or QueueSettings(),
         observer=ledger,
     )

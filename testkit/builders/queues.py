@@ -9,10 +9,10 @@ from testkit.builders.objects import a_cluster
 
 from berth.api.meta import ObjectMeta, ObjectReference
 from berth.api.pod import Pod
+from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.quotas.specs import QueueSpec
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.quotas.quotas import QuotaQueue, Unit
-from berth.core.cluster.quotas.specs import QueueSpec
 from berth.testing.builders import a_node, a_pod
 
 GPU = "nvidia.com/gpu"
@@ -64,7 +64,7 @@ class Teams:
 
     def __init__(self) -> None:
         self.cluster: Cluster = a_cluster([a_node("n", cpu="64", resources={GPU: "16"})])
-        self.quotas = self.cluster.quotas
+        self.quotas = quotas_of(self.cluster)
         self.reader = SpecReader()
         self.quotas.switch(self.reader)
 

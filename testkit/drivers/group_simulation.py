@@ -16,7 +16,7 @@ from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.framework.profile import PluginRegistry
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import (
     Answered,

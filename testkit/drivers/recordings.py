@@ -10,8 +10,8 @@ from testkit.drivers.core_driver import parts_of
 from testkit.drivers.scheduler_core import DrivenCluster
 
 from berth.core.config.effective import EffectiveConfig
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.history.journal import Journal
-from berth.core.scheduling.scheduler import Scheduler
 from berth.tools.records.capture import capture
 from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.lines import DecisionLine, Header, Line

@@ -22,7 +22,8 @@ from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerPro
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Plugin
 from berth.core.framework.profile import PluginRegistry
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.core_events import (
@@ -44,7 +45,6 @@ from berth.core.scheduling.instructions import (
     WriteRequest,
 )
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import Scheduler
 from berth.testing.builders import a_node
 
 DEFAULT = "default-scheduler"

@@ -12,7 +12,7 @@ from berth.core.config.faults import Fault, refuse
 from berth.core.config.load import decode_config
 from berth.core.config.types import API_VERSION, KIND, KubeSchedulerConfiguration
 from berth.core.extending.plugin_class import PluginClass, describe
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.testing.builders import a_node
 
 ROW = row_of("1.37")

@@ -24,7 +24,7 @@ from berth.api.workloads import Namespace
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import NAMESPACE, POD_DISRUPTION_BUDGET
 from berth.core.cluster.pods import PodInfo
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.profiles import Subscriptions, build_profiles
 from berth.testing.builders import a_container, a_node, a_port

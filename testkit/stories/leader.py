@@ -18,7 +18,7 @@ from berth.core.config.load import decode_config
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.validation import validated
 from berth.core.extending.plugin_class import describe
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts, SchedulerSettings
 from berth.core.scheduling.core_events import Answered, CoreEvent, WriteResult
 from berth.core.scheduling.extenders.extender_calls import FilterReply

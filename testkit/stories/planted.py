@@ -24,10 +24,10 @@ class Fault(NamedTuple):
         return text.replace(self.old, self.new)
 
 
-_POLICY: Final = "cluster/quotas/policy.py"
-_QUOTAS: Final = "cluster/quotas/quotas.py"
-_HELD_QUOTA: Final = "cluster/quotas/held_quota.py"
-_FAIR_ORDER: Final = "queueing/fair_order.py"
+_POLICY: Final = "batch/reclaim/policy.py"
+_QUOTAS: Final = "batch/quotas/quotas.py"
+_HELD_QUOTA: Final = "batch/holds/held_quota.py"
+_FAIR_ORDER: Final = "batch/order/fair_order.py"
 _REST: Final = "scheduling/groups/rest.py"
 _PICK_NODE: Final = "framework/preemption/pick_node.py"
 
@@ -69,13 +69,13 @@ FAULTS: Final = (
     Fault("budgets are ignored", "framework/preemption/dry_run.py", "if len(covered):", "if False:"),
     Fault(
         "a hold keeps no room",
-        "queueing/rooms/held_room.py",
-        "purpose, lent_s) for it in hold.members]",
-        "purpose, lent_s) for it in ()]",
+        "batch/holds/held_room.py",
+        "purpose, lent_s) for member in hold.members]",
+        "purpose, lent_s) for member in ()]",
     ),
     Fault(
         "reclaim takes the highest priority first",
-        "cluster/quotas/lenders.py",
+        "batch/reclaim/lenders.py",
         "priorities = np.concatenate(",
         "priorities = -np.concatenate(",
     ),
@@ -105,9 +105,9 @@ FAULTS: Final = (
     ),
     Fault(
         "a hold keeps room for one member",
-        "queueing/rooms/held_room.py",
-        "purpose, lent_s) for it in hold.members]",
-        "purpose, lent_s) for it in hold.members[:1]]",
+        "batch/holds/held_room.py",
+        "purpose, lent_s) for member in hold.members]",
+        "purpose, lent_s) for member in hold.members[:1]]",
     ),
     Fault(
         "held room is lent to every pod",
@@ -131,20 +131,18 @@ FAULTS: Final = (
         "self.unpromised_demand(held.pods)",
         "self.unpromised_demand(held.pods[:1])",
     ),
-    Fault(
-        "room that was given up stays held", "scheduling/holding/on_nodes.py", "self._held.release(entry.key)", "pass"
-    ),
+    Fault("room that was given up stays held", "batch/holds/on_nodes.py", "self._held.release(entry.key)", "pass"),
     Fault(
         "a failure costs a gang its age",
-        "queueing/namespace_order.py",
+        "batch/order/namespace_order.py",
         "return min(queued_s, seconds_of(entry.info.pod.metadata.creation_timestamp, queued_s) + 1)",
         "return entry.timestamp_s",
     ),
     Fault("a gang in parts loses its quota", _REST, " or _takes_quota(cluster, rest, pods, others)", ""),
     Fault("a gang in parts loses its room", _REST, "_takes_room(cluster.table, rest, own, others) or ", ""),
-    Fault("a sleeper is never woken", "queueing/backlog.py", "self.woken.append(each)", "pass"),
-    Fault("a smaller job sleeps too", "queueing/backlog.py", "if all(map(le, size, kind.size))", "if size"),
+    Fault("a sleeper is never woken", "batch/waiting/backlog.py", "self.woken.append(sleeper)", "pass"),
+    Fault("a smaller job sleeps too", "batch/waiting/backlog.py", "if all(map(le, size, job.size))", "if size"),
     Fault("held room causes evictions", _POLICY, "if is_held(nominated) and rights.may_reclaim:", "if False:"),
-    Fault("younger pods take the guarantee", "cluster/quotas/older_jobs.py", "return job.loads", "return ()"),
+    Fault("younger pods take the guarantee", "batch/quotas/older_jobs.py", "return job.loads", "return ()"),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
 )

@@ -82,6 +82,21 @@ async def test_a_woken_pod_takes_the_steps_on_the_page() -> None:
     check_steps("From a changed node to a woken pod", calls)
 
 
+@in_virtual_time
+async def test_plain_pods_get_no_further_than_the_door_of_the_rules_for_teams() -> None:
+    api = ClusterApi()
+    api.add(a_node("small", cpu="1"))
+    async with running(api):
+        await asyncio.sleep(1)
+        with traced() as calls:
+            api.add(a_pod("fits", cpu="1"), a_pod("waits", cpu="1"))
+            await asyncio.sleep(2)
+            api.add(a_node("new"))
+            await asyncio.sleep(2)
+    assert api.placements() == {"fits": "small", "waits": "new"}
+    assert {file for _, file in calls if file.startswith("core/batch/")} == {"core/batch/batch.py"}
+
+
 def test_the_table_has_all_folders_in_the_order_of_their_imports() -> None:
     listed = re.findall(r"^\| `(\w+)/` \|", section("Folders"), re.MULTILINE)
     assert sorted(listed) == sorted(path.parent.name for path in SOURCE.glob("*/__init__.py"))

@@ -24,7 +24,7 @@ from berth.cli.config import config
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.versions import ROWS
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.process.runtime.app import run
 from berth.process.runtime.logs import LogControl
 from berth.process.runtime.start_errors import StartError

@@ -12,7 +12,7 @@ from testkit.fakes.scripted_api import ScriptedApi, Sent, answers
 from testkit.fakes.virtual_time import EPOCH_NS, in_virtual_time, loop_clock, run_in_virtual_time
 
 from berth.api.meta import ObjectReference
-from berth.core.scheduling.scheduler import MAX_BINDINGS
+from berth.core.scheduler import MAX_BINDINGS
 from berth.kube.errors import (
     AlreadyExistsError,
     ForbiddenError,

@@ -49,7 +49,7 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.run import run_pre_filter, run_pre_score
 from berth.core.framework.status import Status
 from berth.core.framework.traits import traits_of
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.nodes.filters import CycleError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder, NoNodes
 from berth.core.scheduling.profiles import Subscriptions, build_profiles

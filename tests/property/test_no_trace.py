@@ -14,9 +14,9 @@ from testkit.drivers.random_walk import RandomWalk
 from testkit.drivers.scheduler_core import DrivenCluster
 
 from berth.api.pod import Pod
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import CoreEvent
 from berth.core.scheduling.instructions import DeletePod, Instruction
-from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.serving.question_pages import dump_steps, explanation_steps
 from berth.tools.explain.words import Viewer
 from berth.tools.ui.waiting_list import WaitingList

@@ -14,8 +14,8 @@ from testkit.effort import cases
 from berth.api.pod import Pod
 from berth.core.cluster import kinds
 from berth.core.config.types import KubeSchedulerConfiguration
-from berth.core.plugins.registry import IN_TREE
 from berth.core.queueing.queue import UNSCHEDULABLE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts, SchedulerSettings
 from berth.core.scheduling.core_events import (
     Answered,

@@ -34,7 +34,7 @@ from berth.core.cluster.pods import ANY_ADDRESS, HostPort, PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import NodeStatuses, PermitResult, PostFilterResult
 from berth.core.framework.status import SUCCESS, Code, Status, unschedulable
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.binding_cycle import AssumedPod
 
 NAMES = st.integers(0, 9).map(lambda number: PodKey(f"default/p{number}"))

@@ -24,7 +24,7 @@ from berth.api.selectors import LabelSelector
 from berth.api.workloads import Namespace
 from berth.core.cluster import kinds
 from berth.core.cluster.cache import Cluster
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.instructions import DeletePod
 from berth.core.scheduling.observer import Observer

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, section
 from berth.cli.assumed_network import PLUGIN, assumed_network
-from berth.core.cluster.quotas.readers import READERS
+from berth.core.batch.quotas.readers import READERS
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.load import default_config
 from berth.core.config.releases import MINORS, numbers_of

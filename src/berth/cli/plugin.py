@@ -18,7 +18,7 @@ from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.invocation import called, typed
 from berth.core.config.faults import ConfigError
 from berth.core.extending.plugin_class import PluginClass
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.process.runtime.config_loading import load_config
 from berth.process.runtime.plugin_sources import find_plugins, installed, is_test_file
 

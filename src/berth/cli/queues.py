@@ -19,7 +19,8 @@ from berth.cli.source_options import (
     open_session,
     read_sources,
 )
-from berth.core.cluster.quotas.readers import READERS
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.readers import READERS
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError
@@ -81,7 +82,7 @@ def _from_copy(args: Namespace, remark: str = "") -> Queues:
     world = SimulatedCluster(snapshot, config_of_copy(args, snapshot))
     questions = world.scheduler.questions()
     found = describe_queues(questions, questions.turns())
-    reader = world.cluster.quotas.reader
+    reader = quotas_of(world.cluster).reader
     plurals = [each.kind.plural for each in READERS.values() if reader in (None, each)]
     if not found.queues and (refused := [each for each in plurals if each in snapshot.refused]):
         raise InputError(f"found no queue, but you may not list {listed(refused)} in the whole cluster")

@@ -4,13 +4,13 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from berth.api.groups import PodGroup
+from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster.group_kinds import SUCCEEDED_POD
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.quotas.readers import READERS
 from berth.core.config.options import RunOptions
 from berth.core.config.types import LeaderElection
 from berth.core.framework.interface import Lookups
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.kube.past_use_map import map_name
 
 
@@ -69,7 +69,7 @@ def rights_to_schedule(scheduler: Scheduler, kinds: Iterable[Kind[Any]]) -> Iter
 
 
 def _rights_to_remember(scheduler: Scheduler) -> Iterator[Right]:
-    if scheduler.questions().cluster.quotas.pasts.half_life_s:
+    if scheduler.questions().quotas.history.half_life_s:
         election = scheduler.config.leader_election
         place = election.resource_namespace, map_name(election.resource_name)
         yield Right(("get", "update"), "", "configmaps", "keeping the past use of teams", *place, is_optional=True)

@@ -26,7 +26,7 @@ from berth.core.config.load import ConfigFile, default_config
 from berth.core.config.options import RunOptions
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.config.versions import resolve_version
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.kube.credentials import CredentialKeeper, Credentials, CredentialSource, load_credentials
 from berth.kube.errors import CredentialsError, KubeError, TransportError
 from berth.kube.session import WRITE_TIMEOUT_S, ApiSession

@@ -19,10 +19,10 @@ from berth.api.pod import Pod
 from berth.core.cluster.kinds import POD
 from berth.core.config.effective import EffectiveConfig
 from berth.core.extending.adapter import Adapter
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import Answered, CoreEvent, ScheduleOne, Tick
 from berth.core.scheduling.instructions import CallPlugin, CancelWrite, DeletePod, Instruction, Write
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import Scheduler
 from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.plugin_host import PluginHost
 from berth.simulated.worlds.core_link import SimulatedInformers

@@ -32,7 +32,7 @@ from testkit.fakes.plugins import (
 from berth.core.config.types import MULTI_POINT, KubeSchedulerProfile, PluginConfig, PluginEntry, PluginSet
 from berth.core.framework.interface import Plugin
 from berth.core.framework.profile import MAX_TOTAL_SCORE, POINTS, Profile, ProfileError, build_profile
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 CLUSTER = a_cluster()
 ATTRIBUTES = {

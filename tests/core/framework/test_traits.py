@@ -10,7 +10,7 @@ from testkit.fakes.plugins import profile_of
 from berth.core import cluster, extending, framework, queueing, scheduling
 from berth.core.cluster.groups import Form
 from berth.core.framework.traits import ROOM_CHECKS, Traits
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 CORE = [cluster, framework, queueing, scheduling]
 

@@ -26,7 +26,7 @@ from berth.core.config.plugin_args import (
 )
 from berth.core.framework.interface import Plugin
 from berth.core.framework.status import SKIP
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.testing.builders import a_node_affinity
 
 EXAMPLES = settings(max_examples=cases(60), deadline=None)

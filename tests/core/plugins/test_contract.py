@@ -37,7 +37,7 @@ from berth.core.framework.interface import (
 )
 from berth.core.framework.profile import GROUP_POINTS
 from berth.core.framework.status import SKIP, PluginError
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.testing.builders import a_node, a_pod, a_port, a_term
 
 MINORS = ("1.36", "1.37")

@@ -7,7 +7,7 @@ from testkit.builders.objects import a_handle
 from berth.core.framework.profile import ProfileError, build_profile
 from berth.core.framework.status import Code
 from berth.core.plugins.gang_scheduling import GangScheduling
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 THRESHOLD = "scheduling policy's minimum threshold"
 

@@ -13,7 +13,7 @@ from berth.core.framework.events import NODE_ADD, Hint
 from berth.core.framework.profile import build_profile
 from berth.core.framework.status import SUCCESS, Code
 from berth.core.plugins.node_name import NodeName
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.testing.builders import a_node, a_pod
 
 NAMES: Mapping[str, tuple[str, list[Code]]] = {

@@ -14,7 +14,7 @@ from testkit.stories.manifests import timestamp
 from berth.api.json_objects import merge_patch
 from berth.contrib.device_packing import DevicePacking
 from berth.core.extending.plugin_class import describe
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 VOLCANO = VolcanoGroups()
 BY_LABELS = network_profile("block", "rack")

@@ -29,7 +29,7 @@ from berth.core.config.plugin_args import InterPodAffinityArgs
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import FilterPlugin, Plugin, PreFilterPlugin
 from berth.core.framework.status import SUCCESS, Status
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 
 EXAMPLES = settings(max_examples=cases(120), deadline=None)
 MINORS = ("1.36.5", "1.37")

@@ -23,8 +23,8 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.node_view import NodeView
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import PluginError, Status
-from berth.core.plugins.registry import IN_TREE
 from berth.core.plugins.volume_binding.plugin import VolumeBinding
+from berth.core.registry import IN_TREE
 
 EXAMPLES = settings(max_examples=cases(100), deadline=None)
 

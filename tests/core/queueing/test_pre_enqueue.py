@@ -224,4 +224,4 @@ def test_a_gating_plugins_events_are_merged_over_all_profiles() -> None:
     world.add(make_pod())
     (entry,) = world.queue.entries()
     asked = [world.queue.hints.matching(event) for event in (NODE_ADD, other, POD_ADD)]
-    assert [world.queue._waking._may_ungate(entry, hints) for hints in asked] == [True, True, False]
+    assert [world.queue.waking._may_ungate(entry, hints) for hints in asked] == [True, True, False]

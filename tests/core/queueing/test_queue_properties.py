@@ -246,10 +246,10 @@ class Twins(RuleBasedStateMachine):
     def sums_are_the_sums_of_the_pods(self) -> None:
         queue = self.world.queue
         ledger = self.world.ledger
-        entries = list(queue._places.unschedulable)
+        entries = list(queue.places.unschedulable)
         gated = sum(entry.gated for entry in entries)
-        assert queue._places.unschedulable.gated_count == gated
-        assert not any(entry.gated for entry in queue._places.active.values())
+        assert queue.places.unschedulable.gated_count == gated
+        assert not any(entry.gated for entry in queue.places.active.values())
         if self.behaviours.unschedulable_gauge_drops_on_any_delete:
             expected = Counter((p, e.profile) for e in queue.entries() for p in e.rejecting_plugins)
             assert +ledger.unschedulable == expected

@@ -13,7 +13,7 @@ from testkit.drivers.scheduler_runtime import Step
 from testkit.fakes.plugins import Sort, registry_of
 
 from berth.core.config.faults import ConfigError
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import SchedulerSettings, request_rules
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.process.metrics.instruments import MetricRegistry

@@ -16,9 +16,11 @@ from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.api.quotas import ElasticQuota
 from berth.api.workloads import Namespace
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster import kinds
 from berth.core.cluster.kinds import NAMESPACE
-from berth.core.cluster.quotas.readers import ELASTIC_QUOTA, READERS
+from berth.core.cluster.quota_kinds import ELASTIC_QUOTA
 from berth.core.scheduling.core_events import AuditEnded
 from berth.core.scheduling.observer import Observer
 from berth.testing.builders import a_node, a_pod
@@ -87,11 +89,11 @@ def add_nomination(desk: Desk, pod: Pod) -> None:
 
 def add_pod_without_its_quota(desk: Desk) -> None:
     cluster = desk.world.cluster
-    cluster.quotas.switch(READERS["ElasticQuota"])
+    quotas_of(cluster).switch(READERS["ElasticQuota"])
     cluster.objects.put(ELASTIC_QUOTA, ElasticQuota(metadata=ObjectMeta(name="quota", namespace="default")))
-    cluster.quotas.is_on = False
+    quotas_of(cluster).is_on = False
     desk.hold(BOUND).tell(BOUND)
-    cluster.quotas.is_on = True
+    quotas_of(cluster).is_on = True
 
 
 # the lost event; the reported differences; a check that must pass afterwards
@@ -118,7 +120,7 @@ LOSSES: dict[str, tuple[Callable[[Desk], Any], str, Callable[[Desk], bool]]] = {
     "the counting of a pod in its quota": (
         add_pod_without_its_quota,
         "pod",
-        lambda d: d.world.cluster.quotas.root.use.amounts == {"pods": 1},
+        lambda d: quotas_of(d.world.cluster).root.use.amounts == {"pods": 1},
     ),
     "the change of a bound pod": (
         lambda d: d.hold(RENAMED).tell(BOUND),

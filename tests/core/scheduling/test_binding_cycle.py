@@ -17,7 +17,7 @@ from testkit.fakes.virtual_time import in_virtual_time, run_in_virtual_time
 
 from berth.core.framework.interface import Plugin, WaitingPod
 from berth.core.framework.status import SKIP, SUCCESS, Code, PluginError, Status, error, unresolvable, unschedulable
-from berth.core.scheduling.scheduler import MAX_BINDINGS
+from berth.core.scheduler import MAX_BINDINGS
 from berth.testing.builders import a_pod
 
 WAIT = Status(Code.WAIT)

@@ -13,7 +13,7 @@ from testkit.fakes.plugins import Permit, Reserve
 from berth.api.quantity import QuantityError
 from berth.core.cluster import kinds
 from berth.core.cluster.cache import Cluster
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.testing.builders import a_node, a_pod, a_port
 
 POD = a_pod("p", cpu="1")

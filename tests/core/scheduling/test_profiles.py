@@ -21,8 +21,8 @@ from berth.core.cluster.objects import Follow
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import FilterPlugin, ScorePlugin
 from berth.core.framework.status import PluginError
-from berth.core.plugins.registry import IN_TREE
 from berth.core.plugins.volume_binding.plugin import VolumeBinding
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.profiles import Subscriptions
 from berth.testing.builders import a_node
 

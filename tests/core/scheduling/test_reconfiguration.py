@@ -17,7 +17,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.config.faults import ConfigError
 from berth.core.config.types import Extender, KubeSchedulerConfiguration
 from berth.core.framework.status import Code, Status
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.core_events import Answered, ConfigWithdrawn, Reconfigured, WriteResult
 from berth.core.scheduling.instructions import CallExtender, DeletePod

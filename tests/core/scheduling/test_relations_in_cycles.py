@@ -21,7 +21,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.config.load import default_config
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.handle import Handle
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.profiles import Subscriptions, build_profiles

@@ -9,6 +9,7 @@ from testkit.builders.config import features_of, row_of
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, quota_profile, team_pods
 from testkit.worlds import world_of
 
+from berth.core.batch.quotas.quotas import quotas_of
 from berth.process.metrics import quota_metrics
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.scheduler_metrics import SchedulerMetrics
@@ -24,7 +25,7 @@ class Teams:
         quotas = a_quota("a", {GPU: 4, "cpu": "1500m"}), a_quota("b", 4, 5)
         config = {"profiles": [quota_profile()]}
         self.world = world_of(a_gpu_node("n"), *quotas, *team_pods("a", 4, 2), config=config, observer=metrics)
-        metrics.watch_quotas(self.world.cluster.quotas)
+        metrics.watch_quotas(quotas_of(self.world.cluster))
         self.world.run()
         self.world.run(ran_s)
         for pod in team_pods("b", 3, 2):

@@ -9,7 +9,7 @@ from testkit.drivers.scrapes import scrape
 
 from berth.core.config.gates import resolve_gates
 from berth.core.framework.status import Code
-from berth.core.scheduling.scheduler import SchedulerCounts
+from berth.core.scheduler import SchedulerCounts
 from berth.process.metrics.exposition import Exposer
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.process_metrics import (

@@ -4,7 +4,7 @@ import pytest
 from testkit.builders.config import row_of
 
 from berth.core.config.gates import resolve_gates
-from berth.core.scheduling.scheduler import SchedulerCounts
+from berth.core.scheduler import SchedulerCounts
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.scheduler_metrics import SchedulerMetrics
 

@@ -9,8 +9,9 @@ from testkit.fakes.scripted_api import ScriptedApi
 from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile
 
-from berth.core.cluster.quotas.pasts import MOST_IDLE, SavedPast, SavedPasts
-from berth.core.scheduling.core_events import PastsLoaded
+from berth.api.past_use import SavedHistory, SavedUsage
+from berth.core.batch.quotas.usage_history import MOST_IDLE
+from berth.core.scheduling.core_events import HistoryLoaded
 from berth.kube.errors import ForbiddenError, NotFoundError, TransportError
 from berth.process.runtime.past_use import PastUse
 
@@ -42,7 +43,7 @@ class Leader(GroupSimulation):
 
     @property
     def past(self):
-        return self.scheduler.questions().cluster.quotas.pasts.of(("a", "")).get(GPU, 0)
+        return self.scheduler.questions().quotas.history.of(("a", "")).get(GPU, 0)
 
 
 def after(seconds):
@@ -114,8 +115,8 @@ async def test_without_a_half_life_nothing_is_asked_and_without_the_lease_nothin
 async def test_the_largest_pasts_are_saved_if_not_all_fit():
     leader = Leader({"metadata": OF_HELM})
     async with leader.past_use.kept():
-        teams = tuple(SavedPast("q" * 253, {GPU: number + 1}, f"n{number}") for number in range(MOST_IDLE))
-        leader.send(PastsLoaded(SavedPasts(leader.now_s, teams)))
+        teams = tuple(SavedUsage("q" * 253, {GPU: number + 1}, f"n{number}") for number in range(MOST_IDLE))
+        leader.send(HistoryLoaded(SavedHistory(leader.now_s, teams)))
         await leader.past_use.save()
     text = leader.stored["data"]["pasts.json"]
     assert 2**19 < len(text) < 2**20

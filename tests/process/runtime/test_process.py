@@ -15,7 +15,7 @@ from testkit.fakes.virtual_time import in_virtual_time, loop_clock, run_in_virtu
 
 from berth.api.pod import Pod
 from berth.core.config.faults import ConfigError
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.kube.errors import ApiError, ForbiddenError, KubeError, ServerError, TransportError, UnauthorizedError
 from berth.kube.leases import LeadershipLostError
 from berth.testing.builders import a_node, a_pod

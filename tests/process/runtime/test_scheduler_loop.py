@@ -17,7 +17,7 @@ from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 from berth.api.pod import Toleration
 from berth.core.framework.status import Code, Status
 from berth.core.queueing.queue import SchedulingQueue
-from berth.core.scheduling.scheduler import MAX_BINDINGS
+from berth.core.scheduler import MAX_BINDINGS
 from berth.process.runtime.scheduler_loop import BURST_S, SchedulerLoop
 from berth.testing.builders import a_pod
 

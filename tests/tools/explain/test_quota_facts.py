@@ -71,7 +71,7 @@ def test_a_borrower_learns_why_it_cannot_reclaim_and_who_goes_first():
 def test_the_kind_of_a_waiting_gang_is_no_part_of_its_namespace():
     world = world_of(a_gpu_node("n", 1), a_quota("default", 8), *a_gang(2, 1), config={"profiles": [with_gangs()]})
     questions = world.scheduler.questions()
-    with patch.object(questions.cluster.quotas.pasts.__class__, "splits", return_value=True):
+    with patch.object(questions.quotas.history.__class__, "splits", return_value=True):
         found = explain(questions, world.pod("default/g-0"), turns=questions.turns())
     assert found.quota.order == "number 1 of 1 in default, which gets the next free room"
 

@@ -12,8 +12,8 @@ from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_prof
 from testkit.worlds import world_of
 
 from berth.api.json_objects import merge_patch
+from berth.api.past_use import SavedHistory, SavedUsage
 from berth.cli.main import main
-from berth.core.cluster.quotas.pasts import SavedPast, SavedPasts
 from berth.kube.errors import ForbiddenError
 from berth.kube.past_use_map import filled
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -25,9 +25,9 @@ from berth.tools.records.dumps import dump_lines
 from berth.tools.records.segments import compress
 from berth.tools.sources.past_use import with_past_use
 
-OF_QUEUES = SavedPast("default", {GPU: 4}), SavedPast("b", {GPU: 1})
-OF_NAMESPACES = SavedPast("q", {GPU: 5}), SavedPast("q", {GPU: 4}, "default"), SavedPast("q", {GPU: 1}, "b")
-PASTS = SavedPasts(DEFAULT_NOW_S, OF_QUEUES)
+OF_QUEUES = SavedUsage("default", {GPU: 4}), SavedUsage("b", {GPU: 1})
+OF_NAMESPACES = SavedUsage("q", {GPU: 5}), SavedUsage("q", {GPU: 4}, "default"), SavedUsage("q", {GPU: 1}, "b")
+PASTS = SavedHistory(DEFAULT_NOW_S, OF_QUEUES)
 OWN = filled({}, msgspec.json.encode(PASTS).decode(), ["own"])
 OTHER = filled({}, '{"time": 0, "teams": []}', ["other"])
 
@@ -62,7 +62,7 @@ def waiting_teams(*, in_one_queue):
     profile = quota_profile(queuesFrom="Volcano" if in_one_queue else "ElasticQuota")
     full = a_gpu_node("n"), a_team_pod("x", "full", 8, nodeName="n")
     world = world_of(*full, *queues, *pods, config={"profiles": [profile]})
-    pasts = SavedPasts(world.now_s, OF_NAMESPACES if in_one_queue else OF_QUEUES)
+    pasts = SavedHistory(world.now_s, OF_NAMESPACES if in_one_queue else OF_QUEUES)
     return SimulatedCluster(replace(world.snapshot(), pasts=pasts), world.effective)
 
 

@@ -3,7 +3,7 @@ import pytest
 from testkit.builders.config import a_document, decoded, features_of, row_of
 
 from berth.core.config.versions import resolve_version
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.tools.records.capture import header_of
 from berth.tools.records.lines import Header
 from berth.tools.sources.recorded import scheduler_facts

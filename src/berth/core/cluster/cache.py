@@ -6,8 +6,9 @@ assumed pod never expires.
 Source: k8s pkg/scheduler/backend/cache/cache.go.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import Any, Protocol, TypeVar, cast
 
 from berth.api.meta import NodeName, PodKey, PodUid
 from berth.api.node import Node
@@ -25,15 +26,32 @@ from berth.core.cluster.objects import Objects, ObjectWaits
 from berth.core.cluster.pods import DEFAULT_RULES, PlacedPod, PodInfo
 from berth.core.cluster.preemption_backoff import PreemptionBackoff
 from berth.core.cluster.preemptions import Preemptions
-from berth.core.cluster.quotas.held_quota import HeldQuotas
-from berth.core.cluster.quotas.policy import QuotaPolicy
-from berth.core.cluster.quotas.quotas import Quotas
 
 __all__ = ["CacheError", "Cluster", "PlacedPod"]
+
+T = TypeVar("T")
 
 
 class CacheError(Exception):
     """A change contradicts the cache, because of a bug or an event out of order."""
+
+
+class Follower(Protocol):
+    """Keeps sums over the pods. Unlike a feed, it also hears of nominations and of each step of a change."""
+
+    def pod_changed(self, uid: PodUid) -> None:
+        """Follow a change of a pod that is or was placed or nominated."""
+
+    def pending_changed(self, old: Pod | None, new: Pod | None) -> None: ...
+
+    def annotations_for(self, pod: Pod) -> dict[str, str]:
+        """Return the annotations that a pod's binding must set, so that the next leader counts it alike."""
+
+    def is_current(self, uid: PodUid) -> bool:
+        """Say whether a pod is counted as the cache shows it."""
+
+    def differences(self) -> list[str]:
+        """Add up all pods again, and describe each sum that differs."""
 
 
 class Cluster:
@@ -55,8 +73,8 @@ class Cluster:
         preemptions: the preemptions under way.
         preemption_backoff: pods that must not preempt for a while.
         groups: the pod groups.
-        quotas: the queues in which teams share the cluster.
-        held_quota: the parts of their limits that are held for waiting pods.
+        followers: they keep sums of their own over the pods.
+        nodes_version: grows with each change of a node.
         rules: how the requests of placed pods are added up.
         in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
         unrecorded: during a recording, the pods that were just assumed or forgotten, each as it was before.
@@ -86,10 +104,17 @@ class Cluster:
         self._assumed: set[PodUid] = set()
         self.pod_feed = Feed(lambda: [*(each.info.pod for each in self._placed.values()), *self.unscheduled.values()])
         self.groups = Groups(self)
-        self.quotas = Quotas(self)
-        self.nominations = Nominations(self.quotas.pod_changed)
-        self.held_quota = HeldQuotas(self)
-        self.preemptions = Preemptions(QuotaPolicy(self))
+        self.nominations = Nominations(self._pod_changed)
+        self.preemptions = Preemptions()
+        self.followers: list[Follower] = []
+        self.nodes_version = 0
+        self._attached: dict[object, Any] = {}
+
+    def attached(self, kind: "Callable[[Cluster], T]") -> T:
+        """Return this cluster's one object of a class, which is made at first use. It outlives the profiles."""
+        if kind not in self._attached:
+            self._attached[kind] = kind(self)
+        return cast("T", self._attached[kind])
 
     def info(self, pod: Pod) -> PodInfo:
         return PodInfo(pod, self.rules)
@@ -115,14 +140,14 @@ class Cluster:
 
     def evictions_free_devices(self, preemptor: Pod) -> bool:
         """Say whether a pod may count on the devices of its victims' claims. In kube-scheduler no pod may."""
-        return self.device_claims.is_freeing or self.quotas.queue_of(preemptor) is not None
+        return self.device_claims.is_freeing or self.preemptions.policy.has_queue(preemptor)
 
     def show_pending(self, pod: Pod) -> None:
         old = self.unscheduled.get(pod.key)
         if self.groups.is_on:
             self.groups.pending_changed(old, pod)
-        if self.quotas.is_on:
-            self.quotas.pending_changed(old, pod)
+        for follower in self.followers:
+            follower.pending_changed(old, pod)
         self.unscheduled[pod.key] = pod
         if old is not None and old.uid != pod.uid:
             self.pod_feed.publish(None, old)
@@ -133,8 +158,8 @@ class Cluster:
             old = self.unscheduled.pop(pod.key)
             if self.groups.is_on:
                 self.groups.pending_changed(old, None)
-            if self.quotas.is_on:
-                self.quotas.pending_changed(old, None)
+            for follower in self.followers:
+                follower.pending_changed(old, None)
             self.pod_feed.publish(None, old)
 
     def node(self, name: str) -> Node | None:
@@ -155,7 +180,7 @@ class Cluster:
             QuantityError: an allocatable amount is no quantity; nothing is changed then.
         """
         self.table.set_node(node)
-        self.quotas.nodes_changed()
+        self.nodes_version += 1
 
     def remove_node(self, name: str) -> None:
         """Remove a node. Its pods stay, because the node may come back.
@@ -167,7 +192,7 @@ class Cluster:
             self.table.remove_node(name)
         except KeyError as error:
             raise CacheError(f"node {name} is not found") from error
-        self.quotas.nodes_changed()
+        self.nodes_version += 1
 
     def assume(self, info: PodInfo, node_name: str) -> None:
         """Count a pod on the node that it was just placed on.
@@ -275,7 +300,7 @@ class Cluster:
         self.pod_feed.publish(None, pod)
 
     def validate(self) -> None:
-        """Check that columns and quotas are the sums of the pods. Property tests call this after each step.
+        """Check that columns and followers have the sums of the pods. Property tests call this after each step.
 
         Raises:
             CacheError: they are not.
@@ -295,8 +320,13 @@ class Cluster:
         total = int(self.table.pod_count.sum())
         if total != len(self._placed):
             raise CacheError(f"{total} pods are counted on nodes, {len(self._placed)} are known")
-        if faults := self.table.relation_faults() + self.quotas.differences():
+        differences = [text for follower in self.followers for text in follower.differences()]
+        if faults := self.table.relation_faults() + differences:
             raise CacheError("; ".join(faults))
+
+    def _pod_changed(self, uid: PodUid) -> None:
+        for follower in self.followers:
+            follower.pod_changed(uid)
 
     def _place(self, info: PodInfo, node_name: str, *, assumed: bool) -> None:
         info.prepare_counting()
@@ -306,8 +336,7 @@ class Cluster:
             self._assumed.add(info.uid)
         if self.groups.is_on:
             self.groups.placed_changed(None, self._placed[info.uid])
-        if self.quotas.is_on:
-            self.quotas.pod_changed(info.uid)
+        self._pod_changed(info.uid)
         self.pod_feed.publish(None, info.pod)
 
     def _replace(self, placed: PlacedPod, info: PodInfo, node_name: str) -> None:
@@ -316,8 +345,7 @@ class Cluster:
             self._assumed.discard(info.uid)
             if self.groups.is_on:
                 self.groups.placed_changed(placed, self._placed[info.uid])
-            if self.quotas.is_on:
-                self.quotas.pod_changed(info.uid)
+            self._pod_changed(info.uid)
             self.pod_feed.publish(None, info.pod)
             return
         info.prepare_counting()
@@ -330,8 +358,7 @@ class Cluster:
         self._assumed.discard(placed.info.uid)
         if self.groups.is_on:
             self.groups.placed_changed(placed, None)
-        if self.quotas.is_on:
-            self.quotas.pod_changed(placed.info.uid)
+        self._pod_changed(placed.info.uid)
 
 
 def _named(info: PodInfo) -> str:

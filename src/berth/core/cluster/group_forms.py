@@ -1,7 +1,7 @@
 """The table of the forms of groups that are custom resources.
 
 A further form needs a name in `Form`, a row here, and a plugin that has it in its `Traits.gang_forms` and stands in
-the registry's `GANG_PLUGINS`.
+`GANG_PLUGINS`.
 """
 
 from collections.abc import Callable, Mapping
@@ -83,6 +83,9 @@ CUSTOM_FORMS: Final[Mapping[Form, CustomForm]] = {
     ),
 }
 """If a pod names groups of several forms, it joins the first that its profile has."""
+
+GANG_PLUGINS: Final = {Form.CUSTOM: "Coscheduling", Form.VOLCANO: "VolcanoGangs", Form.KUEUE: "KueueGangs"}
+"""The plugin to recommend for each custom form."""
 
 
 def custom_names(meta: ObjectMeta | SucceededMeta) -> list[tuple[Form, str]]:

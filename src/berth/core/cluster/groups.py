@@ -6,8 +6,8 @@ Source: k8s pkg/scheduler/backend/cache/podgroupstate.go.
 """
 
 import enum
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from itertools import count
 from operator import attrgetter
@@ -37,13 +37,33 @@ __all__ = ["Form", "Group", "GroupKey", "Groups", "group_key", "is_of_job"]
 
 
 class QuotaView(Protocol):
-    """The facts of quotas by which a gang chooses among unequal members."""
+    """The facts of quotas that the searches of gangs read. A *unit* is a result of `unit_of`."""
 
     def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
         """Return the sizes of the members, with one list for each way in which their quota can compare them."""
 
     def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
         """Return a key that is least for the members that their queue can start most easily."""
+
+    def helpers(self, gang: "Group") -> Collection[PodUid]:
+        """Return the further members of a gang that equal no other, such as a launcher. They replace no member."""
+
+    def loses_a_role(self, gang: "Group", going: Collection[PodUid]) -> bool:
+        """Say whether a member of the gang's minimum is *going*, and no member stays that could stand in for it."""
+
+    def together(self, members: Sequence[PodInfo]) -> AbstractContextManager[None]:
+        """Return a block in which the waiting *members* of a gang pass nominations only if the whole gang is due."""
+
+    def unit_of(self, pods: Sequence[PodInfo]) -> object:
+        """Return the queue and the demand of some pods, or None if they have no queue."""
+
+    def over_limit(self, unit: Any) -> object: ...
+
+    def may_evict(self, unit: Any) -> bool:
+        """Say whether a guarantee covers a unit, or it outranks pods of its queue."""
+
+    def crowds_out(self, rival: Any, unit: Any, others: Sequence[Any]) -> bool:
+        """Say whether a limit that it shares with a *rival* would refuse a unit, after the rival and the *others*."""
 
 
 class Group(msgspec.Struct, eq=False):
@@ -71,7 +91,7 @@ class Group(msgspec.Struct, eq=False):
     namespace: str
     name: str
     kind: Kind[Any]
-    quotas: QuotaView
+    quotas: QuotaView | None
     arrival: int = 0
     object: ApiObject | None = None
     spec: GroupSpec = msgspec.field(default_factory=GroupSpec)
@@ -177,9 +197,6 @@ class _Cluster(Protocol):
     objects: Objects
     unscheduled: dict[PodKey, Pod]
 
-    @property
-    def quotas(self) -> QuotaView: ...
-
     def placed_pods(self) -> list[PlacedPod]: ...
 
 
@@ -191,6 +208,7 @@ class Groups:
         kinds: from `built_in_kinds`. Empty if the built-in form is off.
         epoch: grows with each change of an object.
         classes_preempt: False if the PriorityClass that a group names only orders the waiting groups.
+        quotas: None until `use_quotas`.
         changed: the keys of changed groups. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
         moved: pending pods that the change of an object has put into another group. The queue takes them out.
@@ -206,6 +224,7 @@ class Groups:
         self._arrivals = count()
         self.epoch = 0
         self.classes_preempt = True
+        self.quotas: QuotaView | None = None
         self._has_named_class = False
         self.changed: dict[GroupKey, None] = {}
         self.lost: list[tuple[GroupKey, PlacedPod]] = []
@@ -215,6 +234,14 @@ class Groups:
             Form.COMPOSITE: COMPOSITE_POD_GROUP,
             **{form: row.kind for form, row in CUSTOM_FORMS.items()},
         }
+
+    def use_quotas(self, quotas: QuotaView) -> None:
+        self.quotas = quotas
+        for group in self._groups.values():
+            group.quotas = quotas
+
+    def together(self, members: Sequence[PodInfo]) -> AbstractContextManager[None]:
+        return self.quotas.together(members) if self.quotas else nullcontext()
 
     def switch_on(self, kinds: tuple[Kind[Any], ...], forms: Mapping[str, Iterable[Form]], max_depth: int) -> None:
         """Choose the forms of groups: the built-in *kinds*, and the custom ones among the *forms* of each profile.
@@ -478,7 +505,7 @@ class Groups:
         key = group_key(form, namespace, name)
         if key not in self._groups:
             kind = self._kind_of[form]
-            self._groups[key] = Group(key, form, namespace, name, kind, self._cluster.quotas, next(self._arrivals))
+            self._groups[key] = Group(key, form, namespace, name, kind, self.quotas, next(self._arrivals))
         return self._groups[key]
 
     def _touch(self, group: Group) -> None:

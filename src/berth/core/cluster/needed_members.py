@@ -26,7 +26,7 @@ def needed_members(group: Group, members: Sequence[PodInfo], missing: int | None
     if count >= len(members):
         return tuple(members)
     choices = dict.fromkeys(_first(group, members, ordered, count) for ordered in _orders(group, members))
-    return min(choices, key=group.quotas.strain) if len(choices) > 1 else next(iter(choices))
+    return min(choices, key=group.quotas.strain) if group.quotas and len(choices) > 1 else next(iter(choices))
 
 
 def _first(group: Group, members: Sequence[PodInfo], ordered: Sequence[PodInfo], count: int) -> tuple[PodInfo, ...]:
@@ -59,7 +59,7 @@ def _orders(group: Group, members: Sequence[PodInfo]) -> list[Sequence[PodInfo]]
         return [members]
     try:
         sizes = [(has_devices(member), *sorted(member.asked.items())) for member in members]
-        by_quota = group.quotas.sizes_of(members)
+        by_quota = group.quotas.sizes_of(members) if group.quotas else []
     except QuantityError:  # the group's attempt reports that
         return [members]
     roles = [rank_of(member.pod.metadata).role for member in members]

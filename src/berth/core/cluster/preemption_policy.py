@@ -7,6 +7,7 @@ answers of kube-scheduler. Another policy can spare some pods, or rank victims b
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from itertools import compress
 from typing import Final, NamedTuple, Protocol, Self
 
@@ -120,10 +121,12 @@ class Shortfall(NamedTuple):
     Attributes:
         amounts: by limit.
         freed_by: returns what the eviction of one pod frees.
+        without_limits: opens a block in which a what-if passes the limits.
     """
 
     amounts: Counter[Hashable]
     freed_by: Callable[[PodInfo], Counter[Hashable]]
+    without_limits: Callable[[], AbstractContextManager[None]]
 
 
 class VictimRanks(NamedTuple):
@@ -163,6 +166,14 @@ class Obstacle(NamedTuple):
     until_s: float = math.inf
 
 
+class Reclaim(NamedTuple):
+    """The queues between which a victim's room changes hands, and a sentence for the victim."""
+
+    giver: str
+    taker: str
+    note: str
+
+
 class PreemptionPolicy(Protocol):
     """Answers the two questions of preemption. The answers of the cluster's policy hold for all profiles."""
 
@@ -190,9 +201,28 @@ class PreemptionPolicy(Protocol):
 
 
 class PriorityPolicy:
-    """The policy of kube-scheduler: a pod may evict pods of lower priority, and may ignore their nominations."""
+    """The policy of kube-scheduler: a pod may evict pods of lower priority, and may ignore their nominations.
+
+    Each policy of a whole cluster derives from it.
+    """
 
     facts: Sequence[PodFact] = ()
+
+    @property
+    def has_queues(self) -> bool:
+        """True if teams have queues, between which more than priority decides."""
+        return False
+
+    def has_queue(self, _pod: Pod, /) -> bool:
+        return False
+
+    def reclaims(self, _preemptors: Sequence[PodInfo], _victims: Sequence[PodInfo], /) -> dict[PodUid, Reclaim | None]:
+        """Return the entries of `Preemptions.leaving` for some victims."""
+        return {}
+
+    def counted_work(self, _victim: PodInfo, /) -> Iterable[tuple[str, str, int]]:
+        """Return the queue, the resource and the amount for each kind of work whose loss is measured."""
+        return ()
 
     def rank_victims(self, preemptor: Preemptor, pods: PlacedPods) -> VictimRanks:
         return VictimRanks(may_evict=pods.priorities < preemptor.priority, ranks=pods.priorities)

@@ -7,27 +7,19 @@ Source: k8s pkg/scheduler/framework/preemption/executor.go, ``IsPodRunningPreemp
 
 import math
 from collections.abc import Iterable
-from typing import Final, NamedTuple
+from typing import Final
 
 from berth.api.meta import PodUid
-from berth.core.cluster.preemption_policy import PreemptionPolicy
+from berth.core.cluster.preemption_policy import PriorityPolicy, Reclaim
 
 _MOST_STUCK: Final = 1024  # bounds the memory; a forgotten victim may only be chosen once more
-
-
-class Reclaim(NamedTuple):
-    """The queues between which a victim's room changes hands, and a sentence for the victim."""
-
-    giver: str
-    taker: str
-    note: str
 
 
 class Preemptions:
     """The state that the evictions write, and that the search for victims reads.
 
     Attributes:
-        policy: the policy of the cluster. A plugin may choose victims by another one, but not judge nominations.
+        policy: that of the cluster; a reload may replace it. A plugin may choose victims by another one.
         gated: the preemptors whose last victim is not terminating yet.
         stuck: victims that did not terminate in time, oldest first. They are not chosen again.
         leaving: with quotas, the victims that are chosen but not terminating yet, and which of them are reclaimed.
@@ -36,8 +28,8 @@ class Preemptions:
         retry_at_s: the earliest time at which the policy will offer more victims to a pod that found too few.
     """
 
-    def __init__(self, policy: PreemptionPolicy) -> None:
-        self.policy = policy
+    def __init__(self) -> None:
+        self.policy = PriorityPolicy()
         self.leaving: dict[PodUid, Reclaim | None] = {}
         self.unserved: set[PodUid] = set()
         self.retry_at_s = math.inf

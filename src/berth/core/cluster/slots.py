@@ -1,7 +1,6 @@
-"""Counts *slots*: how many equal pods fit, on each node or below the limits of a queue.
+"""Counts *slots*: how many equal pods fit on each node.
 
-For example, each pod requests 4 CPUs. Three nodes have 9, 6 and 3 CPUs free, so they have 2, 1 and 0 slots. If the
-pods' queue has 10 CPUs left, it has 2 slots.
+For example, each pod requests 4 CPUs. Three nodes have 9, 6 and 3 CPUs free, so they have 2, 1 and 0 slots.
 """
 
 from collections.abc import Mapping
@@ -12,7 +11,6 @@ import numpy as np
 from berth.api.requests import PODS
 from berth.core.cluster.columns import Amounts, Rows
 from berth.core.cluster.nodes import NodeTable
-from berth.core.cluster.quotas.tree import QuotaQueue
 
 UNLIMITED: Final = 2**31  # more than any group has members, yet a sum over all nodes fits in 64 bits
 _NONE: Final[Mapping[str, int]] = {}
@@ -40,10 +38,3 @@ def slots_on_nodes(
         free = free_amounts(table, name, rows, freed.get(name, 0))
         slots = np.minimum(slots, (free - np.minimum(taken.get(name, 0), free)) // amount)
     return slots
-
-
-def slots_in_queue(queue: QuotaQueue, demand: Mapping[str, int], taken: Mapping[str, int] = _NONE) -> int:
-    """Return the slots below the limit of one queue, if further amounts were *taken* from it."""
-    booked = queue.booked.amounts
-    left = {name: limit - booked.get(name, 0) - taken.get(name, 0) for name, limit in queue.spec.limit.items()}
-    return min((max(0, left[name]) // demand[name] for name in left if demand.get(name)), default=UNLIMITED)

@@ -235,3 +235,7 @@ class KubeSchedulerConfiguration(ConfigStruct, frozen=True):
     report_plugin_refusals: bool = True
     """A pod that your plugin refuses in `pre_enqueue` or `pre_filter` gets the reason `RefusedByPlugin`. If false, the
     first writes nothing, and the second gives `Unschedulable`. kube-scheduler refuses a file with this field."""
+
+    @property
+    def cluster_grows(self) -> bool:
+        return self.autoscaler is not None and self.autoscaler.cluster_grows

@@ -17,6 +17,7 @@ from berth.core.cluster.kinds import POD_DISRUPTION_BUDGET
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Obstacle, PlacedPods, PreemptionPolicy, Preemptor, VictimRanks
+from berth.core.cluster.preemptions import Preemptions
 from berth.core.config.plugin_args import DefaultPreemptionArgs
 from berth.core.extending.adapter import Adapter
 from berth.core.extending.answers import wrong_answer
@@ -41,19 +42,26 @@ class PreemptionArgs(Args, frozen=True):
 
 
 class ProtectingPolicy:
-    """Evicts as the policy *base* does, but spares the pods of some PriorityClasses for a time after their scheduling.
+    """Evicts as the cluster's policy does, but spares pods of some PriorityClasses for a time after their scheduling.
 
     *ask* gets a preemptor and names of classes. It returns the seconds of protection for the protected classes.
     """
 
     def __init__(
-        self, base: PreemptionPolicy, ask: Callable[[PodInfo, list[str]], dict[str, float]], clock: Callable[[], float]
+        self,
+        preemptions: Preemptions,
+        ask: Callable[[PodInfo, list[str]], dict[str, float]],
+        clock: Callable[[], float],
     ) -> None:
-        self._base = base
+        self._preemptions = preemptions
         self._ask = ask
         self._clock = clock
         self._codes: dict[str, int] = {}  # by the name of a PriorityClass
-        self.facts = (*base.facts, self._class_code, lambda pod: pod.scheduled_at_s, lambda pod: pod.priority)
+        self.facts = (*self._base.facts, self._class_code, lambda pod: pod.scheduled_at_s, lambda pod: pod.priority)
+
+    @property
+    def _base(self) -> PreemptionPolicy:
+        return self._preemptions.policy
 
     def rank_victims(self, preemptor: Preemptor, pods: PlacedPods) -> VictimRanks:
         *facts, _, _, own_priorities = pods.facts
@@ -109,8 +117,8 @@ class ProtectingAdapter(Adapter):
             min_candidate_nodes_percentage=given.min_candidate_nodes_percentage,
             min_candidate_nodes_absolute=given.min_candidate_nodes_absolute,
         )
-        policy = ProtectingPolicy(link.handle.cluster.preemptions.policy, self._ask, link.clock)
-        self._evaluator = Evaluator(self.name, args, link.handle, policy)
+        policy = ProtectingPolicy(link.handle.cluster.preemptions, self._ask, link.clock)
+        self._evaluator = Evaluator(self.name, args, link.handle, lambda: policy)
         self._state = CycleState()  # of the current preemptor; `protect` sees what earlier points have stored in it
 
     def kinds(self) -> Sequence[Kind[Any]]:

@@ -20,7 +20,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy
 from berth.core.cluster.topology.tree import Level, NetworkTree
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.interface import NodeStatuses, Plugin, Scores
+from berth.core.framework.interface import NodeStatuses, Plugin, PreEnqueuePlugin, Scores
 from berth.core.framework.status import Status
 from berth.core.framework.traits import PluginWithTraits
 from berth.core.framework.unfinished import Progress
@@ -335,3 +335,12 @@ def as_one_reason(status: Status, start: str = "") -> str:
     text = start + status.message
     scheduled = scheduled_in(status)
     return text if scheduled is None else CountedReason.of(text, start + without_counts(status).message, scheduled)
+
+
+class QuotaPlugin(PreEnqueuePlugin, Protocol):
+    """Enforces quotas. Quota that is held for others is checked before a group's cycle, so no recording needs it."""
+
+    def check_held(self, members: Mapping[Group, Sequence[PodInfo]], subject: str) -> Status:
+        """Refuse the group named *subject* if those of its *members* that it needs would take held quota."""
+
+    def takes_held(self, members: Sequence[PodInfo]) -> bool: ...

@@ -13,31 +13,10 @@ from berth.api.meta import Condition, PodUid
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.api.storage import PersistentVolume, PersistentVolumeClaim
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.changelog import Mark
-from berth.core.cluster.quotas.limits import Refusal
 from berth.core.config.features import Behaviours, FeatureGates
 from berth.core.framework.interface import WaitingPod
 from berth.core.framework.status import Status
 from berth.core.framework.user_calls import UserCalls
-
-
-class QuotaChecks(msgspec.Struct):
-    """The results of the checks of quotas in the present event. Plugins add them, and the queue takes them at its end.
-
-    Attributes:
-        gated: the refusals in PreEnqueue, by pod.
-        refused: the refusals in a cycle, by their first pod. Other pods may have been placed on trial at that time.
-        passed: the pods that are within their limits, each with the mark of the quotas at that time.
-    """
-
-    gated: dict[PodUid, Refusal] = {}
-    refused: dict[PodUid, Refusal] = {}
-    passed: dict[PodUid, Mark] = {}
-
-    def clear(self) -> None:
-        self.gated.clear()
-        self.refused.clear()
-        self.passed.clear()
 
 
 class BindingRefusedError(Exception):
@@ -138,7 +117,6 @@ class Handle(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         waiting: the pods that wait in Permit. A plugin may allow or reject them while it iterates.
-        quota_checks: takes the results of the plugin that enforces quotas.
         cluster_grows: says whether an autoscaler adds nodes, by the configuration in force.
         clock: the time of the current event, in seconds since 1970.
         stopwatch: seconds from an arbitrary start, for time limits within a cycle.
@@ -148,7 +126,6 @@ class Handle(msgspec.Struct, frozen=True, kw_only=True):
     gates: FeatureGates
     behaviours: Behaviours
     waiting: Mapping[PodUid, WaitingPod] = {}
-    quota_checks: QuotaChecks = msgspec.field(default_factory=QuotaChecks)
     binder: PodBinder | None = None
     writer: ObjectWriter | None = None
     claim_writer: ClaimWriter | None = None

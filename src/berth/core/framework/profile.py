@@ -23,6 +23,7 @@ from berth.core.framework.group_interface import (
     PlacementScorePlugin,
     PodGroupPostFilterPlugin,
     PrePlacePlugin,
+    QuotaPlugin,
     TopologyPlugin,
 )
 from berth.core.framework.handle import Handle
@@ -132,7 +133,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     background: tuple[BackgroundPlugin, ...]
     filter_for: Mapping[Checks, str]
     gang_plugins: Mapping[Form, GangPlugin]
-    quota_plugin: PreEnqueuePlugin | None = None
+    quota_plugin: QuotaPlugin | None = None
     topology_plugin: TopologyPlugin | None = None
 
     def checking(self, *rules: Checks) -> frozenset[str]:

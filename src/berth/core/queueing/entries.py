@@ -21,39 +21,12 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.held_quota import Precedence, precedence_of_waiting, waits_since_s
 from berth.core.framework.events import Registration
 
 NO_BACKOFF: Final = -math.inf
 
 
-class HoldWait(msgspec.Struct):
-    """The wait of an entry for held room or for held quota.
-
-    Attributes:
-        since_s: the start of its wait.
-        precedence: see `Precedence`.
-        search_at_s: no search for a hold begins before this time.
-        wake_at_s: the time of the next step. An entry that waits for room then gets an attempt without an event.
-        first_held_s: the start of its first hold.
-        is_searching: its search pauses for other pods.
-        has_paused: its search has paused, and goes on at the next step.
-    """
-
-    since_s: float
-    precedence: Precedence
-    search_at_s: float = 0.0
-    wake_at_s: float = 0.0
-    first_held_s: float = math.inf
-    is_searching: bool = False
-    has_paused: bool = False
-
-    @classmethod
-    def of(cls, pods: Sequence[PodInfo], now_s: float) -> HoldWait:
-        return cls(waits_since_s(pods, now_s), precedence_of_waiting(pods, now_s))
-
-
-class QueueEntry(msgspec.Struct, eq=False):
+class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     """Pods that leave the queue together. Times are seconds since 1970.
 
     Attributes:
@@ -76,9 +49,6 @@ class QueueEntry(msgspec.Struct, eq=False):
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
         gate_message: the reason of that plugin, if it is a user's.
-        marked_since_s: since when a new node could help it. It is known only if evictions are delayed.
-        behind: the entry behind which it sleeps; see `Backlog`.
-        room_wait, quota_wait: None until it lacks room or quota, and if holds are off for it.
     """
 
     is_group: ClassVar[bool] = False
@@ -101,10 +71,6 @@ class QueueEntry(msgspec.Struct, eq=False):
     template_key: bytes = b""
     spec_key: bytes = b""
     gate_message: str = ""
-    marked_since_s: float | None = None
-    behind: QueueEntry | None = None
-    room_wait: HoldWait | None = None
-    quota_wait: HoldWait | None = None
 
     @property
     def info(self) -> PodInfo:

@@ -24,6 +24,7 @@ from berth.core.queueing.order import Rank, rank_of
 from berth.core.queueing.places import ACTIVE, BACKOFF, UNSCHEDULABLE, Places
 from berth.core.queueing.pre_enqueue import run_pre_enqueue
 from berth.core.queueing.queue_observer import QueueObserver
+from berth.core.queueing.queue_rules import Departure
 from berth.core.queueing.queueing_hints import Strategy
 from berth.core.queueing.reports import ReportKind, Reports
 from berth.core.queueing.unschedulable import PluginId
@@ -125,7 +126,7 @@ class Moves:
             return False
         self.remove(entry.key)
         self._places.forget_rejection(entry)
-        self._places.backlog.leave(entry.uid)
+        self._places.report_left(entry.uid, Departure.SET_ASIDE)
         self._admission.join(group, entry)
         return True
 
@@ -145,7 +146,7 @@ class Moves:
         if not entry.is_admitted:
             self._places.remove(entry.key)
             self._places.forget_rejection(entry)
-            self._places.backlog.leave(entry.uid)
+            self._places.report_left(entry.uid, Departure.SET_ASIDE)
         elif place == ACTIVE:
             self._places.reposition(entry)
         elif not place or (place == UNSCHEDULABLE and entry.has_changed):
@@ -158,10 +159,6 @@ class Moves:
     def group_of(self, pod: Pod) -> GroupEntry | None:
         """Return the entry of the group with which a pod waits."""
         return self._admission.entry_of(pod)
-
-    def enforces_quotas(self, pod: Pod) -> bool:
-        profile = self._profiles.get(pod.spec.scheduler_name)
-        return profile is not None and profile.quota_plugin is not None
 
     def remove(self, key: PodKey) -> QueueEntry | None:
         """Remove a pod from its group or from its place, and return its entry."""
@@ -240,7 +237,7 @@ class Pace:
         until_s = best[1] if best is not None and best[0] < rank_of(entry) else None
         if self._by_line and not (until_s or entry.has_yielded or entry.incumbent_age):
             self._by_line = {line: each for line, each in self._by_line.items() if each[1] > self._clock()}
-            ahead = (end_s for pod, end_s in self._by_line.values() if self._places.has_turn_before(pod, entry))
+            ahead = (end_s for pod, end_s in self._by_line.values() if self._places.order.has_turn_before(pod, entry))
             until_s = max(ahead, default=None)
         entry.has_yielded = until_s is not None and not entry.has_yielded
         return until_s if entry.has_yielded else None

@@ -10,6 +10,7 @@ from collections.abc import Callable, Hashable, Mapping
 from typing import Any, Final, Protocol
 
 from berth.api.meta import PodKey
+from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
 from berth.core.queueing.entries import QueueEntry
@@ -46,6 +47,9 @@ class Order(Protocol):
 
     def standing(self, entry: QueueEntry) -> Standing:
         """Return the standing of an entry's team. The entry need not be in this order."""
+
+    def has_turn_before(self, pod: Pod, entry: QueueEntry) -> bool:
+        """Say whether the team of a pod has a lower standing than that of an entry, which no guarantee covers."""
 
     def pop(self) -> QueueEntry | None:
         """Remove and return the entry whose turn it is. The caller takes an early entry out of its backoff."""
@@ -122,6 +126,10 @@ class QueueSortOrder:
     def standing(self, entry: QueueEntry) -> Standing:
         del entry
         return ()
+
+    def has_turn_before(self, pod: Pod, entry: QueueEntry) -> bool:
+        del pod, entry
+        return False
 
     def line_of(self, entry: QueueEntry) -> Hashable:
         """Return None, because all entries wait in one line."""

@@ -11,18 +11,15 @@ from collections.abc import Callable, Hashable, Iterator
 from itertools import chain
 from typing import Final
 
-from berth.api.meta import PodKey
-from berth.api.pod import Pod
-from berth.core.cluster.quotas.quotas import Quotas
+from berth.api.meta import PodKey, PodUid
 from berth.core.log_lines import scheduling_queue
-from berth.core.queueing.backlog import Backlog
 from berth.core.queueing.backoff import BackoffQueue
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.fair_order import FairOrder, NeededPods, Turn
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import Order, QueueSortOrder, SortKey
 from berth.core.queueing.queue_observer import QueueObserver
+from berth.core.queueing.queue_rules import Departure, NoRules, QueueRules
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.retry_order import RetryOrder
 from berth.core.queueing.unschedulable import UnschedulableEntries
@@ -39,60 +36,52 @@ ATTEMPT_FAILED: Final = "ScheduleAttemptFailure"  # the label of the move after 
 class Places:
     """The queued entries, each in exactly one part. A *label* names the event that causes a move.
 
-    The order is the fair one while *quotas* are on, and else that of the QueueSort plugin.
+    Attributes:
+        make_order: if it is set, its order replaces that of the QueueSort plugin from the next `pop` on.
     """
 
     def __init__(
-        self,
-        settings: QueueSettings,
-        sort_key: SortKey,
-        clock: Callable[[], float],
-        observer: QueueObserver,
-        *,
-        quotas: Quotas,
-        needed_pods: NeededPods,
+        self, settings: QueueSettings, sort_key: SortKey, clock: Callable[[], float], observer: QueueObserver
     ) -> None:
         self.settings = settings
         self._clock = clock
         self._observer = observer
         self.sort_key = sort_key
-        self._quotas = quotas
-        self._needed_pods = needed_pods
+        self.make_order: Callable[[SortKey], Order] | None = None
+        self._rules: QueueRules = NoRules()
         self.active: dict[PodKey, QueueEntry] = {}
         self.backoff = BackoffQueue(settings, clock, sort_key)
         self.unschedulable = UnschedulableEntries()
-        self.backlog = Backlog()
         self._place_of: dict[PodKey, str] = {}
         self._timers: KeyedHeap[PodKey, tuple[float, QueueEntry]] = KeyedHeap()
         self._choose_order()
+
+    def use_rules(self, rules: QueueRules) -> None:
+        self._rules = rules
 
     def reconfigure(self, settings: QueueSettings, sort_key: SortKey) -> None:
         self.settings = settings
         self.sort_key = sort_key
         self.order.use_sort_key(sort_key)
         self.backoff.reconfigure(settings, sort_key)
-        if self._is_fair and self._half_life_s != self._quotas.pasts.half_life_s:
+        if self._made_by not in (None, self.make_order):
             self._choose_order()
 
     def _choose_order(self) -> None:
-        """Make the order that the quotas ask for, and give it the entries that can be popped."""
-        self._is_fair = self._quotas.is_on
-        self._half_life_s = self._quotas.pasts.half_life_s
-        self.order: Order = self._fair_order() if self._is_fair else QueueSortOrder(self.sort_key, self._peek_early)
+        """Make the order anew, and give it the entries that can be popped."""
+        self._made_by = self.make_order
+        self.order: Order = self.new_order() if self.make_order else QueueSortOrder(self.sort_key, self._peek_early)
         self._retry_order = RetryOrder(self.order.line_of)
         for entry in chain(self.active.values(), self.backoff):
             self._file(entry)
 
     def new_order(self) -> Order:
         """Return an empty order of the kind in force, without entries that cut their backoff short."""
-        return self._fair_order() if self._quotas.is_on else QueueSortOrder(self.sort_key, lambda: None)
+        return self.make_order(self.sort_key) if self.make_order else QueueSortOrder(self.sort_key, lambda: None)
 
     @property
     def order_key(self) -> Hashable:
-        return self._quotas.is_on, self._quotas.pasts.half_life_s, self.sort_key
-
-    def _fair_order(self) -> FairOrder:
-        return FairOrder(self._quotas, self.sort_key, self._needed_pods)
+        return self.make_order, self.sort_key
 
     # -- questions ------------------------------------------------------------------------------------------------
 
@@ -119,18 +108,6 @@ class Places:
     def can_pop(self) -> bool:
         return bool(self.active) or (self.settings.pop_from_backoff_q and self.backoff.has_poppable)
 
-    def turns(self) -> list[Turn]:
-        """Return the queues of teams in the order in which they would get free room. Gated entries do not count."""
-        return list(self._fair_order().play(each for each in self if not each.gated)) if self._quotas.is_on else []
-
-    def has_turn_before(self, pod: Pod, entry: QueueEntry) -> bool:
-        """Return True if the team of a pod has a lower standing than that of an entry, which no guarantee covers."""
-        quotas = self._quotas
-        teams = quotas.rivals(pod, entry.info.pod)
-        if teams is None or quotas.standing(teams[0]) >= quotas.standing(teams[1]):
-            return False
-        return teams[0][1] != "" or not (isinstance(self.order, FairOrder) and self.order.is_due(entry))
-
     def _peek_early(self) -> QueueEntry | None:
         return self.backoff.peek() if self.settings.pop_from_backoff_q else None
 
@@ -138,8 +115,7 @@ class Places:
 
     def to_active(self, entry: QueueEntry, label: str, *, as_wanted: bool = False) -> None:
         """Make an entry active, or put it into backoff if it is delayed."""
-        if entry.behind:
-            self.backlog.awaken(entry)
+        self.unschedulable.parked.discard(entry)
         if entry.delayed_until_s and entry.delayed_until_s > self._clock():
             self.to_backoff(entry, label)
             return
@@ -150,7 +126,7 @@ class Places:
 
     def to_backoff(self, entry: QueueEntry, label: str) -> None:
         """Put an entry into backoff, until its delay or its backoff ends."""
-        self.backlog.awaken(entry)
+        self.unschedulable.parked.discard(entry)
         self.remove(entry.key)
         if entry.delayed_until_s > self._clock():
             self.backoff.put_delayed(entry)
@@ -167,7 +143,7 @@ class Places:
         """Let an entry wait for an event. For the flags, see `UnschedulableEntries.put`."""
         self._enter(entry.key, UNSCHEDULABLE)
         if entry.gated:
-            self.backlog.leave(entry.uid)
+            self.report_left(entry.uid, Departure.SET_ASIDE)
         if self.unschedulable.put(entry, has_profile=has_profile, is_listed=is_listed):
             self._announce(entry, UNSCHEDULABLE, label, as_wanted=as_wanted)
 
@@ -215,7 +191,7 @@ class Places:
 
     def pop(self) -> QueueEntry | None:
         """Remove and return the entry that the order chooses. It may be one that cuts its backoff short."""
-        if self._quotas.is_on != self._is_fair:
+        if self.make_order is not self._made_by:
             self._choose_order()
         entry = self.order.pop()
         if entry is None:
@@ -254,11 +230,15 @@ class Places:
         self._timers.remove(key)
         return self.backoff.remove(key) if place == BACKOFF else self.unschedulable.remove(key)
 
+    def report_left(self, uid: PodUid, departure: Departure) -> None:
+        """Tell the rules that an entry waits for room no longer. No other place does."""
+        self._rules.left(uid, departure)
+
     # -- timers ---------------------------------------------------------------------------------------------------
 
     def set_timer(self, entry: QueueEntry, time_s: float) -> None:
         """Let `pop_timed_out` return a delayed or unschedulable entry at this time, unless the entry moves before."""
-        if entry.behind is None:
+        if entry not in self.unschedulable.parked:
             self._timers.put(entry.key, (time_s, entry), time_s)
 
     def timer_s(self, key: PodKey) -> float:

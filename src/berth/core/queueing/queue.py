@@ -8,10 +8,8 @@ ends. After a failure, it comes back and waits for an event or for a time. The q
 - `Moves` chooses the part for an entry, and runs PreEnqueue on the way.
 - `Waking` asks the queueing hints which entries an event may help.
 - `GroupAdmission` keeps the members of groups. A group enters the queue once it has enough of them.
-- `Rooms` has the room that is set aside on nodes: for lost members, and in `HeldRoom` for entries that wait long.
-- `Backlog` lets a team's pods and gangs sleep behind older ones that are no larger.
-- `Marks` knows for which pods an autoscaler should add nodes.
-- `OverQuota` keeps the pods that quotas refuse, and wakes them when the use of a queue falls.
+- `Rooms` has the room that is set aside on nodes, such as that of a gang's lost members.
+- `QueueRules` are further rules from outside, for teams that share a cluster.
 - `GroupAttempts` fills a popped group with its members, and takes the group back.
 
 Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
@@ -35,26 +33,22 @@ from berth.core.framework.events import (
     ClusterEvent,
     Resource,
 )
-from berth.core.framework.handle import QuotaChecks
 from berth.core.framework.profile import Profile
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.changes import detect_pod_changes
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.fair_order import Turn
 from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.groups.group_attempts import GroupAttempts
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.queueing.in_flight import InFlight
-from berth.core.queueing.marks import Marks
 from berth.core.queueing.moves import Moves
 from berth.core.queueing.order import Order, Standing, sort_key_of
-from berth.core.queueing.over_quota.over_quota import OverQuota
 from berth.core.queueing.places import ACTIVE, ATTEMPT_FAILED, BACKOFF, GATED, UNSCHEDULABLE, Places
 from berth.core.queueing.queue_observer import QueueObserver
+from berth.core.queueing.queue_rules import Departure, NoRules, QueueRules
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import QueueingHints, Strategy, collect_hints
 from berth.core.queueing.reports import Reports
-from berth.core.queueing.rooms.held_room import HeldRoom
 from berth.core.queueing.rooms.rooms import Rooms
 from berth.core.queueing.waking import Waking
 
@@ -87,7 +81,6 @@ class SchedulingQueue:
         cluster: Cluster,
         settings: QueueSettings,
         observer: QueueObserver,
-        quota_checks: QuotaChecks,
     ) -> None:
         groups = cluster.groups
         self._clock = clock
@@ -98,19 +91,13 @@ class SchedulingQueue:
         self.in_flight = InFlight(observer)
         self.reports = Reports()
         self.rooms = Rooms(cluster.nominations, cluster.preemptions)
-        self.held_room = HeldRoom(self.rooms, clock)
-        self.groups = GroupAdmission(groups, self.rooms, self.held_room, self.reports, clock, self.get)
-        self._places = Places(
-            settings, sort_key_of(profiles), clock, observer, quotas=cluster.quotas, needed_pods=self.needed_pods
-        )
-        self.backlog = self._places.backlog
-        self._moves = Moves(self._places, self.groups, groups, self.reports, clock, observer)
-        self._waking = Waking(self._places, self._moves, self.groups, self.in_flight, behaviours)
-        self.group_attempts = GroupAttempts(self._places, self._moves, self._waking, self.groups, self.in_flight, clock)
-        self.marks = Marks(cluster.quotas, clock)
-        self.over_quota = OverQuota(
-            cluster, quota_checks, self._places, self._moves, self._waking, self.marks, self.reports, clock
-        )
+        self._rules: QueueRules = NoRules()
+        self.places = Places(settings, sort_key_of(profiles), clock, observer)
+        self.parked = self.places.unschedulable.parked
+        self.groups = GroupAdmission(groups, self.rooms, self.parked, self.reports, clock, self.get)
+        self.moves = Moves(self.places, self.groups, groups, self.reports, clock, observer)
+        self.waking = Waking(self.places, self.moves, self.groups, self.in_flight, behaviours)
+        self.group_attempts = GroupAttempts(self.places, self.moves, self.waking, self.groups, self.in_flight, clock)
         self._use(profiles, settings)
         self._cycle = 0
         self._resizes: dict[PodKey, PodUid] = {}  # the bound pods that were added; some may have left
@@ -120,6 +107,11 @@ class SchedulingQueue:
         self._add_label = ClusterEvent(unscheduled_pod, Action.ADD).label
         self._update_label = ClusterEvent(unscheduled_pod, Action.UPDATE).label
 
+    def use_rules(self, rules: QueueRules) -> None:
+        self._rules = rules
+        self.places.use_rules(rules)
+        self.groups.use_rules(rules)
+
     # -- changes in the cluster -----------------------------------------------------------------------------------
 
     def add(self, info: PodInfo, label: str = "") -> None:
@@ -127,14 +119,14 @@ class SchedulingQueue:
         entry = QueueEntry(info.key, (info,), self._clock())
         stale = self.get(info.key)
         if stale is not None:
-            self.backlog.leave(stale.uid)
+            self.places.report_left(stale.uid, Departure.SET_ASIDE)
         if info.pod.spec.node_name:
             self._resizes[info.key] = info.uid
             label = "AssignedPodResize" if self._behaviours.resize_has_own_add_event else label
-        if self._moves.to_active(entry, label or self._add_label):
+        if self.moves.to_active(entry, label or self._add_label):
             self._nominations.add(info)
         if stale is not None:
-            self._places.count_rejected(entry if self.get(info.key) is stale else stale, -1)
+            self.places.count_rejected(entry if self.get(info.key) is stale else stale, -1)
 
     def update(self, old: Pod, new: PodInfo) -> None:
         """Follow an update of a pending pod. The update itself may be the event that the pod waits for."""
@@ -149,14 +141,14 @@ class SchedulingQueue:
             return
         entry.update(new)
         self._nominations.update(old, new)
-        place = self._places.place_of(entry.key)
+        place = self.places.place_of(entry.key)
         if self.groups.must_rejoin(old, entry):
-            self._moves.admit_again(entry, self._update_label)
+            self.moves.admit_again(entry, self._update_label)
         elif place == UNSCHEDULABLE:
-            if self._waking.wake_by_own_update(entry, events, old) == self._update_label:
+            if self.waking.wake_by_own_update(entry, events, old) == self._update_label:
                 self._nominations.add(entry.info)
         elif place:
-            self._places.reposition(entry)
+            self.places.reposition(entry)
 
     def replace(self, pod: Pod) -> PodInfo | None:
         """Put another version of a pod into its entry, without moving the entry. Returns None if it is not queued."""
@@ -164,55 +156,36 @@ class SchedulingQueue:
         if entry is None or entry.uid != pod.uid:
             return None
         entry.update(entry.info.next(pod))
-        if entry.key in self._places.unschedulable:  # its keys may have changed
-            self._moves.to_unschedulable(entry, self._update_label)
+        if entry.key in self.places.unschedulable:  # its keys may have changed
+            self.moves.to_unschedulable(entry, self._update_label)
         return entry.info
 
     def delete(self, pod: Pod) -> None:
         self._nominations.delete(pod.uid)
-        self.over_quota.forget(pod.uid)
-        self._stops_waiting(pod.uid)
+        self.places.report_left(pod.uid, Departure.DELETED)
         key = pod.key
         if self._resizes:
             self._resizes.pop(key, None)
-        was_unschedulable = self._places.place_of(key) == UNSCHEDULABLE
-        entry = self._moves.remove(key)
+        was_unschedulable = self.places.place_of(key) == UNSCHEDULABLE
+        entry = self.moves.remove(key)
         if entry is not None and (was_unschedulable or self._behaviours.unschedulable_gauge_drops_on_any_delete):
-            self._places.count_rejected(entry, -1)
-
-    def _stops_waiting(self, uid: PodUid) -> None:
-        """Let the pods go on that wait behind an entry, for room or for its part of a limit."""
-        self.marks.remove(uid)
-        self.backlog.leave(uid)
+            self.places.count_rejected(entry, -1)
 
     def move_all_to_active_or_backoff_queue(
         self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None = None
     ) -> None:
         """Wake the entries that *event* may help and that have a pod that passes *pre_check*."""
-        self._waking.wake_for(event, old, new, pre_check)
+        self.waking.wake_for(event, old, new, pre_check)
 
     def settle(self) -> None:
-        """Follow the changes of groups, rooms and quotas. The core calls this after each event."""
-        self._follow_groups_and_rooms()
-        if self.over_quota.settle():
-            self._follow_groups_and_rooms()
-        if pods := self.marks.settle():
-            for pod in pods:
-                self._waking.activate(pod)
-            self.settle()  # a quota may have gated them
-
-    def _follow_groups_and_rooms(self) -> None:
+        """Follow the changes of groups and rooms. The core calls this after each event."""
         rooms = self.rooms
         if rooms.opened:
             rooms.close()
         if self._cluster_groups.is_on:
-            self._moves.follow_groups()
+            self.moves.follow_groups()
         while rooms.freed:
             self.move_all_to_active_or_backoff_queue(ASSIGNED_POD_DELETE, rooms.freed.pop(), None)
-        while self.backlog.woken:
-            entry = self.backlog.woken.pop()
-            if self._places.unschedulable.get(entry.key) is entry:
-                self._moves.to_active(entry, _BACKLOG_MOVED)
 
     # -- the start of an attempt ----------------------------------------------------------------------------------
 
@@ -221,27 +194,27 @@ class SchedulingQueue:
 
         The entry is in flight until `done`, `add_unschedulable_if_not_present` or `GroupAttempts.finish`.
         """
-        while (entry := self._places.pop()) is not None:
-            if self.marks.keeps_back(entry.info):
-                self._moves.to_unschedulable(entry, _BACKLOG_MOVED)
+        while (entry := self.places.pop()) is not None:
+            if not self._rules.may_pop(entry):
+                self.moves.to_unschedulable(entry, _BACKLOG_MOVED)
                 return None
             if isinstance(entry, GroupEntry):
                 return entry if self.group_attempts.start(entry) else None
             if entry.uid not in self.in_flight:
                 return entry if self._start_pod(entry) else None
             _LOG.error("the same pod is tracked in multiple places in the scheduler: %s", entry.key)
-            self._places.count_rejected(entry, -1)
+            self.places.count_rejected(entry, -1)
         return None
 
     def _start_pod(self, entry: QueueEntry) -> bool:
-        if self.is_reconsidering and not (entry.profile in self.profiles and self._moves.passes_pre_enqueue(entry)):
-            self._moves.to_unschedulable(entry, _RECONFIGURED.label)
+        if self.is_reconsidering and not (entry.profile in self.profiles and self.moves.passes_pre_enqueue(entry)):
+            self.moves.to_unschedulable(entry, _RECONFIGURED.label)
             return False
-        if self._moves.is_gated_by_quota(entry) or (self._cluster_groups.is_on and self._moves.joins_group(entry)):
+        if self.moves.is_gated_by_quota(entry) or (self._cluster_groups.is_on and self.moves.joins_group(entry)):
             return False
         entry.attempts += 1
         self._cycle += 1
-        self._places.count_rejected(entry, -1)
+        self.places.count_rejected(entry, -1)
         self.in_flight.start(entry.uid)
         return True
 
@@ -260,7 +233,7 @@ class SchedulingQueue:
     def done(self, uid: PodUid) -> None:
         """End an attempt without a failure. A second call has no effect."""
         if uid in self.in_flight:
-            self._stops_waiting(uid)
+            self.places.report_left(uid, Departure.DONE)
         if self._cluster_groups.is_on and (group := self.groups.get(uid)):
             self.group_attempts.finish(group, Retry.AT_ONCE)
         self.in_flight.done(uid)
@@ -276,9 +249,9 @@ class SchedulingQueue:
                 name = place if place == UNSCHEDULABLE else f"the {place}"
                 raise QueueError(f"Pod {entry.key} is already present in {name} queue")
             is_error = not entry.rejecting_plugins
-            self._places.note_failure(entry, is_error=is_error)
-            strategy = Strategy.AFTER_BACKOFF if is_error else self._waking.missed_in_flight(entry)
-            place = self._moves.requeue(entry, strategy, ATTEMPT_FAILED)
+            self.places.note_failure(entry, is_error=is_error)
+            strategy = Strategy.AFTER_BACKOFF if is_error else self.waking.missed_in_flight(entry)
+            place = self.moves.requeue(entry, strategy, ATTEMPT_FAILED)
             scheduling_queue.returned(entry, place, self._cycle, strategy.value, entry.rejecting_plugins)
         finally:
             self.in_flight.done(entry.uid)
@@ -288,76 +261,68 @@ class SchedulingQueue:
     def activate(self, pods: Iterable[Pod]) -> None:
         """Make pods or their groups active, even during a backoff. An entry in flight is retried if it fails."""
         for pod in pods:
-            self._waking.activate(pod)
+            self.waking.activate(pod)
 
     def delay(self, entry: QueueEntry, until_s: float) -> None:
         """Give an entry no attempt before this time. Events still wake it; it then waits in the backoff part."""
-        self._places.delay(entry, until_s)
+        self.places.delay(entry, until_s)
 
     def wake_at(self, entry: QueueEntry, time_s: float) -> None:
         """Let an unschedulable entry be tried again at this time, unless it is woken before."""
-        if self._clock() < time_s < self._places.timer_s(entry.key) and self._places.unschedulable.get(entry.key):
-            self._places.set_timer(entry, time_s)
+        if self._clock() < time_s < self.places.timer_s(entry.key) and self.places.unschedulable.get(entry.key):
+            self.places.set_timer(entry, time_s)
 
-    def each_second(self) -> None:
-        """End the backoffs that are over, review held room, and wake the pods that may reclaim by now."""
-        self.flush_backoff_completed()
-        if self.held_room:
-            self.held_room.review(self._waits_for_nodes)
-        self.over_quota.wake_due_pods()
-
-    def _waits_for_nodes(self, entry: QueueEntry) -> bool:
-        return entry.uid in self.in_flight or (self._places.get(entry.key) is entry and not entry.gated)
+    def unpark(self, entry: QueueEntry) -> None:
+        """Give an entry an attempt after it was taken out of `parked`."""
+        if self.places.unschedulable.get(entry.key) is entry:
+            self.moves.to_active(entry, _BACKLOG_MOVED)
 
     def end_backoffs(self, event: ClusterEvent) -> None:
         """Move all entries from backoff to active, because *event* has removed the cause of their failure."""
-        self._end_backoffs(list(self._places.backoff), event.label)
+        self._end_backoffs(list(self.places.backoff), event.label)
 
     def flush_backoff_completed(self) -> None:
-        self._end_backoffs(self._places.backoff.pop_completed(), _BACKOFF_COMPLETE)
+        self._end_backoffs(self.places.backoff.pop_completed(), _BACKOFF_COMPLETE)
 
     def _end_backoffs(self, entries: Iterable[QueueEntry], label: str) -> None:
         for entry in entries:
-            self._places.remove(entry.key)
-            self._moves.to_active(entry, label, from_backoff=True)
+            self.places.remove(entry.key)
+            self.moves.to_active(entry, label, from_backoff=True)
 
     def flush_unschedulable_leftover(self) -> None:
         """Wake the entries that have waited too long for an event."""
-        self._waking.wake_leftovers(self._clock())
+        self.waking.wake_leftovers(self._clock())
 
     @property
     def next_timer_s(self) -> float:
         """The time at which `fire_timers` has work."""
-        return min(self._places.next_timer_s, self.groups.next_timer_s, self.marks.next_timer_s)
+        return min(self.places.next_timer_s, self.groups.next_timer_s)
 
     def fire_timers(self) -> None:
         """Release the entries whose delay or timed wait has ended, and do the timed work for groups."""
         self.groups.fire_timers()
-        while (entry := self._places.pop_timed_out()) is not None:
-            self._moves.to_active(entry, _BACKOFF_COMPLETE)
+        while (entry := self.places.pop_timed_out()) is not None:
+            self.moves.to_active(entry, _BACKOFF_COMPLETE)
 
     # -- profiles -------------------------------------------------------------------------------------------------
 
     def reconfigure(self, profiles: Mapping[str, Profile], settings: QueueSettings) -> None:
         """Use other profiles. Entries keep their attempts and backoff; pass each pod to `reconsider` afterwards."""
         self._use(profiles, settings)
-        self._places.reconfigure(settings, sort_key_of(profiles))
-        self.over_quota.reset()
-        self.backlog.clear()
-        self.marks.clear()
+        self.places.reconfigure(settings, sort_key_of(profiles))
         self.is_reconsidering = True
         self._popped_before_swap = set(self.in_flight)
         self.in_flight.record(_RECONFIGURED, None, None)  # a removed plugin may still reject a pod, and has no hints
 
     def reconsider(self, entry: QueueEntry) -> None:
         """Wake a pod that old plugins rejected, and gate a pod that new plugins reject."""
-        place = self._places.place_of(entry.key)
+        place = self.places.place_of(entry.key)
         if place == UNSCHEDULABLE:
-            self._moves.requeue(entry, Strategy.AFTER_BACKOFF, _RECONFIGURED.label)
+            self.moves.requeue(entry, Strategy.AFTER_BACKOFF, _RECONFIGURED.label)
         elif self.groups.members.get(entry.key) or (place == ACTIVE and self.groups.group_for(entry)):
-            self._moves.admit_again(entry, _RECONFIGURED.label)
-        elif not self._moves.passes_pre_enqueue(entry):
-            self._moves.to_unschedulable(entry, _RECONFIGURED.label)
+            self.moves.admit_again(entry, _RECONFIGURED.label)
+        elif not self.moves.passes_pre_enqueue(entry):
+            self.moves.to_unschedulable(entry, _RECONFIGURED.label)
 
     def may_go_on(self, entry: QueueEntry) -> bool:
         """Return True if a pod that has waited in flight may continue. New profiles may gate it, or lack its name."""
@@ -367,8 +332,8 @@ class SchedulingQueue:
         if entry.profile not in self.profiles:
             return False
         entry.clear_rejection()  # the pop has taken its plugins out of the gauge
-        if not self._moves.passes_pre_enqueue(entry):
-            self._moves.to_unschedulable(entry, _RECONFIGURED.label)
+        if not self.moves.passes_pre_enqueue(entry):
+            self.moves.to_unschedulable(entry, _RECONFIGURED.label)
         return not entry.gated
 
     def _use(self, profiles: Mapping[str, Profile], settings: QueueSettings) -> None:
@@ -380,55 +345,53 @@ class SchedulingQueue:
         }
         self.profiles = profiles
         self.settings = settings
-        self.marks.settings = settings.autoscaler
         self.hints = QueueingHints(hints, self._observer)
         self.groups.profiles = profiles
-        self._moves.use(profiles)
-        self._waking.use(self.hints)
+        self.moves.use(profiles)
+        self.waking.use(self.hints)
 
     # -- questions ------------------------------------------------------------------------------------------------
 
     def has_work(self) -> bool:
         """Return True if `pop` has an entry to look at."""
-        return self._places.can_pop()
+        return self.places.can_pop()
 
     def is_in_flight(self, uid: PodUid) -> bool:
         return uid in self.in_flight
 
+    def waits_for_nodes(self, entry: QueueEntry) -> bool:
+        return entry.uid in self.in_flight or (self.places.get(entry.key) is entry and not entry.gated)
+
     def get(self, key: PodKey) -> QueueEntry | None:
         """Return the entry of a queued pod, also if the pod waits with its group. A pod in flight is not queued."""
-        return self._moves.entry_of(key)
+        return self.moves.entry_of(key)
 
     def entries(self) -> Iterator[QueueEntry]:
         """Return the entries of all queued pods."""
-        return chain((each for each in self._places if not each.is_group), self.groups.members)
+        return chain((each for each in self.places if not each.is_group), self.groups.members)
 
     def place_of(self, key: PodKey) -> str:
         """Return the part that has a pod, or an empty string. A pod that waits with its group counts as active."""
-        return ACTIVE if self.groups.members.get(key) else self._places.place_of(key)
+        return ACTIVE if self.groups.members.get(key) else self.places.place_of(key)
 
     def group_place(self, entry: GroupEntry) -> tuple[str, float]:
         """Return the state of a group as metrics name it, and the latest time of its next attempt."""
-        return self._places.group_place(entry)
-
-    def turns(self) -> list[Turn]:
-        """Return the queues of teams in the order in which they would get free room. Empty without quotas."""
-        return self._places.turns()
+        return self.places.group_place(entry)
 
     def new_order(self) -> Order:
         """Return an empty order of the kind in force, for attempts that wait. It is outdated if `order_key` changes."""
-        return self._places.new_order()
+        return self.places.new_order()
 
     @property
     def order_key(self) -> Hashable:
-        return self._places.order_key
+        return self.places.order_key
 
     def standing(self, entry: QueueEntry) -> Standing:
-        return self._places.order.standing(entry)
+        return self.places.order.standing(entry)
 
     def next_pods(self) -> Sequence[PodInfo]:
         """Return the pods that the next attempt would try."""
-        entry = self._places.order.peek()
+        entry = self.places.order.peek()
         if isinstance(entry, GroupEntry):
             return [each.info for each in self.groups.members_of(entry)]
         return entry.members if entry else ()
@@ -441,7 +404,7 @@ class SchedulingQueue:
 
     def counts(self) -> dict[str, int]:
         """Return the number of single pods in each part, without those that wait for a resize."""
-        places = self._places
+        places = self.places
         others = Counter(places.place_of(each.key) for each in self.groups) + self.resize_counts()
         gated = places.unschedulable.gated_count
         return {

@@ -2,8 +2,6 @@
 
 import msgspec
 
-from berth.core.config.types import AutoscalerSettings
-
 
 class QueueSettings(msgspec.Struct, frozen=True, kw_only=True):
     """The settings of the queue. They come from the configuration, the flags and the feature gates.
@@ -15,7 +13,6 @@ class QueueSettings(msgspec.Struct, frozen=True, kw_only=True):
         pop_from_backoff_q: if the active queue is empty, pop from the backoff queue (gate SchedulerPopFromBackoffQ).
         pod_groups: PodGroups wake the pods of plugins that register no events (gate GenericWorkload).
         extenders: extenders may reject pods.
-        autoscaler: those of the configuration.
     """
 
     initial_backoff_s: float = 1.0
@@ -24,4 +21,3 @@ class QueueSettings(msgspec.Struct, frozen=True, kw_only=True):
     pop_from_backoff_q: bool = True
     pod_groups: bool = False
     extenders: bool = False
-    autoscaler: AutoscalerSettings = AutoscalerSettings()

@@ -4,37 +4,37 @@ Any event may add a report, also in a standby replica. A standby must not write,
 """
 
 import enum
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable, Mapping
 from typing import Any
+
+Senders = Mapping[enum.Enum, Callable[[Any], None]]
+"""The function that words and sends each kind of report."""
 
 
 class ReportKind(enum.Enum):
     """The occasion of a report. The comment names the type of its subject."""
 
     GATED = enum.auto()  # `QueueEntry`
-    GROUP_LEFT_BACKLOG = enum.auto()  # `GroupKey`
+    PARKED_GROUP_GONE = enum.auto()  # `GroupKey`
     GROUP_NOT_ADMITTED = enum.auto()  # `GroupWait`
     GROUP_RUNS = enum.auto()  # the `Group` and its scheduler name
     KEPT_OUT = enum.auto()  # `QueueEntry`
     NOMINATION_GIVEN_UP = enum.auto()  # the `Pod` and a note
-    OVER_QUOTA = enum.auto()  # `PodKey`
-    QUOTA_FAULT = enum.auto()  # `Fault`
-    QUOTA_USE = enum.auto()  # None
 
 
 class Reports:
     """The unsent reports, oldest first. A newer report replaces one of the same kind and key."""
 
     def __init__(self) -> None:
-        self.unsent: dict[tuple[ReportKind, Hashable], Any] = {}
+        self.unsent: dict[tuple[enum.Enum, Hashable], Any] = {}
 
-    def add(self, kind: ReportKind, key: Hashable, subject: Any) -> None:
+    def add(self, kind: enum.Enum, key: Hashable, subject: Any) -> None:
         self.unsent[kind, key] = subject
 
-    def drop(self, kind: ReportKind, key: Hashable) -> bool:
+    def drop(self, kind: enum.Enum, key: Hashable) -> bool:
         """Drop an outdated report. Returns True if there was one."""
         return bool(self.unsent) and self.unsent.pop((kind, key), None) is not None
 
-    def pop(self) -> tuple[ReportKind, Any]:
+    def pop(self) -> tuple[enum.Enum, Any]:
         first = next(iter(self.unsent))
         return first[0], self.unsent.pop(first)

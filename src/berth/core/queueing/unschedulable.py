@@ -47,10 +47,12 @@ class UnschedulableEntries:
     """The unschedulable part of the queue. It has its entries by key, in the order of their arrival.
 
     Attributes:
-        awake: the entries that do not sleep in the `Backlog`. No event concerns the others.
+        parked: entries that no event and no timer wakes. Whoever adds one, during its attempt, must wake it.
+        awake: the other entries.
     """
 
     def __init__(self) -> None:
+        self.parked: set[QueueEntry] = set()
         self.awake: dict[PodKey, QueueEntry] = {}
         self.gated_count = 0
         self._topics: Topics = {}
@@ -89,12 +91,13 @@ class UnschedulableEntries:
         if known is not None:
             self._leave_index(known)
         plugins = tuple((profile, plugin) for plugin in entry.rejecting_plugins if has_profile)
-        addresses = () if is_listed or entry.behind else tuple(self._addresses(entry, plugins)) or (_ANY_EVENT,)
+        is_parked = entry in self.parked
+        addresses = () if is_listed or is_parked else tuple(self._addresses(entry, plugins)) or (_ANY_EVENT,)
         arrival = next(self._arrivals) if known is None else known.arrival
         listed_by = (profile, entry.gating_plugin) if is_listed else None
         slot = self._slots[entry.key] = _Slot(entry, arrival, plugins, addresses, entry.gated, listed_by)
         self.gated_count += slot.is_gated
-        if entry.behind is None:
+        if not is_parked:
             self.awake[entry.key] = entry
         if listed_by is not None:
             self._listed.setdefault(listed_by, {})[entry.uid] = slot

@@ -8,9 +8,8 @@ from berth.api.meta import PodUid
 from berth.api.requests import RequestRules
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.group_kinds import built_in_kinds
-from berth.core.cluster.quotas.readers import READERS
 from berth.core.config.features import Features
-from berth.core.config.types import AutoscalerSettings, KubeSchedulerConfiguration
+from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import WaitingPod
@@ -78,21 +77,19 @@ def assemble(
         writer=writes,
         claim_writer=writes,
         user_calls=CoreUserCalls(tasks, observer, notices, cluster),
-        cluster_grows=lambda: queue.marks.settings.cluster_grows,
+        cluster_grows=lambda: profiles.config.cluster_grows,
         clock=tasks.clock,
         stopwatch=observer.stopwatch,
     )
-    profiles = Profiles(config, version, handle, registry, settings.seed, observer)
+    profiles: Profiles = Profiles(config, version, handle, registry, settings.seed, observer)
     switch_groups(cluster, profiles, features)
-    switch_quotas(cluster, profiles)
-    queue: SchedulingQueue = SchedulingQueue(
+    queue = SchedulingQueue(
         profiles.by_name,
         clock=tasks.clock,
         settings=queue_settings(config, features, settings),
         behaviours=features.behaviours,
         cluster=cluster,
         observer=observer,
-        quota_checks=handle.quota_checks,
     )
     return Parts(cluster, queue, profiles, tasks, waiting, notices, features, settings, observer)
 
@@ -110,15 +107,6 @@ def switch_groups(cluster: Cluster, profiles: Profiles, features: Features) -> N
     cluster.groups.switch_on(kinds if is_on else (), forms, behaviours.group_tree_max_depth)
 
 
-def switch_quotas(cluster: Cluster, profiles: Profiles) -> None:
-    """Switch quotas on or off, as the profiles in force ask."""
-    given = (traits.quotas for profile in profiles.by_name.values() for traits in profile.traits.values())
-    args = next(filter(None, given), None)  # a valid configuration has the same in all profiles
-    cluster.groups.classes_preempt = args is None or args.group_priority_preempts
-    cluster.quotas.set_half_life(args.half_life.seconds if args else 0.0)
-    cluster.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))
-
-
 def queue_settings(
     config: KubeSchedulerConfiguration, features: Features, settings: SchedulerSettings
 ) -> QueueSettings:
@@ -129,7 +117,6 @@ def queue_settings(
         pop_from_backoff_q=features.enabled("SchedulerPopFromBackoffQ"),
         pod_groups=features.enabled("GenericWorkload"),
         extenders=bool(config.extenders),
-        autoscaler=config.autoscaler or AutoscalerSettings(),
     )
 
 

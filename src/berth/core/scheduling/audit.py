@@ -101,7 +101,8 @@ class SelfAudit:
         if stored.spec.node_name:
             known = self._cluster.newest(stored)
             is_known = known is not None and known.spec.node_name and _same_version(known, stored)
-            return "" if is_known and self._cluster.quotas.is_current(stored.uid) else POD
+            is_counted = is_known and all(follower.is_current(stored.uid) for follower in self._cluster.followers)
+            return "" if is_counted else POD
         if is_placeholder(stored):
             return "" if _same_version(self._cluster.placeholders.get(stored.key), stored) else POD
         if (

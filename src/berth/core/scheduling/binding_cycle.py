@@ -8,7 +8,6 @@ Source: k8s pkg/scheduler/schedule_one.go, ``bindingCycle``; framework/runtime/f
 import logging
 import math
 from collections.abc import Callable
-from contextlib import suppress
 from operator import itemgetter
 from typing import Final
 
@@ -16,7 +15,6 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.durations import Duration
-from berth.api.json_objects import parse_time
 from berth.api.meta import PodUid
 from berth.core.cluster.cache import CacheError
 from berth.core.cluster.pods import PodInfo
@@ -30,6 +28,7 @@ from berth.core.log_lines import schedule_one
 from berth.core.log_lines.few_warnings import FewWarnings
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.batch_rules import BatchRules
 from berth.core.scheduling.beside.binding_wait import nomination_elsewhere
 from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
 from berth.core.scheduling.extenders.consultation import Consultation
@@ -78,7 +77,8 @@ class Bindings:
         before_bind: the members of groups that are not in Bind, each with the function that takes it out for a reason.
     """
 
-    def __init__(self, parts: Parts, others: OtherSchedulers) -> None:
+    def __init__(self, parts: Parts, others: OtherSchedulers, rules: BatchRules) -> None:
+        self._rules = rules
         self.others = others
         self._parts = parts
         self._tasks = parts.tasks
@@ -118,16 +118,7 @@ class Bindings:
         self._parts.cluster.nominations.delete(placement.info.uid)
         self._activate_pods(placement.state)
         self.running.add(placement)
-        if self._parts.cluster.quotas.is_on:
-            self._report_quota_wait(placement.info)
-
-    def _report_quota_wait(self, pod: PodInfo) -> None:
-        """Report the wait now, because later pods of its queue may exceed the guarantee before this one is bound."""
-        quotas = self._parts.cluster.quotas
-        if unit := quotas.unit_of((pod,)):
-            with suppress(ValueError):  # the time is absent, or of the year 0
-                waited_s = self._tasks.now_s - parse_time(pod.pod.metadata.creation_timestamp or "").timestamp()
-                self._observer.quota_waited(unit.queue.name, quotas.is_due(unit), max(0.0, waited_s))
+        self._rules.binding_begins(placement.info)
 
     def cancel_pre_bind(self, uid: PodUid, reason: str) -> bool:
         """Fail the binding of a pod that waits for its group, or whose PreBind plugins are running.

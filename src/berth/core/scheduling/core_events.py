@@ -5,8 +5,8 @@ from typing import Any
 
 import msgspec
 
+from berth.api.past_use import SavedHistory
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.framework.profile import PluginRegistry
 from berth.core.framework.user_calls import PermitDecided, PluginChanged
@@ -44,10 +44,10 @@ class Stopping(msgspec.Struct, frozen=True):
     has_successor: bool = False
 
 
-class PastsLoaded(msgspec.Struct, frozen=True):
+class HistoryLoaded(msgspec.Struct, frozen=True):
     """Go on from the past use of teams that an earlier leader has saved."""
 
-    pasts: SavedPasts
+    pasts: SavedHistory
 
 
 class WriteResult(enum.Enum):
@@ -124,5 +124,5 @@ class AuditEnded(msgspec.Struct, frozen=True):
     """The self-audit has compared all kinds."""
 
 
-RareEvent = Delayed | Stopping | PastsLoaded | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
+RareEvent = Delayed | Stopping | HistoryLoaded | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
 CoreEvent = ObjectUpdated | ObjectDeleted | ScheduleOne | Tick | Answered | RareEvent

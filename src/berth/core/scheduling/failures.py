@@ -15,14 +15,14 @@ from berth.api.meta import Condition
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.interface import Eviction
-from berth.core.framework.status import Status
+from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.queue import QueueError
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.instructions import PatchPodStatus, RecordEvent, Write
-from berth.core.scheduling.marking import UNSCHEDULABLE, Mark, Rejected
 from berth.core.scheduling.nodes.diagnosis import FitError, fit_error_of_one_node
+from berth.core.scheduling.reasons import UNSCHEDULABLE, Reason, Rejected
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.wakeups import full_nodes
 
@@ -38,7 +38,7 @@ class Failure(msgspec.Struct, frozen=True):
         nominated_node_name: the new nomination. Empty clears it, None leaves it.
         eviction: the victims to evict from that node.
         awaited: victims of an earlier preemption that are still terminating.
-        mark: the reason in the pod's condition, if the pod was rejected.
+        rejection: the reason in the pod's condition, if the pod was rejected.
         skipped_filters: the filters that had nothing to check for the pod.
     """
 
@@ -47,7 +47,7 @@ class Failure(msgspec.Struct, frozen=True):
     nominated_node_name: str | None = ""
     eviction: Eviction | None = None
     awaited: Eviction | None = None
-    mark: Mark = UNSCHEDULABLE
+    rejection: Reason = UNSCHEDULABLE
     skipped_filters: AbstractSet[str] = frozenset()
 
     @property
@@ -62,19 +62,18 @@ class Failure(msgspec.Struct, frozen=True):
     @property
     def reason(self) -> str:
         """The reason in the pod's condition."""
-        return self.mark.reason if self.status.rejected else "SchedulerError"
+        return self.rejection.name if self.status.rejected else "SchedulerError"
 
     def with_remark(self, remark: str) -> "Failure":
         """Add a clause to the message, as a sentence."""
         message = f"{self.status.message} {remark[0].upper()}{remark[1:]}."
         return replace(self, status=Status(self.status.code, (message,)))
 
-    def marked(self, mark: Mark) -> "Failure":
-        if mark is self.mark:
+    def with_reason(self, reason: Reason) -> "Failure":
+        if reason is self.rejection:
             return self
-        message = f"{self.status.message.removesuffix('.')}. {mark.remark}" if mark.remark else self.status.message
-        status = replace(self.status, reasons=(message,))
-        return replace(self, status=status, mark=mark)
+        message = f"{self.status.message.removesuffix('.')}. {reason.remark}" if reason.remark else self.status.message
+        return replace(self, status=replace(self.status, reasons=(message,)), rejection=reason)
 
     def of(self, pod: PodInfo) -> Rejected:
         return Rejected(pod, self.fit_error, self.is_preempting)
@@ -148,3 +147,10 @@ def requeue(parts: Parts, entry: QueueEntry, failure: Failure) -> bool:
     except QueueError as fault:  # the pod was forgotten during its binding, and an update has queued it again
         _LOG.warning("an attempt failed: %s", fault)
     return True
+
+
+def tell_gated(parts: Parts, pod: Pod, reason: Reason, message: str) -> None:
+    """Tell a pod why it gets no attempt."""
+    parts.cluster.nominations.delete(pod.uid)  # it has preempted, but cannot use the room now
+    parts.tasks.emit(failed_scheduling(pod, message))
+    parts.tasks.emit(Write(0, Failure(unschedulable(message), rejection=reason).patch(pod)))

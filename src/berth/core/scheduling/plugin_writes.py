@@ -51,7 +51,10 @@ class PluginWrites:
         self._cluster = cluster
 
     async def bind(self, pod: Pod, node_name: str) -> Status:
-        answer = await self._tasks.write(BindPod(pod, node_name, self._cluster.quotas.annotations_for(pod)))
+        annotations: dict[str, str] = {}
+        for follower in self._cluster.followers:
+            annotations |= follower.annotations_for(pod)
+        answer = await self._tasks.write(BindPod(pod, node_name, annotations))
         if answer.result is WriteResult.OK:
             return SUCCESS
         if answer.result is WriteResult.REFUSED:

@@ -10,11 +10,11 @@ plugins.
 The old code of a changed plugin may stay in memory until a restart.
 """
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 
 from berth.api.pod import Pod
 from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
-from berth.core.scheduling.assembly import Parts, queue_settings, switch_groups, switch_quotas
+from berth.core.scheduling.assembly import Parts, queue_settings, switch_groups
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_events import (
     ConfigEvent,
@@ -27,14 +27,15 @@ from berth.core.scheduling.resizes import follow_resize
 
 
 class Reconfiguration:
-    """Handles the events about the configuration.
+    """Handles the events about the configuration. *on_swap* is called as soon as new profiles are in force.
 
     Attributes:
         steps: the remaining work of a proposal or a swap. None if there is none.
     """
 
-    def __init__(self, parts: Parts, bindings: Bindings) -> None:
+    def __init__(self, parts: Parts, bindings: Bindings, on_swap: Callable[[], None]) -> None:
         self._parts = parts
+        self._on_swap = on_swap
         self._placements = bindings.running
         self.steps: Generator[None, None, None] | None = None
 
@@ -66,7 +67,7 @@ class Reconfiguration:
         parts = self._parts
         profiles = self._parts.profiles
         profiles.accept()
-        switch_quotas(parts.cluster, profiles)
+        self._on_swap()
         parts.queue.reconfigure(profiles.by_name, queue_settings(profiles.config, parts.features, parts.settings))
         switch_groups(parts.cluster, profiles, parts.features)
         self.steps = self._present_pods()

@@ -21,7 +21,7 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NeedsSlice
-from berth.core.scheduling.attempt_listener import AttemptListener
+from berth.core.scheduling.batch_rules import BatchRules
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingResize
 from berth.core.scheduling.evicting.evictions import Evictions
 from berth.core.scheduling.evicting.group_evictions import GroupEvictions
@@ -31,6 +31,7 @@ from berth.core.scheduling.groups.commit import GroupCommits
 from berth.core.scheduling.groups.group_cycle import GroupCycles
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
+from berth.core.scheduling.reports.ignored_groups import warn_of_ignored_groups
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 from berth.core.scheduling.waiting.waiting_attempts import WaitingAttempts
@@ -46,7 +47,7 @@ class Attempts:
     """
 
     def __init__(
-        self, parts: Parts, bindings: Bindings, evictions: Evictions, budgets: TimeBudgets, listener: AttemptListener
+        self, parts: Parts, bindings: Bindings, evictions: Evictions, budgets: TimeBudgets, rules: BatchRules
     ) -> None:
         self._parts = parts
         self._cluster = parts.cluster
@@ -55,12 +56,12 @@ class Attempts:
         self._bindings = bindings
         self._evictions = evictions
         self._budgets = budgets
-        self._listener = listener
+        self._rules = rules
         self.extenders = Extenders(parts)
         self._waiting = WaitingAttempts(parts, self.extenders, self._budgets)
         self._group_evictions = GroupEvictions(parts, evictions)
         self.group_rounds = self._group_evictions.rounds
-        self.group_commits = GroupCommits(parts, bindings)
+        self.group_commits = GroupCommits(parts, bindings, rules)
         self._group_cycles = GroupCycles(parts, self.extenders, self.group_rounds)
         self.recorder: Recorder | None = None
 
@@ -73,7 +74,7 @@ class Attempts:
         if attempt is None:
             return
         try:
-            self._listener.begins(attempt)
+            self._begin(attempt)
             if not self._is_wanted(attempt):
                 self.group_commits.end_parts(attempt.entry, "too few members are left")
                 return
@@ -104,6 +105,12 @@ class Attempts:
         if entry is None:
             return None
         return Attempt(entry, start_s, start_s, Progress(waiting.lines, {}))
+
+    def _begin(self, attempt: Attempt) -> None:
+        if not attempt.has_waited:
+            warn_of_ignored_groups(self._parts, attempt.entry)
+        if not attempt.entry.is_group:  # a group's room is opened when it gets its members
+            self._rules.open_room(attempt.entry, False)
 
     def _is_wanted(self, attempt: Attempt) -> bool:
         """Return True if the pod or group still needs a cycle. Otherwise, end the attempt."""
@@ -153,7 +160,7 @@ class Attempts:
         entry = attempt.entry
         outcome = self._pod_cycle(attempt)
         if isinstance(outcome, AssumedPod):
-            self._listener.placed(entry)
+            self._rules.placed(entry)
             self._observer.algorithm_finished(self._observer.stopwatch() - attempt.start_s)
             self._bindings.start(entry, outcome, attempt.start_s)
         elif isinstance(outcome, FittingResize):
@@ -161,8 +168,11 @@ class Attempts:
             self._bindings.start_resize(entry, outcome)
         else:
             _log_failure(entry, outcome)
-            self._fail_pod(attempt, self._listener.pod_failed(entry, outcome))
-            self._listener.returned(entry)
+            failure = self._rules.pod_failed(entry, outcome)
+            if not (failure.is_preempting or entry.pod.spec.node_name):
+                self._bindings.others.attempt_failed(entry)
+            self._fail_pod(attempt, failure)
+            self._rules.returned(entry)
 
     def _pod_cycle(self, attempt: Attempt) -> CycleOutcome:
         entry = attempt.entry
@@ -216,21 +226,23 @@ class Attempts:
             attempt.has_slice = True  # so the queue goes next
             attempt.consultation = None  # the extenders' answers were for the cluster without this part
             raise NeedsSlice
-        decision, preemption = self._listener.eviction_delay.of_group(entry, decision, preemption)
+        decision, preemption = self._rules.delay_evictions(entry, decision, preemption)
         if preemption is not None:
             self._group_evictions.start(entry, preemption)
         if decision.status.ok:
-            self._listener.placed(entry)
+            self._rules.placed(entry)
         else:
             self._waiting.note_rejection(attempt)
-            decision = self._listener.group_failed(entry, decision)
+            decision = self._rules.group_failed(entry, decision)
+            if decision.nominations is None:
+                self._bindings.others.attempt_failed(entry)
         search_s = self._observer.stopwatch() - (attempt.start_s if attempt.has_parts else attempt.run_start_s)
         if preemption is not None and preemption.is_ongoing:
             self._queue.delay(entry, self._budgets.after_wait_for_victims(search_s))
         elif not (decision.status.ok or (preemption and preemption.victims)):
             self._queue.delay(entry, self._budgets.charge_failure(attempt.namespace, search_s))
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
-        self._listener.returned(entry)
+        self._rules.returned(entry)
 
     # -- after an unexpected exception ----------------------------------------------------------------------------
 

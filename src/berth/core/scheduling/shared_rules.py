@@ -3,7 +3,6 @@
 from berth.core.cluster.slots import free_amounts
 from berth.core.queueing.queue import BACKOFF, UNSCHEDULABLE
 from berth.core.queueing.rooms.kept_room import KEPT_S
-from berth.core.queueing.rooms.room_texts import held_for_it_text, kept_room_text
 from berth.core.scheduling.audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.audit import OUTDATED as AUDIT_OUTDATED
@@ -24,8 +23,6 @@ __all__ = [
     "by_spec",
     "draw",
     "free_amounts",
-    "held_for_it_text",
-    "kept_room_text",
     "left_out",
     "shape_of",
 ]

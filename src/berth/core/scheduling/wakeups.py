@@ -79,6 +79,6 @@ def _is_judged_node_by_node(
         fit_error.unschedulable_plugins <= by_spec
         and all(each.name in by_spec or each.name in skipped_filters for each in profile.filter)
         and not any(profile.traits[each.name].is_users for each in profile.post_filter)
-        and not (parts.queue.settings.extenders or cluster.quotas.is_on)
+        and not (parts.queue.settings.extenders or cluster.preemptions.policy.has_queues)
         and not any(group.placed for group in cluster.groups)
     )

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from berth.api.requests import CPU
-from berth.core.cluster.quotas.quotas import Quotas
-from berth.core.cluster.quotas.summary import summarize
+from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.summary import summarize
 from berth.process.metrics import buckets
 from berth.process.metrics.instruments import Family, Gauge, Labels, MetricRegistry
 

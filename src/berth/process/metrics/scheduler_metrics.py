@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 from typing import Final
 
-from berth.core.cluster.quotas.quotas import Quotas
+from berth.core.batch.quotas.quotas import Quotas
 from berth.core.config.features import FeatureGates
 from berth.core.config.versions import VersionRow
 from berth.core.framework.status import Code
 from berth.core.framework.timing import PluginTimer
+from berth.core.scheduler import SchedulerCounts
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import SchedulerCounts
 from berth.core.scheduling.shared_rules import AUDIT_LABELS
 from berth.process.metrics import buckets
 from berth.process.metrics.group_metrics import GroupFamilies, VictimSearchFamilies

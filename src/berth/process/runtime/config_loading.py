@@ -9,8 +9,8 @@ from berth.core.config.faults import ConfigError
 from berth.core.config.load import ConfigFile
 from berth.core.config.options import RunOptions
 from berth.core.framework.profile import PluginRegistry
-from berth.core.plugins.registry import IN_TREE
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.registry import IN_TREE
+from berth.core.scheduler import Scheduler
 from berth.process.runtime.extenders.extender_tls import check_certificates
 
 

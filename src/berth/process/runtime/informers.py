@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import AuditEnded, CoreEvent, ObjectDeleted, ObjectUpdated
-from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.clock import Backoff, Clock
 from berth.kube.discovery import Discovery, discover, is_starting
 from berth.kube.errors import ForbiddenError, KubeError

@@ -13,9 +13,9 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, section
-from berth.core.cluster.quotas.pasts import SavedPasts
-from berth.core.scheduling.core_events import CoreEvent, PastsLoaded
-from berth.core.scheduling.scheduler import Scheduler
+from berth.api.past_use import SavedHistory
+from berth.core.scheduler import Scheduler
+from berth.core.scheduling.core_events import CoreEvent, HistoryLoaded
 from berth.kube.clock import Clock
 from berth.kube.errors import ForbiddenError, KubeError, NotFoundError
 from berth.kube.past_use_map import PASTS_KEY, filled, map_name, maps_path
@@ -27,7 +27,7 @@ _LOG = logging.getLogger(__name__)
 SAVE_PERIOD_S: Final = 60.0  # a leader that is killed loses so much history
 _TIMEOUT_S: Final = 2.0  # of one request; the first pod waits for one, and the end of the process for two
 _MOST_BYTES: Final = 900_000  # a ConfigMap holds 1 MiB
-_NO_PASTS: Final = SavedPasts(0.0, ())
+_NO_PASTS: Final = SavedHistory(0.0, ())
 
 
 class PastUse:
@@ -44,7 +44,7 @@ class PastUse:
         election = scheduler.config.leader_election
         self._session = session
         self._scheduler = scheduler
-        self._pasts = scheduler.questions().cluster.quotas.pasts
+        self._pasts = scheduler.questions().quotas.history
         self._take = take
         self._is_leader = is_leader
         self._clock = clock
@@ -89,14 +89,14 @@ class PastUse:
         pasts = _NO_PASTS
         try:
             if text := section(await self._read(), "data").get(PASTS_KEY):
-                pasts = msgspec.json.decode(text, type=SavedPasts)
+                pasts = msgspec.json.decode(text, type=SavedHistory)
         except (NotFoundError, ForbiddenError, msgspec.DecodeError) as fault:
             self._warn("the past use of teams starts at zero", fault)
         except KubeError as fault:
             self._warn("the past use of teams is not loaded yet", fault)
             return
         self._is_loaded = True
-        self._take(PastsLoaded(pasts))
+        self._take(HistoryLoaded(pasts))
 
     async def _read(self) -> JsonObject:
         body = await self._session.request("GET", f"{self._collection}/{self._name}", timeout_s=_TIMEOUT_S)
@@ -112,7 +112,7 @@ class PastUse:
             _LOG.warning("%s: %s: %s", self._title, outcome, fault)
 
 
-def _encoded(pasts: SavedPasts) -> str:
+def _encoded(pasts: SavedHistory) -> str:
     """Encode the largest pasts, as many as fit into a ConfigMap."""
     while len(data := msgspec.json.encode(pasts)) > _MOST_BYTES:
         pasts = replace(pasts, teams=pasts.teams[: len(pasts.teams) * _MOST_BYTES // len(data)])

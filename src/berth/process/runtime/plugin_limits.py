@@ -26,7 +26,12 @@ _PROBATION_S: Final = 60.0
 _LEAST_BYTES: Final = 32 << 20  # a plugin that has used up its memory can still answer ordinary pods
 _NOISE_BYTES: Final = 1 << 20  # Python's allocator grows by this much, whichever code fills it
 # An exception at an arbitrary line of these modules would damage state that others use.
-_UNINTERRUPTED: Final = ("berth.core.cluster.", "importlib._bootstrap", "asyncio.base_events")
+_UNINTERRUPTED: Final = (
+    "berth.core.cluster.",
+    "berth.core.batch.quotas.",
+    "importlib._bootstrap",
+    "asyncio.base_events",
+)
 
 _watchdogs: set[asyncio.Task[None]] = set()
 

@@ -22,7 +22,7 @@ from berth.core.config.options import RunOptions
 from berth.core.config.versions import ROWS
 from berth.core.extending.guard import fault_message
 from berth.core.extending.plugin_class import PluginClass, describe, has_extension_point, is_plugin
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
 from berth.process.runtime.config_files import plugin_files
 from berth.process.runtime.plugin_limits import ProcessLimits
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.options import RunOptions
 from berth.core.config.versions import unserved_version
-from berth.core.scheduling.scheduler import Scheduler, SchedulerSettings
+from berth.core.scheduler import Scheduler, SchedulerSettings
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.dispatcher import Dispatcher
 from berth.kube.event_recorder import EventRecorder
@@ -83,7 +83,7 @@ class Process:
             config, row, features, _settings(options, clock), registry=registry_of(effective), observer=metrics
         )
         metrics.watch_counts(self.scheduler.counts)
-        metrics.watch_quotas(self.scheduler.questions().cluster.quotas)
+        metrics.watch_quotas(self.scheduler.questions().quotas)
         qps = config.client_connection.qps
         burst = config.client_connection.burst
         self._client_metrics = client_metrics

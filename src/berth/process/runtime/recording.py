@@ -12,8 +12,8 @@ from typing import Final
 
 from berth.api.quantity import value
 from berth.core.config.options import RunOptions
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.history.journal import Journal
-from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.clock import Clock
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.recording_metrics import RecordingMetrics

@@ -11,6 +11,7 @@ from functools import cached_property, partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import (
     Answered,
     ConfigEvent,
@@ -31,7 +32,6 @@ from berth.core.scheduling.instructions import (
     RecordEvent,
     Write,
 )
-from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.clock import Clock, steady
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.asyncio_tasks import end

@@ -7,8 +7,8 @@ from typing import Final
 
 from berth.api.pod import Pod
 from berth.core.cluster.kinds import RESOURCE_CLAIM
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.instructions import RecordEvent
-from berth.core.scheduling.scheduler import Scheduler
 from berth.kube.clock import Clock
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.informers import Informers

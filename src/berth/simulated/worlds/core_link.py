@@ -10,6 +10,7 @@ from berth.api.json_objects import JsonObject, items, merge_patch, section, with
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.extending.views import Object
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import Answered, CoreEvent, ObjectDeleted, ObjectUpdated, WriteResult
 from berth.core.scheduling.instructions import (
     BindPod,
@@ -21,7 +22,6 @@ from berth.core.scheduling.instructions import (
     Write,
     WriteRequest,
 )
-from berth.core.scheduling.scheduler import Scheduler
 from berth.simulated.apiserver.kinds import errors
 from berth.simulated.apiserver.kinds.fields import message_of
 from berth.simulated.apiserver.storage import strategic_merge

@@ -15,11 +15,12 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
+from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.config.effective import EffectiveConfig
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import ScheduleOne, Tick
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import Scheduler
 from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.apiserver.storage.object_registry import DeleteOptions
 from berth.simulated.apiserver.storage.store import Change, Entry
@@ -191,7 +192,7 @@ class SimulatedCluster:
         """Return a snapshot of all objects as they are now."""
         objects = [obj for kind in self._server.resources for obj in self.all(kind)]
         notes = (*self._origin.notes, *self._server.notes)
-        pasts = self.cluster.quotas.pasts.save()
+        pasts = quotas_of(self.cluster).history.save()
         return replace(
             self._origin, objects=objects, now_s=self.now_s, notes=notes, pasts=pasts if pasts.teams else None
         )

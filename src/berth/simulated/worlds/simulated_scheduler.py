@@ -9,18 +9,19 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.api.past_use import SavedHistory
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.group_forms import CUSTOM_FORMS
-from berth.core.cluster.quotas.pasts import SavedPasts
-from berth.core.cluster.quotas.readers import READERS
+from berth.core.cluster.group_forms import CUSTOM_FORMS, GANG_PLUGINS
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.types import HeldRoomSettings
 from berth.core.extending.answers import SKIP
-from berth.core.plugins.registry import GANG_PLUGINS, IN_TREE
-from berth.core.scheduling.core_events import Answered, CoreEvent, PastsLoaded
+from berth.core.registry import IN_TREE
+from berth.core.scheduler import Scheduler, SchedulerSettings, request_rules
+from berth.core.scheduling.core_events import Answered, CoreEvent, HistoryLoaded
 from berth.core.scheduling.instructions import CallPlugin, Write
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import Scheduler, SchedulerSettings, request_rules
 from berth.core.scheduling.shared_rules import KEPT_S
 from berth.simulated.apiserver.kinds.served_resources import ServedResource
 from berth.simulated.apiserver.storage.store import Entry
@@ -87,7 +88,7 @@ class SimulatedScheduler:
         self.answers: deque[Answered] = deque()
         self._informers = SimulatedInformers(self.scheduler)
 
-    def load(self, places: Mapping[str, str], pasts: SavedPasts | None, running: Iterable[RunningPod] = ()) -> None:
+    def load(self, places: Mapping[str, str], pasts: SavedHistory | None, running: Iterable[RunningPod] = ()) -> None:
         """Show all objects to the core. Pending pods come last, so that no event has to wake them."""
         server = self._server
         pods = self._server.resources["Pod"]
@@ -99,7 +100,7 @@ class SimulatedScheduler:
                 with naming(entry.obj, places):
                     self.inform(resource, None, entry)
         if pasts is not None:
-            self.handle(PastsLoaded(pasts))
+            self.handle(HistoryLoaded(pasts))
         self._note_missing_plugins()
 
     def _note_missing_plugins(self) -> None:
@@ -112,7 +113,7 @@ class SimulatedScheduler:
             if (has_members or server.all(row.kind.name)) and GANG_PLUGINS[form] not in enabled:
                 server.note(_NO_PLUGIN.format(*row.kind.name.split(".", 1), GANG_PLUGINS[form]))
         for name, reader in READERS.items():
-            if server.all(reader.kind.name) and reader is not self.cluster.quotas.reader:
+            if server.all(reader.kind.name) and reader is not quotas_of(self.cluster).reader:
                 plugin = f"CapacityScheduling with queuesFrom: {name}"
                 server.note(_NO_PLUGIN.format(*reader.kind.name.split(".", 1), plugin))
 
@@ -145,7 +146,7 @@ class SimulatedScheduler:
         settings = self.scheduler.config.held_room or HeldRoomSettings()
         hold_after = max(settings.for_gangs_after, settings.for_pods(with_quotas=True))
         is_recent = now_s < progress_s + hold_after.seconds + settings.give_up_after.seconds + _LONGEST_REST_S
-        holds = self.scheduler.questions().queue.held_room
+        holds = self.scheduler.questions().held_room
         ends_s = (self.cluster.preemptions.retry_at_s, *(each.until_s for each in holds))
         timer_s = self.scheduler.next_timer_s if is_recent else math.inf
         return min((timer_s, *(each for each in ends_s if each > now_s)))

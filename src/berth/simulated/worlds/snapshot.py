@@ -7,8 +7,8 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject
+from berth.api.past_use import SavedHistory
 from berth.api.placeholders import PLACEHOLDER
-from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.simulated.worlds.running_pods import RunningPod
 from berth.simulated.worlds.skipped import Skipped
 
@@ -83,7 +83,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     server: str = ""
     kueue: KueueLists | None = None
     placeholders: Sequence[JsonObject] = ()
-    pasts: SavedPasts | None = None
+    pasts: SavedHistory | None = None
     begins_s: float | None = None
     gaps: tuple[str, ...] = ()
     running: Sequence[RunningPod] = ()

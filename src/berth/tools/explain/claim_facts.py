@@ -21,7 +21,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
 from berth.core.cluster.volumes import claims_of
 from berth.core.plugins.dynamic_resources.claims import generated_names
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.tools.explain.document import Fact
 from berth.tools.explain.words import Viewer, counted, listed
 

@@ -15,9 +15,8 @@ from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.framework.preemption.eligibility import FUTILE
 from berth.core.framework.status import Status
 from berth.core.plugins.dynamic_resources.claims import COLLIDED
-from berth.core.plugins.registry import IN_TREE
-from berth.core.scheduling.asking.questions import Attempt, Cause, CycleError, Questions, Turn
-from berth.core.scheduling.shared_rules import held_for_it_text, kept_room_text
+from berth.core.questions import Attempt, Cause, CycleError, Questions, Turn
+from berth.core.registry import IN_TREE
 from berth.tools.explain import claim_facts, last_attempt, network_facts, pod_facts, quota_facts
 from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State
 from berth.tools.explain.kept_room import IS_PLACEHOLDER, of_kept_room, placeholder_text
@@ -396,9 +395,9 @@ def _of_last_attempt(questions: Questions, pod: Pod, start: str, advice: str) ->
 
 
 def _with_kept_room(questions: Questions, pod: PodInfo, obstacle: Obstacle, viewer: Viewer) -> Obstacle:
-    if hold := questions.queue.held_room.of(questions.key_in_queue(pod.pod)):
+    if hold := questions.held_room.of(questions.key_in_queue(pod.pod)):
         text = (
-            held_for_it_text(hold)
+            hold.held_for_it_text()
             if viewer.sees_nodes
             else f"room is held for it on {viewer.nodes(list(set(hold.node_names)))}"
         )
@@ -408,7 +407,7 @@ def _with_kept_room(questions: Questions, pod: PodInfo, obstacle: Obstacle, view
     pods = [each.info for each in groups.members_of(entry)] if entry else [pod]
     if (room := groups.kept_out.in_the_way(questions.cluster, pods)) is None:
         return obstacle
-    return replace(obstacle, more=(*obstacle.more, kept_room_text(room, pod.pod.metadata.namespace)))
+    return replace(obstacle, more=(*obstacle.more, room.explain(pod.pod.metadata.namespace)))
 
 
 def _without_profile(questions: Questions, pod: Pod) -> Obstacle:

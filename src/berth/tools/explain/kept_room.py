@@ -15,11 +15,12 @@ from berth.api.meta import ObjectMeta
 from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.group_forms import GANG_PLUGINS
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
-from berth.core.plugins.registry import GANG_PLUGINS, IN_TREE
-from berth.core.scheduling.asking.questions import Questions
-from berth.core.scheduling.asking.verdicts import Verdicts
+from berth.core.questions import Questions
+from berth.core.registry import IN_TREE
+from berth.core.scheduling.verdicts import Verdicts
 from berth.tools.explain.document import Because
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import OTHER_TEAM, Viewer, listed

@@ -9,7 +9,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import REPLICA_SET
 from berth.core.cluster.pods import PodInfo
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import Viewer, workload_of
 

@@ -16,7 +16,7 @@ from berth.core.cluster.topology.segments import Segment, limits_of, segments_of
 from berth.core.cluster.topology.tree import Level, NetworkTree, narrowest_of, rows_of
 from berth.core.cluster.topology.unread_limits import unread_limits
 from berth.core.framework.profile import Profile
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.core.scheduling.shared_rules import shape_of
 from berth.tools.explain.words import domain_noun
 

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
-from berth.core.scheduling.asking.questions import Found, Questions
-from berth.core.scheduling.asking.verdicts import equal_columns
+from berth.core.questions import Found, Questions
+from berth.core.scheduling.verdicts import equal_columns
 from berth.tools.explain.document import NodeScores
 from berth.tools.explain.words import Viewer, counted, listed, natural
 

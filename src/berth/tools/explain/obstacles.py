@@ -37,9 +37,9 @@ from berth.core.plugins.pod_topology_spread import plugin as spread
 from berth.core.plugins.pod_topology_spread.hard_constraints import UNEVEN
 from berth.core.plugins.volume_binding import plugin as volume_binding
 from berth.core.plugins.volume_binding.volume_search import BIND_CONFLICT, NODE_CONFLICT, NOT_ENOUGH_SPACE
-from berth.core.scheduling.asking.questions import Questions
-from berth.core.scheduling.asking.verdicts import Verdicts
+from berth.core.questions import Questions
 from berth.core.scheduling.shared_rules import left_out
+from berth.core.scheduling.verdicts import Verdicts
 from berth.tools.explain import taints as taint_words
 from berth.tools.explain.claim_facts import unsuitable_volume
 from berth.tools.explain.document import Because

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.tools.explain.daemon_causes import daemon_key, for_nodes, own_node
 from berth.tools.explain.document import VERSION, Because, Explanation, Overview, SharedCause
 from berth.tools.explain.explanation import explain, last_message

@@ -11,8 +11,8 @@ from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.framework.events import Action, ClusterEvent
 from berth.core.framework.preemption.dry_run import NO_VICTIMS
 from berth.core.framework.preemption.eligibility import terminating_victims
-from berth.core.scheduling.asking.questions import Attempt, Questions, QueueEntry
-from berth.core.scheduling.scheduler import LEFTOVER_FLUSH_S
+from berth.core.questions import Attempt, Questions, QueueEntry
+from berth.core.scheduler import LEFTOVER_FLUSH_S
 from berth.core.scheduling.shared_rules import BACKOFF, UNSCHEDULABLE
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Fact, Preemption, QueuePlace

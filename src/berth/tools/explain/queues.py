@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from berth.api.meta import ObjectReference
 from berth.api.requests import PODS
-from berth.core.cluster.quotas.quotas import Quotas
-from berth.core.cluster.quotas.summary import QueueSummary, summarize
-from berth.core.scheduling.asking.questions import Questions, Turn
+from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.summary import QueueSummary, summarize
+from berth.core.questions import Questions, Turn
 from berth.tools.explain.document import Part
 from berth.tools.explain.words import amount_text, counted, duration_text, listed, unit_text
 
@@ -95,12 +95,12 @@ def turns_in_leader(questions: Questions) -> list[Turn] | None:
 
 def describe_queues(questions: Questions, order: Sequence[Turn] | None) -> Queues:
     """Describe all queues. *order* has their turns, or is None if these are unknown."""
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     if not quotas.is_on:
         absent = f"No {quotas.reader.kind.name} exists." if quotas.reader else "No profile enables CapacityScheduling."
         return Queues(QUEUES_VERSION, (), notes=(absent,))
     turns = {each.queue: (number, each) for number, each in enumerate(order or (), 1)}
-    holds = {each.quota_queue: unit_text(each.entry.key) for each in questions.queue.held_room}
+    holds = {each.quota_queue: unit_text(each.entry.key) for each in questions.held_room}
     namespaces = _namespaces(quotas)
     queues = (
         replace(_queue(quotas, each, turns, holds), namespaces=namespaces.get(each.name, ()))
@@ -158,7 +158,7 @@ def _queue(
 def _namespaces(quotas: Quotas) -> dict[str, tuple[NamespaceUse, ...]]:
     """Return the namespaces with the most past use, for each queue that several have used."""
     found: dict[str, list[NamespaceUse]] = {}
-    for team in quotas.pasts.teams():
+    for team in quotas.history.teams():
         if team[1]:
             found.setdefault(team[0], []).append(NamespaceUse(team[1], quotas.past_share(team)))
     shared = ((name, sorted(uses, key=lambda it: -it.past)) for name, uses in found.items() if len(uses) > 1)

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.requests import quantity_text
+from berth.core.batch.quotas.limits import Refusal, refusal_of
+from berth.core.batch.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
+from berth.core.batch.quotas.usage_history import Team
 from berth.core.cluster.preemption_policy import Preemptor
-from berth.core.cluster.quotas.limits import Refusal, refusal_of
-from berth.core.cluster.quotas.pasts import Team
-from berth.core.cluster.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
-from berth.core.scheduling.asking.questions import Attempt, Place, Questions, Turn
+from berth.core.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import Viewer, amount_text, counted, listed
@@ -28,7 +28,7 @@ _MOST_NAMED: Final = 3  # queues that go first
 
 def waiting_unit(questions: Questions, pod: Pod) -> Unit | None:
     """Return the unit with which a waiting pod asks its queue for room, or None if it has no queue."""
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     try:
         return quotas.unit_of(questions.needed_with(pod)) if quotas.is_on else None
     except QuantityError:  # its attempt names the fault
@@ -37,7 +37,7 @@ def waiting_unit(questions: Questions, pod: Pod) -> Unit | None:
 
 def refusal_in(questions: Questions, pod: Pod, attempt: Attempt) -> Refusal | None:
     """Return the refusal of a quota, if that is why the *attempt* has failed."""
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     if quotas.reader is None:
         return None
     refusal = refusal_of(quotas, questions.needed_with(pod))
@@ -54,7 +54,7 @@ def of_refusal(questions: Questions, pod: Pod, refusal: Refusal) -> Obstacle:
     resource = excess.resource
     used, asked = (quantity_text(resource, each) for each in (excess.used, excess.asked))
     bound = _BOUNDS[excess.rule].format(amount_text(resource, excess.limit))
-    holder = _holder(questions.cluster.quotas, pod, excess)
+    holder = _holder(questions.quotas, pod, excess)
     clause = f"{holder} would exceed {bound}: {used} in use, and {asker} asks for {asked}"
     waiting = "wait for other pods to end, " * (excess.asked <= excess.limit)
     raised = "the limit" if excess.rule is Rule.LIMIT else "its queue's guarantee"
@@ -73,7 +73,7 @@ def _holder(quotas: Quotas, pod: Pod, excess: Excess) -> str:
 
 def reclaim_failure(questions: Questions, pod: Pod, attempt: Attempt) -> str:
     """Return the sentence with which the preemption of an *attempt* has said why it takes no room from other queues."""
-    if not questions.cluster.quotas.is_on or attempt.victims or not attempt.post_filter:
+    if not questions.quotas.is_on or attempt.victims or not attempt.post_filter:
         return ""
     preemptor = Preemptor.of_group(questions.needed_with(pod), now_s=questions.now_s)
     text = questions.cluster.preemptions.policy.explain_failure(preemptor).text
@@ -82,7 +82,7 @@ def reclaim_failure(questions: Questions, pod: Pod, attempt: Attempt) -> str:
 
 def reclaim_success(questions: Questions, pod: Pod, attempt: Attempt) -> str:
     """Return a clause if some victims of an *attempt* belong to other queues, or else an empty string."""
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     own = quotas.queue_of(pod)
     if own is None or all(quotas.queue_of(it.pod) is own for it in attempt.victims):
         return ""
@@ -94,7 +94,7 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
     unit = waiting_unit(questions, pod)
     if unit is None:
         return None
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     line = unit.queue.path
     uses = tuple(filter(None, (_use_text(each, unit) for each in line)))
     faults = tuple(f"{each.name} has a bad value, {it.message}" for each in line for it in quotas.faults_of(each))
@@ -131,7 +131,7 @@ def _namespace_text(quotas: Quotas, unit: Unit, place: Place, viewer: Viewer) ->
     """Word the past use of the namespace that goes first in a unit's queue, if that is another one."""
     own = unit.pods[0].pod.metadata.namespace
     first = place.turn.units[0].partition("/")[0].rpartition(":")[2]  # a group's key begins with its kind
-    if first == own or not quotas.pasts.splits(unit.queue):
+    if first == own or not quotas.history.splits(unit.queue):
         return ""
     if not viewer.sees_namespace(first):
         return f"; in {unit.queue.name}, another namespace goes first"

@@ -27,7 +27,7 @@ NOT_STARTED: Final = "not-started"
 
 _STARTING: Final = ("ContainerCreating", "PodInitializing")
 _OF_ACCESS_MODES: Final = re.compile(r"access ?mode|multi.?node|(Write|Only)Many|capabilit", re.IGNORECASE)
-_OF_MARKS: Final = re.compile(r"No node is requested for it[^.]*\.")
+_OF_SCALE_UP: Final = re.compile(r"No node is requested for it[^.]*\.")
 _OF_DELAY: Final = re.compile(r"waits for a new node until \S+ and then evicts other pods")
 _SANDBOX_IMAGE: Final = "sandbox image"  # in an event's message; the pod's pull secrets do not apply to this image
 _ADVICE: Final = {  # by a part of the reason of a container or an event
@@ -62,7 +62,7 @@ class Quotes:
             found = _refused_by_provisioner(found, pod, refusal)
         answer = self.events.autoscaler(pod) if found.state == "waiting" else None
         quotes = [sentence(each) for each in self._about_pod(pod, found)]
-        if found.state == "waiting" and (remark := _OF_MARKS.search(last_message(pod))):
+        if found.state == "waiting" and (remark := _OF_SCALE_UP.search(last_message(pod))):
             quotes.insert(0, remark[0])
         if found.because.kind == "preemption" and (delay := _OF_DELAY.search(last_message(pod))):
             found = with_remedy(found, f"next step: none, because it {delay[0]}")

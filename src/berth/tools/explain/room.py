@@ -16,7 +16,7 @@ from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import Status
 from berth.core.plugins.node_resources.shortages import INSUFFICIENT, TOO_MANY_PODS, ManyNodes
-from berth.core.scheduling.asking.verdicts import Verdicts
+from berth.core.scheduling.verdicts import Verdicts
 from berth.tools.explain.document import Because
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import Share, Viewer, amount_text, counted, listed, resource_text

@@ -9,7 +9,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import NAMESPACE
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 
 NAMESPACE_LABEL: Final = "berth.dev/scheduler"
 CLAIM_PODS_ANNOTATION: Final = "berth.dev/claim-pods"

@@ -17,8 +17,8 @@ from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.framework.preemption.victim_units import evictable
 from berth.core.framework.status import Code, Status
 from berth.core.plugins.node_unschedulable import CORDON
-from berth.core.scheduling.asking.questions import Questions
-from berth.core.scheduling.asking.verdicts import Verdicts, equal_columns
+from berth.core.questions import Questions
+from berth.core.scheduling.verdicts import Verdicts, equal_columns
 from berth.tools.explain.daemon_causes import on_own_node, own_node
 from berth.tools.explain.document import NodeKind, Verdict
 from berth.tools.explain.obstacles import Obstacle, Obstacles

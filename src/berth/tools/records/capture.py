@@ -12,7 +12,7 @@ from berth.core.config.load import default_config
 from berth.core.config.redaction import redacted
 from berth.core.config.types import MULTI_POINT, KubeSchedulerConfiguration
 from berth.core.config.versions import resolve_version
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.tools.records import lines
 from berth.tools.records.lines import Header, Line
 

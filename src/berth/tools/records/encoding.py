@@ -59,7 +59,7 @@ _TYPES: Final[dict[str, Any]] = {
     "assumed": AssumedLine,
     "nominated": lines.NominatedLine,
     "stuck": lines.StuckLine,
-    "pasts": lines.PastsLine,
+    "pasts": lines.UsageLine,
     "row": lines.NodeLine,
     "queued": lines.QueuedLine,
     "manifest": lines.ManifestLine,

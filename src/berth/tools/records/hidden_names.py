@@ -17,7 +17,7 @@ from berth.api.json_objects import JsonObject, items, section, without
 from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
-from berth.core.cluster.quotas.readers import VOLCANO_QUEUE
+from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.effective import EffectiveConfig
 from berth.tools.records.lines import Header

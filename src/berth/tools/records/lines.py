@@ -17,13 +17,13 @@ from berth.core.scheduling.history.lines import (
     NodeLine,
     NominatedLine,
     ObjectLine,
-    PastsLine,
     PlacedLine,
     QueuedLine,
     RowsLine,
     StateEnd,
     StuckLine,
     Time,
+    UsageLine,
     kind_of_assumption,
 )
 
@@ -39,12 +39,12 @@ __all__ = [
     "NodeLine",
     "NominatedLine",
     "ObjectLine",
-    "PastsLine",
     "PlacedLine",
     "QueuedLine",
     "RowsLine",
     "StateEnd",
     "StuckLine",
+    "UsageLine",
     "kind_of_assumption",
     "time_of",
 ]

@@ -13,10 +13,10 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, rfc3339, section
 from berth.api.meta import Condition
+from berth.api.past_use import SavedHistory
 from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP, SUCCEEDED_POD
-from berth.core.cluster.quotas.pasts import SavedPasts
 from berth.core.config.versions import DEFAULT, ROWS
 from berth.core.scheduling.shared_rules import AUDIT_NOMINATION, AUDIT_OUTDATED
 from berth.simulated.worlds.snapshot import LAST_DECISIONS
@@ -37,7 +37,7 @@ class Moment(msgspec.Struct, frozen=True):
     now_s: float
     manifests: list[JsonObject]
     decisions: Sequence[DecisionLine]
-    pasts: SavedPasts | None = None
+    pasts: SavedHistory | None = None
 
 
 def read_moment(path: Path, at: str = "", pod: str = "") -> Moment:
@@ -122,7 +122,7 @@ def moment_after(header: Header, recorded: Iterable[Line]) -> Moment:
         now_s = max(now_s, lines.time_of(line))
         if isinstance(line, DecisionLine):
             decisions.append(line)
-        elif isinstance(line, lines.PastsLine):
+        elif isinstance(line, lines.UsageLine):
             pasts = line.pasts
         else:
             state.follow(line)

@@ -8,9 +8,9 @@ from msgspec.structs import replace
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.encode import encode_config
 from berth.core.config.redaction import redacted
-from berth.core.plugins.registry import IN_TREE
+from berth.core.registry import IN_TREE
+from berth.core.scheduler import Repetition, Scheduler, SchedulerSettings
 from berth.core.scheduling.observer import Observer
-from berth.core.scheduling.scheduler import Repetition, Scheduler, SchedulerSettings
 from berth.tools.records.lines import DecisionLine, Header, Line, ManifestLine, time_of
 
 # Time limits stay, because another configuration may start an endless search. But this computer may be slower.

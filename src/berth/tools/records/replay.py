@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from berth import __version__
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.versions import notes_on_version
-from berth.core.scheduling.scheduler import NotRepeatableError
+from berth.core.scheduler import NotRepeatableError
 from berth.tools.records.lines import KINDS, DecisionLine, Header
 from berth.tools.records.moments import time_text
 from berth.tools.records.past import Past

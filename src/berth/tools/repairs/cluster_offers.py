@@ -16,7 +16,7 @@ from berth.api.pod import Pod
 from berth.api.requests import CPU, MEMORY
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.preemption.eligibility import NEVER
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.words import amount_text, counted, workload_of

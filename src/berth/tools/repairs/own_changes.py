@@ -14,7 +14,7 @@ import msgspec
 
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.tools.explain.repair import Repair
 from berth.tools.repairs.changes import Offer, changed_pod
 from berth.tools.repairs.commands import commands_for

@@ -12,7 +12,7 @@ from berth.api.requests import MEMORY, is_extended, quantity_text
 from berth.api.selectors import IN
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.plugins.pod_topology_spread.constraints import HARD
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.tools.explain.kueue_refusals import has_kueue_gate
 from berth.tools.explain.sent_pods import reachable_profiles
 from berth.tools.explain.words import amount_text, taint_text

@@ -14,9 +14,10 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, section
 from berth.api.pod import Pod
+from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_api_server import key_in_store
@@ -134,7 +135,7 @@ class Prover:
         return [each for each in own if not each.status.nominated_node_name]
 
     def _queue_of(self, pod: Pod) -> str:
-        queue = self.world.cluster.quotas.queue_of(pod)
+        queue = quotas_of(self.world.cluster).queue_of(pod)
         return queue.name if queue else ""
 
     def _divided(self, victims: Sequence[Pod]) -> tuple[tuple[Pod, ...], tuple[Pod, ...]]:

@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 from berth.api.json_objects import JsonObject, replaced, section
 from berth.api.pod import Pod
 from berth.api.quotas import quota_resource
-from berth.core.cluster.quotas.limits import refusal_of
-from berth.core.cluster.quotas.quotas import QuotaQueue, Quotas
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.batch.quotas.limits import refusal_of
+from berth.core.batch.quotas.quotas import QuotaQueue, Quotas
+from berth.core.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.queues import object_title
 from berth.tools.explain.quota_facts import waiting_unit
@@ -39,7 +39,7 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
     unit = waiting_unit(questions, pod)
     if unit is None:
         return
-    quotas = questions.cluster.quotas
+    quotas = questions.quotas
     of_all = quotas.demand_of(map(questions.info, wanted))
     total = {name: max(amount, of_all.get(name, 0)) for name, amount in unit.demand.items()}
     refusal = refusal_of(quotas, unit.pods)

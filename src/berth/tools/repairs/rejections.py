@@ -17,8 +17,8 @@ from berth.api.selectors import Requirement
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.interface import Scope
 from berth.core.plugins.node_resources.shortages import checked_requests
-from berth.core.scheduling.asking.questions import Questions
-from berth.core.scheduling.asking.verdicts import NOT_ASKED, Verdicts
+from berth.core.questions import Questions
+from berth.core.scheduling.verdicts import NOT_ASKED, Verdicts
 from berth.tools.explain.network_facts import promise_of_rows
 
 _NODES_PER_KIND: Final = 8  # nodes with equal verdicts still have different pods to resize or to evict

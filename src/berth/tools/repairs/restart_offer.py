@@ -10,7 +10,7 @@ from functools import partial
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.core.cluster.groups import is_of_job
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.network_facts import hard_limits

@@ -8,7 +8,7 @@ from berth.api.pod import Pod
 from berth.api.topology import LEVEL_ANNOTATION, SEGMENT_LEVEL_ANNOTATION
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.topology.tree import Level
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.network_facts import hard_limits
 from berth.tools.explain.words import domain_noun

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from berth.api import kueue
 from berth.api.json_objects import JsonObject, items, section
+from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster import group_kinds, kinds
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.quotas.readers import READERS
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.releases import MINORS
 from berth.kube.discovery import discover, server_version

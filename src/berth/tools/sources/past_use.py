@@ -7,8 +7,8 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, section
-from berth.core.cluster.quotas.pasts import SavedPasts
-from berth.core.cluster.quotas.readers import READERS
+from berth.api.past_use import SavedHistory
+from berth.core.batch.quotas.readers import READERS
 from berth.kube.errors import ApiError
 from berth.kube.past_use_map import LABEL, PASTS_KEY, is_of_scheduler, maps_path
 from berth.kube.session import Api
@@ -24,7 +24,7 @@ async def with_past_use(session: Api, snapshot: Snapshot, namespaces: Iterable[s
         try:
             texts = await _saved_in(session, namespace, scheduler_name)
             if len(texts) == 1:
-                return replace(snapshot, pasts=msgspec.json.decode(texts[0], type=SavedPasts))
+                return replace(snapshot, pasts=msgspec.json.decode(texts[0], type=SavedHistory))
         except (ApiError, msgspec.DecodeError) as fault:
             return _noted(snapshot, f"the ConfigMaps of {namespace} cannot be read: {fault}")
         if texts:

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
 from berth.core.framework.unfinished import Progress, Unfinished
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.daemon_causes import shared_part
 from berth.tools.explain.document import Explanation, Overview

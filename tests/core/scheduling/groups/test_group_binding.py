@@ -16,10 +16,10 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Plugin
 from berth.core.framework.status import SUCCESS, Code, Status, error, unschedulable
+from berth.core.scheduler import MAX_BINDINGS
 from berth.core.scheduling.core_events import Stopping, WriteResult
 from berth.core.scheduling.groups.group_binding import BINDINGS_AT_ONCE, POLICY_ANNOTATION
 from berth.core.scheduling.instructions import DeletePod, PatchObject
-from berth.core.scheduling.scheduler import MAX_BINDINGS
 from berth.testing.builders import a_node, a_pod
 
 ALL = ["g-0", "g-1", "g-2"]

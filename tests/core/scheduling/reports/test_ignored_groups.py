@@ -10,9 +10,9 @@ from testkit.live.pod_groups import GROUP_LABEL, BuiltInGroups, CustomGroups, me
 from berth import testing
 from berth.api.pod import PodWorkloadReference
 from berth.core.cluster.kinds import POD
+from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import ObjectUpdated, ScheduleOne
 from berth.core.scheduling.instructions import RecordEvent
-from berth.core.scheduling.scheduler import Scheduler
 
 BUILT_IN = BuiltInGroups()
 CUSTOM = CustomGroups()

@@ -19,7 +19,7 @@ from testkit.live.pending_causes import CAUSES, PendingCause
 
 from berth.api.json_objects import JsonObject
 from berth.core.framework.preemption import ranking
-from berth.core.scheduling.asking.questions import Questions
+from berth.core.questions import Questions
 from berth.process.runtime.serving import question_pages
 from berth.process.runtime.serving.authentication import ANONYMOUS, User
 from berth.process.runtime.serving.authorization import ADMINISTRATORS, Authorizer

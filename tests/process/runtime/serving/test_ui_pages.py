@@ -13,8 +13,8 @@ from testkit.fakes.virtual_time import in_virtual_time, loop_clock
 from testkit.live.kept_room import a_placeholder
 from testkit.worlds import ended
 
-from berth.core.scheduling.asking.questions import Questions
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.questions import Questions
+from berth.core.scheduler import Scheduler
 from berth.process.runtime.recent_decisions import RecentDecisions
 from berth.process.runtime.serving.messages import Request
 from berth.process.runtime.serving.time_budget import TimeBudget

@@ -89,7 +89,7 @@ _Completion = Callable[[Sequence[PodInfo]], tuple[PodInfo, ...]]
 
 
 class Evaluator:
-    """Does the work of one preempting plugin, under that plugin's policy.
+    """Does the work of one preempting plugin, under the policy that *policy* returns. Its facts must stay the same.
 
     Attributes:
         for_groups: does the same for groups of pods.
@@ -97,7 +97,11 @@ class Evaluator:
     """
 
     def __init__(
-        self, plugin_name: str, args: DefaultPreemptionArgs | None, handle: Handle, policy: PreemptionPolicy
+        self,
+        plugin_name: str,
+        args: DefaultPreemptionArgs | None,
+        handle: Handle,
+        policy: Callable[[], PreemptionPolicy],
     ) -> None:
         self._plugin_name = plugin_name
         self._args = args or _DEFAULT_ARGS
@@ -105,7 +109,7 @@ class Evaluator:
         self._cluster = handle.cluster
         self._table = handle.cluster.table
         self._clock = handle.clock or _no_time
-        self._ranking = Ranking(self._table, policy.facts, by_uid=handle.behaviours.victims_tie_by_uid)
+        self._ranking = Ranking(self._table, policy().facts, by_uid=handle.behaviours.victims_tie_by_uid)
         self._budgets = Budgets(handle)
         self._needless_is_error = handle.behaviours.needless_preemption_is_error
         self._has_success_message = handle.behaviours.preemption_success_message
@@ -123,9 +127,9 @@ class Evaluator:
         If an earlier plugin of the profile has tried the same policy, this one adds nothing.
         """
         failed = state.get(_FAILED_POLICIES) or ()
-        if self._policy in failed:
+        if self._policy() in failed:
             return PostFilterResult(unschedulable())
-        state.write(_FAILED_POLICIES, (*failed, self._policy))
+        state.write(_FAILED_POLICIES, (*failed, self._policy()))
         if (refusal := self._refusal(pod, statuses)) is not None:
             return refusal
         if not statuses.num_all_nodes:
@@ -137,7 +141,7 @@ class Evaluator:
         if not len(rows):
             preemption.helps_nowhere(pod)
         ranks = None
-        policy_key = self._policy.victims_key(pod)
+        policy_key = self._policy().victims_key(pod)
         if policy_key is WITHOUT_VICTIMS:
             return self._no_candidate(pod, self._reasons(pod, statuses, [(NO_VICTIMS, rows)]), explains=len(rows) > 0)
         if policy_key is None:
@@ -192,7 +196,7 @@ class Evaluator:
 
     def _no_candidate(self, pod: PodInfo, message: str, *, explains: bool) -> PostFilterResult:
         preemption.no_candidate(pod)
-        if explains and (text := obstacle_text(self._cluster, self._policy, Preemptor.of(pod, self._clock()))):
+        if explains and (text := obstacle_text(self._cluster, self._policy(), Preemptor.of(pod, self._clock()))):
             message = f"{message} {text}."
         return _failed(unschedulable(message), "")
 
@@ -200,7 +204,7 @@ class Evaluator:
         """Ask the policy about all pods on all nodes."""
         self._ranking.catch_up(state.progress)
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
-        return self._policy.rank_victims(Preemptor.of(pod, self._clock()), pods)
+        return self._policy().rank_victims(Preemptor.of(pod, self._clock()), pods)
 
     def dry_run(self, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
@@ -273,7 +277,7 @@ class Evaluator:
             return _failed(unschedulable("no candidate node for preemption"))
         wholes = {name: Victims(whole(each.pods), each.violations) for name, each in left.items()}
         victims = [victim for each in wholes.values() for victim in each.pods]
-        ranks = self._policy.rank_victims(Preemptor.of(pod), PlacedPods.of(victims, self._policy.facts)).ranks
+        ranks = self._policy().rank_victims(Preemptor.of(pod), PlacedPods.of(victims, self._policy().facts)).ranks
         node_name = pick_reviewed(wholes, ranks)
         return self._nominate(pod, node_name, wholes[node_name].pods, wholes[node_name].violations)
 

@@ -34,7 +34,9 @@ _NO_VICTIMS: Final = "No preemption victims found for incoming preemptor"
 class GroupEvaluator:
     """The part of an `Evaluator` that serves PodGroupPostFilter. It changes and logs nothing."""
 
-    def __init__(self, handle: Handle, policy: PreemptionPolicy, ranking: Ranking, clock: Callable[[], float]) -> None:
+    def __init__(
+        self, handle: Handle, policy: Callable[[], PreemptionPolicy], ranking: Ranking, clock: Callable[[], float]
+    ) -> None:
         self._handle = handle
         self._cluster = handle.cluster
         self._policy = policy
@@ -43,9 +45,9 @@ class GroupEvaluator:
 
     def preempt(self, group: UnfitGroup) -> GroupPostFilterResult:
         """Choose nodes and victims for *group*, or say why no eviction helps."""
-        if self._policy in group.failed_policies:
+        if self._policy() in group.failed_policies:
             return GroupPostFilterResult(unschedulable())
-        group.failed_policies.append(self._policy)
+        group.failed_policies.append(self._policy())
         if why_not := self._why_not_eligible(group):
             result = GroupPostFilterResult(unschedulable(why_not))
         elif ((awaited := self._awaited(group)) or self._awaits_devices(group)) and not self._has_lost_a_node(group):
@@ -101,18 +103,18 @@ class GroupEvaluator:
 
     def _plan(self, group: UnfitGroup, awaited: Sequence[PodInfo]) -> GroupPostFilterResult:
         self._ranking.catch_up(group.progress)
-        group.serve_only(self._policy.served)
+        group.serve_only(self._policy().served)
         preemptor = Preemptor.of_group(group.members, group.priority, self._clock())
         preemptor = preemptor._replace(is_placed_close=group.is_placed_close)
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
-        for ranks in self._policy.rank_victims(preemptor, pods).and_last_resort():
+        for ranks in self._policy().rank_victims(preemptor, pods).and_last_resort():
             if ranks.shortfall is None:
                 result = self._plan_with(group, ranks, awaited)
             else:
                 result = self._below_limits(group, ranks, ranks.shortfall, awaited)
             if result.status.ok:
                 return result
-        if text := obstacle_text(self._cluster, self._policy, preemptor):
+        if text := obstacle_text(self._cluster, self._policy(), preemptor):
             return result._replace(status=Status(result.status.code, (*result.status.reasons, text)), remark=text)
         return result
 
@@ -125,7 +127,7 @@ class GroupEvaluator:
         limits = LimitVictims(cluster, self._ranking, offered, budgets, frozenset(group.leaves), group.protected)
         if (ranks := limits.preferring(shortfall)) is None:
             return GroupPostFilterResult(unschedulable("too few pods can be evicted to get below the limit"))
-        with cluster.quotas.without_limits():
+        with shortfall.without_limits():
             fit = group.place(cluster.table.live_rows())
             result = _found(fit.members, ()) if fit.status.ok else self._plan_with(group, ranks, awaited)
         if not result.status.ok:

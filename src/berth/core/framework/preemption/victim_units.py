@@ -127,10 +127,9 @@ def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bo
     @cache
     def breaks(gang: Group, spare: int) -> bool:
         lost = [pod for pod in gang.scheduled_members() if pod.uid in going]
-        if len(lost) > spare - sum(uid not in going for uid in cluster.quotas.helpers(gang)):
+        if len(lost) > spare - sum(uid not in going for uid in _helpers(gang)):
             return True
-        queue = cluster.quotas.queue_of(lost[0].pod) if lost else None
-        if queue and cluster.quotas.loses_a_role(queue, gang, going):
+        if gang.quotas and gang.quotas.loses_a_role(gang, going):
             return True
         staying = Counter(_task_of(pod) for pod in gang.scheduled_members() if pod.uid not in going)
         return any(staying[task] < gang.spec.task_minimums.get(task, 0) for task in map(_task_of, lost))
@@ -150,6 +149,10 @@ def _broken_gang(groups: Groups, pod: PodInfo) -> Group | None:
     """Return the gang of a pod if it has run, and waits for a lost member. A gang that is finishing waits for none."""
     group = groups.of(pod.pod)
     return group if group and group.spec.is_gang and group.runs and group.missing and not group.succeeded else None
+
+
+def _helpers(gang: Group) -> Collection[PodUid]:
+    return gang.quotas.helpers(gang) if gang.quotas else ()
 
 
 def _task_of(pod: PodInfo) -> str:
@@ -199,7 +202,7 @@ def victim_units(
     owners = [groups.of(sample.pod) for sample in pods.samples]
     found = [of_group(owner, sample.priority) for owner, sample in zip(owners, pods.samples, strict=True)]
     if answer.takes_gangs:
-        helpers = cache(cluster.quotas.helpers)
+        helpers = cache(_helpers)
         found = [_as_whole(groups, each, sample, helpers) for each, sample in zip(found, pods.samples, strict=True)]
 
     # A group that goes whole has the highest rank and the earliest start of its members. Index 0 is for all other pods.

@@ -36,7 +36,7 @@ class _Movable(NamedTuple):
 
 def promises_devices(handle: Handle, nominated: Pod) -> bool:
     """Say whether the nomination of a pod keeps devices for it."""
-    return isinstance(nominated, StandIn) or handle.cluster.quotas.queue_of(nominated) is not None
+    return isinstance(nominated, StandIn) or handle.cluster.preemptions.policy.has_queue(nominated)
 
 
 class MovedDevices:

@@ -8,7 +8,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import chain, count
 from typing import Any, Final
@@ -26,8 +26,8 @@ from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.queueing.groups.quorum import PATIENCE_S, Quorum, count_quorum, explain_wait
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.order import member_order, member_priority_order
+from berth.core.queueing.queue_rules import NoRules, QueueRules
 from berth.core.queueing.reports import ReportKind, Reports
-from berth.core.queueing.rooms.held_room import HeldRoom
 from berth.core.queueing.rooms.kept_out import KeptOut
 from berth.core.queueing.rooms.kept_room import KeptRoom, precedence_of
 from berth.core.queueing.rooms.rooms import Rooms
@@ -93,7 +93,7 @@ class GroupAdmission:
         self,
         groups: Groups,
         rooms: Rooms,
-        held_room: HeldRoom,
+        parked: Container[QueueEntry],
         reports: Reports,
         clock: Callable[[], float],
         queued: Callable[[PodKey], QueueEntry | None],
@@ -104,7 +104,8 @@ class GroupAdmission:
         self.profiles: Mapping[str, Profile] = {}
         self.members = GroupMembers()
         self._rooms = rooms
-        self._held_room = held_room
+        self._parked = parked
+        self._rules: QueueRules = NoRules()
         self.kept_room = KeptRoom(rooms)
         self.kept_out = KeptOut(rooms, reports, clock)
         self.recounted: list[GroupEntry] = []
@@ -112,6 +113,9 @@ class GroupAdmission:
         self._entries: dict[str, GroupEntry] = {}
         self._report_timers: KeyedHeap[str, GroupEntry] = KeyedHeap()
         self._recount_at_s: dict[GroupKey, float] = {}  # for large trees; the next one is first
+
+    def use_rules(self, rules: QueueRules) -> None:
+        self._rules = rules
 
     def __iter__(self) -> Iterator[GroupEntry]:
         return iter(self._entries.values())
@@ -173,9 +177,9 @@ class GroupAdmission:
         entry.reported = None
         if incumbents := [group for group in tree if group.is_incumbent]:
             self._rooms.open_for({group.key for group in incumbents}, min(map(precedence_of, incumbents)), entry.pod)
-        self._held_room.open_for(entry, in_question=in_question)
-        if not entry.planned and (hold := self._held_room.of(entry.key)):  # a search may miss what the hold has found
-            entry.planned = {each.uid: each.pod.spec.node_name for each in hold.members}
+        held = self._rules.open_room(entry, in_question)
+        if held and not entry.planned:  # a search may miss what the hold has found
+            entry.planned = held
         return True
 
     @contextmanager
@@ -232,7 +236,8 @@ class GroupAdmission:
                 self.kept_out.note(entry)
             asleep.update(it for it in groups if not it.incumbent_age and self._rooms.counts(old, against=it.pod))
         if isinstance(old, Pod):
-            asleep.update([it for it in groups if it not in asleep and it.shortage and it.shortage.lasts()])
+            short = [group for group in groups if group not in asleep and group.shortage and group.shortage.lasts()]
+            asleep.update(group for group in short if not self._rules.may_get_room(group))
         return [each for each in entries if each not in asleep]
 
     def follow_changes(self) -> None:
@@ -296,8 +301,8 @@ class GroupAdmission:
             self.recounted.append(entry)
         elif entry is not None:
             del self._entries[key]
-            if entry.behind:
-                self._reports.add(ReportKind.GROUP_LEFT_BACKLOG, key, key)
+            if entry in self._parked:
+                self._reports.add(ReportKind.PARKED_GROUP_GONE, key, key)
             entry.is_admitted = False
             self._plan_report(entry, math.inf)
             self.recounted.append(entry)

@@ -59,7 +59,7 @@ class KeptOut:
         table = cluster.table
         if self._index.key != (key := (self._kept.version, table.membership)):
             self._index = _index_of(key, self._kept, table)
-        with cluster.quotas.together(pods):
+        with cluster.groups.together(pods):
             return self._first_in_the_way(table, {pod.spec_template: pod for pod in pods}.values())
 
     def _first_in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:

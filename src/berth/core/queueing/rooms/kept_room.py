@@ -10,12 +10,13 @@ from itertools import islice
 from typing import Final
 
 from berth.api.pod import Pod
+from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.pods import PlacedPod, PodInfo
-from berth.core.cluster.quotas.held_quota import Precedence
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.rooms.rooms import Room, Rooms
+from berth.core.queueing.rooms.room_texts import name_for, time_text
+from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
 
 KEPT_S: Final = 300.0  # from the last loss; a Job backs off for minutes before it replaces a failed pod
 _REPLACED_WITHIN_S: Final = 10.0  # most controllers create a replacement at once
@@ -40,6 +41,15 @@ class Vacancy(Room, eq=False, kw_only=True):
 
     def is_for(self, pod: PodInfo) -> bool:
         return pod.uid in self.group.pending
+
+    def explain(self, namespace: str) -> str:
+        end = f"until {time_text(self.until_s)} at the latest"
+        if self.next_end_s < self.until_s and next(self.group.waiting(), None) is None:
+            end = f"until {time_text(self.next_end_s)}, or until {time_text(self.until_s)} if a replacement is created"
+        return (
+            f"room is kept for {len(self.stand_ins)} lost member(s) of the {name_for(self.group, namespace)} {end}. "
+            f'To free it, lower the minimum of that PodGroup, or give it the annotation {ELASTIC_ANNOTATION}: "false"'
+        )
 
 
 class KeptRoom:

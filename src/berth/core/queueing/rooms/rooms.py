@@ -4,6 +4,7 @@ The room is the nominations of stand-ins. So it counts against the same pods as 
 lost node returns. During the attempt of its owner, it is *open*: the nominations are taken away.
 """
 
+from abc import abstractmethod
 from collections.abc import Collection, Iterator, Sequence
 
 import msgspec
@@ -12,8 +13,10 @@ from berth.api.pod import Pod
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemptions import Preemptions
-from berth.core.cluster.quotas.held_quota import Precedence
 from berth.core.cluster.stand_ins import lends_to
+
+Precedence = tuple[float, ...]
+"""Decides between two gangs or pods that want the same room or quota. The lesser one goes first."""
 
 
 class Room(msgspec.Struct, eq=False, kw_only=True):
@@ -23,6 +26,8 @@ class Room(msgspec.Struct, eq=False, kw_only=True):
         owner: the key of the group or pod.
         owner_name: its namespace and name.
         until_s: then it ends, unless it is renewed.
+        members: the waiting pods that it is held for, each with its node. Room for lost members has none.
+        awaited: the pods that must end before these can start.
         told: the keys of the pods and groups that know that they wait for it.
     """
 
@@ -31,11 +36,17 @@ class Room(msgspec.Struct, eq=False, kw_only=True):
     precedence: Precedence
     until_s: float
     stand_ins: list[PodInfo] = []
+    members: Sequence[PodInfo] = ()
+    awaited: Sequence[PodInfo] = ()
     told: set[str] = set()
 
     @property
     def next_end_s(self) -> float:
         return self.until_s
+
+    @abstractmethod
+    def explain(self, namespace: str) -> str:
+        """Explain it to a pod of a *namespace* that it keeps out."""
 
     def is_for(self, pod: PodInfo) -> bool:
         """Return True if *pod* is the owner, or a member of it."""

@@ -18,12 +18,12 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Code
 from berth.core.framework.unfinished import MustWait, Progress
-from berth.core.scheduling.asking.verdicts import QuestionFinders
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.one_node import amounts_of, as_if, free_on, lacks
 from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.filters import CycleError
 from berth.core.scheduling.nodes.find_nodes import Found, Outcome
+from berth.core.scheduling.verdicts import QuestionFinders
 
 _MOST_COMPARED: Final = 64  # nodes; the pods of so many are read within some milliseconds
 

@@ -25,7 +25,7 @@ import numpy as np
 from berth.api.meta import PodUid
 from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
-from berth.core.queueing.rooms.held_room import Hold
+from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.foreign_pods import ForeignPods, has_valid_requests
 from berth.core.scheduling.beside.next_slots import NextSlots
@@ -78,7 +78,7 @@ class PassedOver:
         self._urgent: dict[PodUid, list[_Slot]] = {}
         self._failed: dict[PodUid, PodInfo] = {}  # the most important pods that found no node
         self._unexamined: dict[PodUid, PodInfo] = {}  # those of them that may have become urgent
-        self._holds: list[Hold] = []
+        self._holds: list[Room] = []
         self._recent: deque[_Binding] = deque(maxlen=_MOST_RECENT)
         self._unbindable: deque[PodUid] = deque(maxlen=_MOST_SLOTS)
 
@@ -123,9 +123,11 @@ class PassedOver:
     def foreign_pod_bound(self, pod: PodInfo) -> None:
         """Remember a binding, because the attempt of the pod that it has passed over is still to come."""
         self._recent.append(_Binding(pod, self._parts.tasks.now_s))
-        for hold in () if self._parts.queue.marks.settings.cluster_grows else self._parts.queue.held_room:
+        if self._parts.profiles.config.cluster_grows:
+            return
+        for hold in self._parts.queue.rooms:
             is_on_its_nodes = hold not in self._holds and pod.pod.spec.node_name in hold.node_names
-            if is_on_its_nodes and hold.members[0].priority >= pod.priority:
+            if is_on_its_nodes and hold.members and hold.members[0].priority >= pod.priority:
                 self._holds.append(hold)
 
     def own_pod_bound(self, pod: PodInfo) -> None:
@@ -207,7 +209,7 @@ class PassedOver:
         """Drop the waits that have ended, and examine some urgent pods. *lowest* is the foreign pods' priority."""
         now_s = self._parts.tasks.now_s
         self._losers = {uid: it for uid, it in self._losers.items() if now_s < it.until_s and self._waits(it.pod)}
-        self._holds = [each for each in self._holds if self._parts.queue.held_room.of(each.owner) is each]
+        self._holds = [hold for hold in self._holds if hold.stand_ins]
         self._failed = {uid: pod for uid, pod in self._failed.items() if self._cluster.pending(pod.pod)}
         urgent = {uid for uid, pod in self._failed.items() if pod.priority > lowest and self._waits(pod)}
         self._urgent = {uid: slots for uid, slots in self._urgent.items() if uid in urgent}

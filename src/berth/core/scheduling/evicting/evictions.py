@@ -25,9 +25,7 @@ from msgspec.structs import replace
 from berth.api.meta import Condition, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemptions import Reclaim
-from berth.core.cluster.quotas.demand import is_device
-from berth.core.cluster.quotas.reclaim_texts import reclaim_of
+from berth.core.cluster.preemption_policy import Reclaim
 from berth.core.framework.interface import Eviction, WaitingPod
 from berth.core.framework.preemption.eligibility import DISRUPTION_TARGET, PREEMPTION_BY_SCHEDULER
 from berth.core.framework.preemption.victim_units import whole_units
@@ -122,12 +120,10 @@ class Evictions:
 
     def tell_to_go(self, victims: Sequence[PodInfo], preemptors: Sequence[PodInfo]) -> list[PodInfo]:
         """Return the *victims* that do not leave yet. The caller must evict them, or else call `let_stay`."""
-        quotas = self._cluster.quotas
-        leaving = self._cluster.preemptions.leaving
-        new = [it for it in victims if it.pod.metadata.deletion_timestamp is None and it.uid not in leaving]
-        if quotas.is_on:
-            taker = quotas.unit_of(preemptors)
-            leaving.update((each.uid, reclaim_of(taker, quotas.unit_of([each]))) for each in new)
+        preemptions = self._cluster.preemptions
+        running = (victim for victim in victims if victim.pod.metadata.deletion_timestamp is None)
+        new = [victim for victim in running if victim.uid not in preemptions.leaving]
+        preemptions.leaving.update(preemptions.policy.reclaims(preemptors, new))
         return new
 
     def let_stay(self, victims: Sequence[PodInfo]) -> None:
@@ -138,7 +134,7 @@ class Evictions:
     def was_let_stay(self, victims: Sequence[PodInfo]) -> bool:
         """Say whether one of the *victims* was left to another preemptor, which has not evicted it after all."""
         cluster = self._cluster
-        if not cluster.quotas.is_on:
+        if not cluster.preemptions.policy.has_queues:
             return False
         placed = (cluster.placed(each.uid) for each in victims if each.uid not in cluster.preemptions.leaving)
         return any(each and each.info.pod.metadata.deletion_timestamp is None for each in placed)
@@ -187,7 +183,7 @@ class Evictions:
             newest = self._cluster.newest(last.pod)
             if newest is None or newest.metadata.deletion_timestamp is not None:
                 self._cluster.preemptions.pod_terminates(last.uid)
-            has_queue = self._cluster.quotas.queue_of(pod) is not None
+            has_queue = self._cluster.preemptions.policy.has_queue(pod)
             ends_unit = has_begun and len(whole_units(self._cluster, (last,), takes_gangs=has_queue)) > 1
             fault = await self._evict(eviction, last, anyway=ends_unit)
         ok &= fault is None
@@ -204,7 +200,7 @@ class Evictions:
             message = f"preemption: {fault}"
             if failure.fit_error is not None:
                 message = failure.fit_error.with_post_filter_message(message).message
-            failure = Failure(unschedulable(message), nominated_node_name=None, mark=failure.mark)
+            failure = Failure(unschedulable(message), nominated_node_name=None, rejection=failure.rejection)
         self._tasks.emit(failed_scheduling(pod, failure.status.message))
         if not pod.spec.node_name:
             self._tasks.emit(Write(0, failure.patch(pod, urgent=fault is None)))
@@ -296,12 +292,9 @@ class Evictions:
         return event
 
     def _count_destroyed_work(self, victim: PodInfo) -> None:
-        quotas = self._cluster.quotas
-        if (unit := quotas.unit_of([victim])) is not None:
+        for queue, resource, amount in self._cluster.preemptions.policy.counted_work(victim):
             run_s = max(0.0, self._tasks.now_s - victim.scheduled_at_s)
-            for name, amount in unit.demand.items():
-                if name in quotas.root.guarantee or is_device(name):
-                    self._parts.observer.work_destroyed(unit.queue.name, name, amount * run_s)
+            self._parts.observer.work_destroyed(queue, resource, amount * run_s)
 
     def _cancel_binding(self, eviction: Eviction, victim: PodInfo) -> bool:
         waiting = self._parts.waiting.get(victim.uid)

@@ -22,7 +22,9 @@ _NOTE: Final = "Preempted with its gang, whose eviction an earlier leader began"
 def finish_evictions(parts: Parts) -> None:
     """Start to delete the members that are left. Call it once, when the process leads."""
     cluster = parts.cluster
-    for group in cluster.groups if cluster.quotas.is_on else ():
+    if not cluster.preemptions.policy.has_queues:
+        return
+    for group in cluster.groups:
         running = list(group.scheduled_members())
         marked = [each for each in running if _is_our_victim(parts, each)]
         if group.missing or len(marked) == len(running):

@@ -18,6 +18,7 @@ from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.batch_rules import BatchRules
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import (
@@ -30,7 +31,7 @@ from berth.core.scheduling.groups.decision import (
 )
 from berth.core.scheduling.groups.group_binding import GroupBinding
 from berth.core.scheduling.groups.group_reports import GroupReports, name_of
-from berth.core.scheduling.marking import INVALID_GROUP, WAITING_FOR_GROUP, Mark, marks_of_members
+from berth.core.scheduling.reasons import INVALID_GROUP, WAITING_FOR_GROUP, Reason
 
 _INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of the group removes
 
@@ -38,7 +39,8 @@ _INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of 
 class GroupCommits:
     """Starts the bindings of placed members, and reports the members that failed."""
 
-    def __init__(self, parts: Parts, bindings: Bindings) -> None:
+    def __init__(self, parts: Parts, bindings: Bindings, rules: BatchRules) -> None:
+        self._rules = rules
         self._parts = parts
         self._bindings = bindings
         self._groups = parts.cluster.groups
@@ -110,7 +112,7 @@ class GroupCommits:
             self.reports.member_failed(group, member.pod, failure)
 
     def _failures(self, root: RootDecision, decision: Decision) -> list[tuple[Group, PodInfo, Failure]]:
-        """End the attempt of one PodGroup. Returns its failed members, each with its mark."""
+        """End the attempt of one PodGroup. Returns its failed members, each with its reason."""
         failures = self._end_leaf(root, decision)
         leaf = decision.leaf
         rejected = [
@@ -122,11 +124,14 @@ class GroupCommits:
             return failures
         missing = 0 if root.status.ok and decision.status.ok else leaf.missing
         placed = decision.cause.placed if decision.cause else 0
-        marks = marks_of_members(self._parts, leaf.group, rejected, missing, placed, self._fault_of(root, decision))
-        return [(group, it, failure.marked(marks.get(it.uid, failure.mark))) for group, it, failure in failures]
+        reasons = self._rules.reasons_of_members(leaf.group, rejected, missing, placed, self._fault_of(root, decision))
+        return [
+            (group, member, failure.with_reason(reasons.get(member.uid, failure.rejection)))
+            for group, member, failure in failures
+        ]
 
-    def _fault_of(self, root: RootDecision, decision: Decision) -> Mark | None:
-        """Return the mark of a group that Berth's own rules refuse on any nodes."""
+    def _fault_of(self, root: RootDecision, decision: Decision) -> Reason | None:
+        """Return the reason of a group that Berth's own rules refuse on any nodes."""
         cause = decision.cause or root.cause
         plugin = self._parts.profiles.by_name[decision.leaf.members[0].pod.spec.scheduler_name].topology_plugin
         has_own_rules = decision.leaf.group.form.is_custom or (plugin and plugin.name == root.status.plugin)

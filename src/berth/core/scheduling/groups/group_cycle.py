@@ -14,9 +14,8 @@ from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, GroupKey
-from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
-from berth.core.framework.status import Code, Status, error, unresolvable, unschedulable
+from berth.core.framework.status import Code, Status, error, unschedulable
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -144,7 +143,7 @@ class GroupCycles:
                 return refusal, None
             if repeated := self._shortages.repeated(entry, leaves):
                 return repeated, None
-            decision, preemption = self._search(attempt, entry, _beside_hold(self._parts, leaves), recorder)
+            decision, preemption = self._search(attempt, entry, _beside_hold(self._parts, entry, leaves), recorder)
             return decision if attempt.has_parts else self._shortages.note(entry, decision), preemption
         except SuspendedError as fault:
             message = str(fault)
@@ -238,20 +237,19 @@ def refusal_of(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecis
 def _behind_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDecision | None:
     """Return a failed decision if the group would take quota that is held for another unit."""
     plugin = parts.profiles.by_name[entry.profile].quota_plugin
-    if plugin is None or not parts.cluster.held_quota.by_queue:
+    if plugin is None:
         return None
-    if (
-        refusal := parts.queue.over_quota.held_refusal(needed_of_tree({it.group: it.members for it in leaves}))
-    ) is None:
+    status = plugin.check_held({leaf.group: leaf.members for leaf in leaves}, f"PodGroup {name_of(entry.root)}")
+    if status.ok:
         return None
-    status = unresolvable(refusal.message(f"PodGroup {name_of(entry.root)}")).by(plugin.name)
+    status = status.by(plugin.name)
     return _failed(leaves, status, Cause("room", status.message, leaves[0].scheduled, leaves[0].min_count))
 
 
-def _beside_hold(parts: Parts, leaves: list[Leaf]) -> list[Leaf]:
+def _beside_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> list[Leaf]:
     """Leave the further members to later attempts, if all members together would take quota that is held."""
-    members = [member for leaf in leaves for member in leaf.members]
-    if parts.cluster.held_quota.refusal(members, parts.tasks.now_s) is None:
+    plugin = parts.profiles.by_name[entry.profile].quota_plugin
+    if plugin is None or not plugin.takes_held([member for leaf in leaves for member in leaf.members]):
         return leaves
     return [leaf.with_needed_members() for leaf in leaves]
 

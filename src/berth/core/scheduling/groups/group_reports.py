@@ -27,14 +27,14 @@ from berth.core.framework.status import Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.admission import GroupAdmission
+from berth.core.queueing.queue_rules import Departure
 from berth.core.queueing.reports import ReportKind
-from berth.core.queueing.rooms.room_texts import kept_room_text
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.failures import Failure, failed_scheduling
 from berth.core.scheduling.groups.decision import Cause
 from berth.core.scheduling.instructions import PatchObject, PatchPodStatus, RecordEvent, Write
-from berth.core.scheduling.marking import UNSCHEDULABLE, WAITING_FOR_GROUP, tells_incomplete
+from berth.core.scheduling.reasons import UNSCHEDULABLE, WAITING_FOR_GROUP
 from berth.core.scheduling.tasks import Tasks, TimedWait
 
 _REST_S: Final = 1.0  # between two reports of the same kind of cause; users read no faster
@@ -43,13 +43,14 @@ _CHECK_S: Final = 10.0  # between two looks at a quiet group, which are cheap; a
 _LONGEST_BACKOFF_S: Final = 300.0  # after failed writes of a condition; a missing right is seldom granted sooner
 _RENEW_S: Final = 1800.0  # API servers keep an event for an hour
 _MAX_TEXT: Final = 4000  # characters; two such texts fit into a condition
+_MOST_TOLD_INCOMPLETE: Final = 16  # a larger gang is incomplete while it is created, and writes would delay its start
 _FEW_MEMBERS: Final = 16  # more members get no event for each change of a number
 _RETELL_PER_MEMBER_S: Final = 1.0  # their writes would use up the rate limit of other pods
 _RETELL_S: Final = 0.2  # per new message for a member, over all groups; most of the rate limit is left for bindings
 _RETELL_CREDIT_S: Final = 100 * _RETELL_S  # so a burst of 100 messages is not delayed
 _NUMBER: Final = re.compile(r"\d+")
 _UNSCHEDULABLE: Final = unschedulable()
-_INCOMPLETE: Final = Condition(type="PodScheduled", status="False", reason=WAITING_FOR_GROUP.reason)
+_INCOMPLETE: Final = Condition(type="PodScheduled", status="False", reason=WAITING_FOR_GROUP.name)
 _SCHEDULED: Final = Condition(status="True", reason="Scheduled")
 
 
@@ -199,7 +200,7 @@ class GroupReports:
             report.condition = _SCHEDULED
             report.wait.wake()
 
-    def left_backlog(self, key: GroupKey) -> None:
+    def look_again(self, key: GroupKey) -> None:
         if report := self._reports.get(key):
             report.wait.wake()
 
@@ -215,7 +216,7 @@ class GroupReports:
             return
         room.told.add(entry.uid)
         first = pods[0].pod
-        note = f"It may be waiting because {kept_room_text(room, first.metadata.namespace)}"
+        note = f"It may be waiting because {room.explain(first.metadata.namespace)}"
         log_lines.room_kept(first, room.owner_name, note)
         record_room_event(self._tasks, self._groups.of(first), pods, "Warning", "RoomKept", note)
 
@@ -241,17 +242,23 @@ class GroupReports:
             if self._parts.cluster.nominations.node_of(pod.uid):  # it has preempted, but cannot use the room now
                 self._parts.cluster.nominations.delete(pod.uid)
                 self._tasks.emit(Write(0, PatchPodStatus(pod, nominated_node_name="", urgent=True)))
-            self._parts.queue.marks.remove(pod.uid)
+            self._parts.queue.places.report_left(pod.uid, Departure.DONE)
             own = self._groups.of(pod) or wait.root
             shown = _reason_of(pod)
-            is_marked = shown == UNSCHEDULABLE.reason
-            if shown != WAITING_FOR_GROUP.reason and tells_incomplete(self._parts, own, pod, is_marked=is_marked):
+            if shown != WAITING_FOR_GROUP.name and self._tells_incomplete(own, pod, shown):
                 condition = replace(_INCOMPLETE, message=wait.message, observed_generation=pod.metadata.generation)
                 self._tasks.emit(Write(0, PatchPodStatus(pod, condition)))
             told = self._report(own, profile).told
             if told.get(pod.uid) != news:
                 told[pod.uid] = news
                 self._tasks.emit(failed_scheduling(pod, wait.message))
+
+    def _tells_incomplete(self, group: Group, member: Pod, shown: str) -> bool:
+        """Say whether a member of an incomplete gang gets `WAITING_FOR_GROUP`. kube-scheduler writes no condition."""
+        if self._parts.profiles.config.cluster_grows:
+            return True
+        has_own_rules = group.form.is_custom or self._parts.cluster.preemptions.policy.has_queue(member)
+        return has_own_rules and (shown == UNSCHEDULABLE.name or len(group.pending) <= _MOST_TOLD_INCOMPLETE)
 
     # -- publishing -----------------------------------------------------------------------------------------------
 
@@ -300,9 +307,9 @@ class GroupReports:
             del self._reports[group.key]
 
     def _quiet_s(self, report: _Report) -> float:
-        """Return the time until the next look. A gang in the backlog needs none until its event must be renewed."""
+        """Return the time until the next look. A parked gang needs none until its event must be renewed."""
         entry = self._admission.get(report.group.key)
-        if entry is None or entry.behind is None:
+        if entry not in self._parts.queue.parked:
             return _CHECK_S
         return max(_CHECK_S, report.said_at_s + _RENEW_S - self._tasks.now_s)
 

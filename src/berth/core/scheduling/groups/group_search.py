@@ -69,7 +69,7 @@ class GroupSearch:
         self.looked_ahead_steps = 0
         self.renew_budget()
         self._specs: dict[Leaf, list[list[PodInfo]]] = {}
-        self._together = cluster.quotas.together(members)
+        self._together = cluster.groups.together(members)
 
     def __enter__(self) -> Self:
         self._together.__enter__()
@@ -81,7 +81,7 @@ class GroupSearch:
         return self
 
     def __exit__(self, *fault: object) -> None:
-        self._together.__exit__()
+        self._together.__exit__(None, None, None)
         self.trial.undo_to(0)
         for member in self.members if self.greedy.nominated else ():
             if not self.cluster.is_assumed(member.uid):

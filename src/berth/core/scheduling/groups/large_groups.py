@@ -87,4 +87,5 @@ def rest_of(search: GroupSearch, part: RootDecision, rows: Rows) -> Rest:
     needed = needed_of_tree({it.group: [pod for pod in it.members if pod.uid not in it.group.placed] for it in leaves})
     sample = by_spec(needed or search.members)[0][0]
     shape = shape_of(search.finder.profile, search.cluster.table, [sample], rows)
-    return Rest(sample, len(needed), shape.requests, np.flatnonzero(shape.slots), search.cluster.quotas.unit_of(needed))
+    quotas = search.cluster.groups.quotas
+    return Rest(sample, len(needed), shape.requests, np.flatnonzero(shape.slots), quotas and quotas.unit_of(needed))

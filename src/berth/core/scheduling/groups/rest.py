@@ -6,7 +6,6 @@ spare, that pod takes no slot, and may go first too.
 """
 
 import math
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -16,8 +15,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.quotas import Unit
-from berth.core.cluster.slots import slots_in_queue, slots_on_nodes
+from berth.core.cluster.slots import slots_on_nodes
 from berth.core.scheduling.groups.bounds import by_spec, repel_each_other
 
 _MOST_TAKEN: Final = 2**63 - 1  # of a resource; a sum of requests may exceed what a node's column holds
@@ -33,7 +31,7 @@ class Rest(NamedTuple):
     size: int
     requests: Mapping[str, int]
     rows: Rows
-    unit: Unit | None
+    unit: object
 
 
 def endangers(cluster: Cluster, pods: Sequence[PodInfo], rests: Sequence[Rest]) -> bool:
@@ -51,13 +49,10 @@ def endangers(cluster: Cluster, pods: Sequence[PodInfo], rests: Sequence[Rest]) 
 
 
 def _takes_quota(cluster: Cluster, rest: Rest, pods: Sequence[PodInfo], others: Sequence[Rest]) -> bool:
-    if rest.unit is None or (rival := cluster.quotas.unit_of(pods)) is None:
+    quotas = cluster.groups.quotas
+    if quotas is None or rest.unit is None or (rival := quotas.unit_of(pods)) is None:
         return False
-    for at in set(rest.unit.queue.path).intersection(rival.queue.path):
-        units = (each for each in (rival, *(it.unit for it in others)) if each and at in each.queue.path)
-        if not slots_in_queue(at, rest.unit.demand, sum((Counter(each.demand) for each in units), Counter[str]())):
-            return True
-    return False
+    return quotas.crowds_out(rival, rest.unit, [other.unit for other in others if other.unit])
 
 
 def _takes_room(table: NodeTable, rest: Rest, own: _Rivals, others: Sequence[Rest]) -> bool:

@@ -14,7 +14,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.quotas.quotas import Unit
 from berth.core.framework.status import Code
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
@@ -41,27 +40,25 @@ class _Shortage:
         self._shapes = [(counts.of(finder, each[0], priority), each[0], len(each)) for each in specs[:MAX_SHAPES]]
         self._uncounted = sum(map(len, specs[MAX_SHAPES:]))
         self._minimum = leaf.with_needed_members().members
-        self._unit = parts.cluster.quotas.unit_of(self._minimum)
+        self._unit = entry.root.quotas and entry.root.quotas.unit_of(self._minimum)
         self._fitting = self._count_fitting()
         self._plugins = decision.obstacles.union(*(slots.plugins for slots, _, _ in self._shapes))
         self.decision = replace(decision, leaves=(replace(decision.leaves[0], states={}),), obstacles=self._plugins)
 
     def lasts(self) -> bool:
         most = self._uncounted + sum(min(slots.most(), size) for slots, _, size in self._shapes)
-        return most < self._needed and not (
-            self._has_new_obstacle() or self._may_preempt(self._unit) or self._may_get_hold()
-        )
+        return most < self._needed and not (self._has_new_obstacle() or self._may_preempt())
 
     def is_as_before(self) -> bool:
         """Say whether the attempt that has begun would fail like the last one, with as many members that fit."""
         parts = self._parts
-        quotas = parts.cluster.quotas
+        quotas = self._entry.root.quotas
         if parts.tasks.now_s >= self._until_s or self._fitting is None:
             return False
         if self._inputs != (parts.profiles.finders[self._entry.profile], self._entry.tried):
             return False
-        self._unit = unit = quotas.unit_of(self._minimum)
-        if self._may_preempt(unit) or (unit and quotas.over_limit(unit)):
+        self._unit = quotas and quotas.unit_of(self._minimum)
+        if self._may_preempt() or (quotas and self._unit and quotas.over_limit(self._unit)):
             return False
         return self._count_fitting() == self._fitting and not self._has_new_obstacle()
 
@@ -72,7 +69,7 @@ class _Shortage:
     def _count_fitting(self) -> int | None:
         """Return the most members that fit now, or None if evictions might make room for enough of them."""
         free = most = self._uncounted
-        together = self._parts.cluster.quotas.together(self._minimum)
+        together = self._parts.cluster.groups.together(self._minimum)
         for slots, member, size in self._shapes:
             with together:
                 without_evictions, with_evictions = slots.beside_nominations(member)
@@ -80,16 +77,9 @@ class _Shortage:
             most += min(with_evictions, size)
         return free if most < self._needed else None
 
-    def _may_preempt(self, unit: Unit | None) -> bool:
-        quotas = self._parts.cluster.quotas
-        return unit is not None and bool(quotas.due_levels(unit) or quotas.less_important(unit))
-
-    def _may_get_hold(self) -> bool:
-        """Say whether the next attempt would search for room to hold. The end of a pod may let that search succeed."""
-        wait = self._entry.room_wait
-        if wait is None or self._parts.tasks.now_s < max(wait.wake_at_s, wait.search_at_s):
-            return False
-        return self._parts.queue.held_room.in_queue(self._unit.queue.name if self._unit else "") is None
+    def _may_preempt(self) -> bool:
+        quotas = self._entry.root.quotas
+        return bool(quotas and self._unit and quotas.may_evict(self._unit))
 
 
 class Shortages:

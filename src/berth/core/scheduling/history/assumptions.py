@@ -3,25 +3,25 @@
 Bindings and evictions reach later decisions only through these parts. So a replay needs none of their coroutines.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 
 from berth.api.dra import ResourceClaim
 from berth.api.meta import NodeName, PodUid
+from berth.api.past_use import Means, SavedHistory, SavedUsage
 from berth.api.storage import PersistentVolume
 from berth.core.cluster.assumed import AssumeCache
 from berth.core.cluster.cache import Cluster, PlacedPod
-from berth.core.cluster.quotas.pasts import SavedPast
 from berth.core.cluster.stand_ins import as_recorded
 from berth.core.scheduling.history.lines import (
     ALLOCATION,
     AssumedLine,
     HistoryLine,
     NominatedLine,
-    PastsLine,
     PlacedLine,
     StuckLine,
+    UsageLine,
 )
 
 _Key = tuple[str, str]  # `AssumedLine.assumed`, and the uid
@@ -44,12 +44,22 @@ def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:
     return StuckLine(t=now_s, stuck=tuple(cluster.preemptions.stuck), leaving=tuple(cluster.preemptions.leaving))
 
 
-def pasts_line(cluster: Cluster, now_s: float = 0.0) -> PastsLine:
-    pasts = cluster.quotas.pasts
-    saved = pasts.save()
-    if pasts.at_step == {each.queue: each.mean for each in saved.teams if not each.namespace}:
-        return PastsLine(t=now_s, pasts=saved)
-    return PastsLine(t=now_s, pasts=saved, at_step=tuple(SavedPast(*each) for each in pasts.at_step.items()))
+class RecordedUsage(Protocol):
+    """The part of `UsageHistory` that a recording saves and restores."""
+
+    at_step: Mapping[str, Means]
+    is_frozen: bool
+
+    def save(self) -> SavedHistory: ...
+
+    def restore(self, saved: SavedHistory, at_step: Iterable[SavedUsage]) -> None: ...
+
+
+def usage_line(usage: RecordedUsage, now_s: float = 0.0) -> UsageLine:
+    saved = usage.save()
+    if usage.at_step == {team.queue: team.mean for team in saved.teams if not team.namespace}:
+        return UsageLine(t=now_s, pasts=saved)
+    return UsageLine(t=now_s, pasts=saved, at_step=tuple(SavedUsage(*team) for team in usage.at_step.items()))
 
 
 class Assumptions:
@@ -58,7 +68,7 @@ class Assumptions:
     A change that is undone before `report` leaves no line.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, usage: RecordedUsage) -> None:
         self._cluster = cluster
         self._caches = assume_caches(cluster)
         self._pods = cluster.unrecorded = dict[PodUid, PlacedPod | None]()
@@ -66,8 +76,8 @@ class Assumptions:
         self._assumed: dict[_Key, Any] = {}
         self._nominated: dict[NodeName, NominatedLine] = {}
         self._nominations_version = -1
-        self._pasts = cluster.quotas.pasts
-        self._pasts_at_step = self._pasts.at_step
+        self._usage = usage
+        self._usage_at_step = self._usage.at_step
         self._last_victims: tuple[PodUid | None, tuple[PodUid, ...]] = None, ()  # the last stuck one, all leaving ones
         feeds = {name: cache.feed for name, cache in self._caches.items()} | {ALLOCATION: cluster.device_claims.feed}
         self._followers = [(feed, partial(self._touch, name)) for name, feed in feeds.items()]
@@ -89,9 +99,9 @@ class Assumptions:
             self._report_objects(now_s, write)
         if self._nominations_version != cluster.nominations.version:
             self._report_nominations(now_s, write)
-        if self._pasts_at_step is not self._pasts.at_step:
-            self._pasts_at_step = self._pasts.at_step
-            write(pasts_line(cluster, now_s))
+        if self._usage_at_step is not self._usage.at_step:
+            self._usage_at_step = self._usage.at_step
+            write(usage_line(self._usage, now_s))
         victims = next(reversed(cluster.preemptions.stuck), None), tuple(cluster.preemptions.leaving)
         if victims != self._last_victims:
             self._last_victims = victims

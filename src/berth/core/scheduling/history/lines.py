@@ -10,13 +10,13 @@ import msgspec
 
 from berth.api.meta import NodeName, PodKey, PodUid
 from berth.api.node import Node
+from berth.api.past_use import SavedHistory, SavedUsage
 from berth.api.pod import Pod
 from berth.core.cluster import group_kinds, kinds
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.objects import Kind
-from berth.core.cluster.quotas.pasts import SavedPast, SavedPasts
-from berth.core.cluster.quotas.readers import READERS
+from berth.core.cluster.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.framework.status import Status
 from berth.core.scheduling.core_events import Answered
@@ -27,7 +27,7 @@ Time = Annotated[float, msgspec.Meta(ge=0, le=1e11)]
 Out = Literal["bind", "preempt", "wait", "error"]
 
 ALLOCATION: Final = "allocation"
-_OF_TABLES: Final = (*(each.kind for each in READERS.values()), *(each.kind for each in CUSTOM_FORMS.values()))
+_OF_TABLES: Final = (ELASTIC_QUOTA, VOLCANO_QUEUE, *(each.kind for each in CUSTOM_FORMS.values()))
 KINDS: Final[dict[str, Kind[Any]]] = {
     kind.name.lower(): kind
     for kind in (*vars(kinds).values(), *vars(group_kinds).values(), *_OF_TABLES, HYPER_NODE)
@@ -132,16 +132,16 @@ class StuckLine(LineFields, frozen=True, kw_only=True):
     leaving: tuple[PodUid, ...] = ()
 
 
-class PastsLine(LineFields, frozen=True, kw_only=True):
+class UsageLine(LineFields, frozen=True, kw_only=True):
     """The past use of teams. It is written at each of its steps, and only if there is any.
 
     Attributes:
-        at_step: `Pasts.at_step`, if that is older than *pasts*.
+        at_step: `UsageHistory.at_step`, if that is older than *pasts*.
     """
 
     t: Time = 0.0
-    pasts: SavedPasts
-    at_step: tuple[SavedPast, ...] | None = None
+    pasts: SavedHistory
+    at_step: tuple[SavedUsage, ...] | None = None
 
 
 class ExtenderAnswers(LineFields, frozen=True, kw_only=True):
@@ -231,7 +231,7 @@ HistoryLine = (
     | PlacedLine
     | NominatedLine
     | StuckLine
-    | PastsLine
+    | UsageLine
     | DecisionLine
 )
 

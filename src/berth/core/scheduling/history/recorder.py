@@ -24,7 +24,7 @@ from berth.core.scheduling.groups.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
-from berth.core.scheduling.history.assumptions import Assumptions
+from berth.core.scheduling.history.assumptions import Assumptions, RecordedUsage
 from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import KINDS, DecisionLine, ExtenderAnswers, GroupInputs, ObjectLine
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
@@ -37,14 +37,14 @@ _NAMES = {kind.name: name for name, kind in KINDS.items()}
 class Recorder:
     """Listens to the core during a recording. It changes no decision."""
 
-    def __init__(self, parts: Parts, journal: Journal) -> None:
+    def __init__(self, parts: Parts, usage: RecordedUsage, journal: Journal) -> None:
         self._cluster = parts.cluster
         self._tasks = parts.tasks
         self._profiles = parts.profiles
         self._finders = parts.profiles.finders  # each new configuration replaces this mapping
         self._journal = journal
         self._write = journal.write
-        self._assumptions = Assumptions(parts.cluster)
+        self._assumptions = Assumptions(parts.cluster, usage)
         # The state of the cycle under way:
         self._sample_start = 0
         self._num_timeouts = 0

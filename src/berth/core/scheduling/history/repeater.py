@@ -30,6 +30,7 @@ from berth.core.scheduling.groups.decision import Leaf
 from berth.core.scheduling.groups.group_cycle import GroupCycle
 from berth.core.scheduling.groups.group_search import GroupSearch
 from berth.core.scheduling.groups.member_extenders import GroupConsultation
+from berth.core.scheduling.history.assumptions import RecordedUsage
 from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import (
     DecisionLine,
@@ -91,11 +92,11 @@ class Repetition(Journal):
 class Repeater:
     """Rebuilds the inputs of a recorded cycle, runs the cycle, and lets a `Recorder` describe its outcome."""
 
-    def __init__(self, parts: Parts) -> None:
+    def __init__(self, parts: Parts, usage: RecordedUsage) -> None:
         self._parts = parts
         self._cluster = parts.cluster
         self._repetition = Repetition(parts.cluster.table)
-        self._recorder = Recorder(parts, self._repetition)
+        self._recorder = Recorder(parts, usage, self._repetition)
 
     def repeat(self, line: DecisionLine) -> Repetition:
         if line.cut_short:

@@ -10,18 +10,18 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import from_recorded
 from berth.core.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.core.scheduling.history import lines
-from berth.core.scheduling.history.assumptions import assume_caches
+from berth.core.scheduling.history.assumptions import RecordedUsage, assume_caches
 from berth.core.scheduling.history.lines import HistoryLine
 
 
 class Restorer:
     """Applies lines to the state. Objects go in as events through *handle*, as they would in a standby replica."""
 
-    def __init__(self, cluster: Cluster, handle: Callable[[CoreEvent], object]) -> None:
+    def __init__(self, cluster: Cluster, usage: RecordedUsage, handle: Callable[[CoreEvent], object]) -> None:
         self._cluster = cluster
         self._handle = handle
-        self._pasts = cluster.quotas.pasts
-        self._pasts.is_frozen = True  # so a recording without such lines, as of an older release, has no past use
+        self._usage = usage
+        self._usage.is_frozen = True  # so a recording without such lines, as of an older release, has no past use
         self._nominated: dict[NodeName, list[PodInfo]] = {}  # as recorded
         self._renominated: set[NodeName] = set()  # the nodes with a new line since `restore_nominations`
         self._nominations_version = 0
@@ -40,8 +40,8 @@ class Restorer:
             case lines.StuckLine():
                 self._cluster.preemptions.stuck = dict.fromkeys(line.stuck)
                 self._cluster.preemptions.leaving = dict.fromkeys(line.leaving)
-            case lines.PastsLine():
-                self._pasts.restore(line.pasts, line.pasts.teams if line.at_step is None else line.at_step)
+            case lines.UsageLine():
+                self._usage.restore(line.pasts, line.pasts.teams if line.at_step is None else line.at_step)
             case _:
                 self._restore_captured(line)
 

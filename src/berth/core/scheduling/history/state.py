@@ -9,16 +9,22 @@ from berth.core.cluster.kinds import CSI_STORAGE_CAPACITY, RESOURCE_SLICE
 from berth.core.cluster.objects import Kind
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.history import lines
-from berth.core.scheduling.history.assumptions import assume_caches, nominated_line, pasts_line, stuck_line
+from berth.core.scheduling.history.assumptions import (
+    RecordedUsage,
+    assume_caches,
+    nominated_line,
+    stuck_line,
+    usage_line,
+)
 from berth.core.scheduling.history.lines import AssumedLine, HistoryLine, ObjectLine
 
 
-def state_lines(parts: Parts, kinds: Mapping[str, Kind[Any]]) -> Iterator[HistoryLine]:
+def state_lines(parts: Parts, usage: RecordedUsage, kinds: Mapping[str, Kind[Any]]) -> Iterator[HistoryLine]:
     """Return the state as it is now, with the objects of these *kinds* besides pods and nodes."""
     cluster = parts.cluster
     table = cluster.table
     reached = {group.key: group.reached_count for group in cluster.groups}
-    pasts = pasts_line(cluster)
+    past_use = usage_line(usage)
     return chain(
         [lines.RowsLine(*table.row_use())],
         [lines.NodeLine(row, table.node(row)) for row in table.zones.rows()],
@@ -28,7 +34,7 @@ def state_lines(parts: Parts, kinds: Mapping[str, Kind[Any]]) -> Iterator[Histor
         [ObjectLine(kind="pod", now=each) for each in cluster.placeholders.values()],
         map(_placed_pod, cluster.placed_pods()),
         [nominated_line(cluster, name) for name in cluster.nominations.nodes()],
-        [pasts] if pasts.pasts.teams or pasts.at_step else [],
+        [past_use] if past_use.pasts.teams or past_use.at_step else [],
         (stuck_line(cluster), lines.StateEnd(table.images.sizes_bytes(), reached)),
     )
 

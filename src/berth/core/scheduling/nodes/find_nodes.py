@@ -137,7 +137,7 @@ class NodeFinder:
         self.sampler = Sampler()
         self.nominated = NominatedPodsCache(cluster)
         self._promised = NominatedPodsCache(cluster, EveryNomination())
-        self._quotas = cluster.quotas
+        self._preemptions = cluster.preemptions
         self._filters = numbered_filters(profile)
         self._cluster_filters = [each for each in self._filters if each[1].scope is Scope.CLUSTER]
         self._scorers = [
@@ -235,7 +235,7 @@ class NodeFinder:
         scored = self._score(state, pod, filtered, by_plugin=in_full or logs_nodes)
         if added is not None:
             scored = replace(scored, totals=scored.totals + added)
-        if self._quotas.is_on and self._promised:
+        if self._preemptions.policy.has_queues and self._promised:
             scored = self._with_promised_last(state, pod, rows, scored)
         if logs_nodes:
             _log_scores(pod, self._table, scored)

@@ -130,8 +130,12 @@ class NominatedPodsCache:
 
     def __init__(self, cluster: Cluster, rule: _Rule | None = None) -> None:
         self._cluster = cluster
-        self._rule = rule or cluster.preemptions.policy
+        self._own_rule = rule
         self._by_key: dict[Hashable, _Counted] = {}  # the most recently used one last
+
+    @property
+    def _rule(self) -> _Rule:
+        return self._own_rule or self._cluster.preemptions.policy
 
     def __bool__(self) -> bool:
         """True if any pod is nominated."""

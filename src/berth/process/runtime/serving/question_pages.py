@@ -17,7 +17,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.config.versions import notes_on_version
 from berth.core.framework.unfinished import CUT_SHORT, Progress, Unfinished
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.process.runtime.process import Process
 from berth.process.runtime.serving.authorization import Authorizer
 from berth.process.runtime.serving.callers import Caller, MissingRightError
@@ -101,7 +101,7 @@ class QuestionPages:
 
     async def _queues(self, _request: Request, caller: Caller) -> Response:
         questions = self._scheduler.questions()
-        reader = questions.cluster.quotas.reader
+        reader = questions.quotas.reader
         await caller.require("list", (POD, reader.kind) if reader else (POD,))
 
         def steps() -> Generator[None, None, bytes]:

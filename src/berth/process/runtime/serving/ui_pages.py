@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
-from berth.core.scheduling.scheduler import Scheduler
+from berth.core.scheduler import Scheduler
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.process.runtime.process import Process
 from berth.process.runtime.recent_decisions import RecentDecisions

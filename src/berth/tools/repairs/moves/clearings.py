@@ -24,7 +24,7 @@ from berth.core.framework.interface import NodeStatuses
 from berth.core.framework.preemption.dry_run import DryRun, select_victims
 from berth.core.framework.preemption.ranking import RankedPods, Ranking
 from berth.core.framework.status import Code
-from berth.core.scheduling.asking.questions import CycleError, FitError
+from berth.core.questions import CycleError, FitError
 from berth.simulated.controllers.disruption_budget import covers
 from berth.simulated.worlds.generated_claims import device_claim_names
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster

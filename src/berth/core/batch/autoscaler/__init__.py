@@ -1,0 +1,1 @@
+"""Decides for which waiting pods an autoscaler should add nodes."""

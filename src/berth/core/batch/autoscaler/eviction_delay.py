@@ -1,0 +1,105 @@
+"""`EvictionDelay`: lets a preemptor wait for a new node before it evicts.
+
+The cycle chooses victims as always. Until the delay is over, its result is dropped, and the pod only asks for
+a node. A pod does not wait if no autoscaler would add a node for it, or if it is system-critical.
+"""
+
+import math
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from weakref import WeakKeyDictionary
+
+from msgspec.structs import replace
+
+from berth.api.json_objects import rfc3339
+from berth.core.batch.autoscaler.reason_choice import ReasonChoice
+from berth.core.batch.quotas.quotas import SYSTEM_CRITICAL
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.framework.status import unschedulable
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.decision import Cause, RootDecision
+from berth.core.scheduling.reasons import UNSCHEDULABLE, Rejected
+
+
+class EvictionDelay:
+    """The delay of an entry counts from the first attempt at which a new node could have helped it."""
+
+    def __init__(self, parts: Parts, reasons: ReasonChoice) -> None:
+        self._parts = parts
+        self._reasons = reasons
+        self._since_s = WeakKeyDictionary[QueueEntry, float]()
+
+    def forget(self, entry: QueueEntry) -> None:
+        self._since_s.pop(entry, None)
+
+    def of_pod(self, entry: QueueEntry, failure: Failure) -> Failure:
+        """Return the failure, without its victims if the pod must wait."""
+        if not (self._delay_s and failure.fit_error) or entry.pod.spec.node_name or self._is_exempt([entry.info]):
+            return failure
+        asks_for_nodes = self._reasons.of_pod(Rejected(entry.info, failure.fit_error, False)) is UNSCHEDULABLE
+        remark = self._remark(
+            entry, failure.eviction.victims if failure.eviction else (), asks_for_nodes=asks_for_nodes
+        )
+        if not remark:
+            return failure
+        message = failure.fit_error.with_post_filter_message("").message
+        return Failure(unschedulable(message), failure.fit_error).with_remark(remark)
+
+    def of_group(
+        self, entry: GroupEntry, decision: RootDecision, preemption: GroupPostFilterResult | None
+    ) -> tuple[RootDecision, GroupPostFilterResult | None]:
+        if not (self._delay_s and decision.status.rejected) or self._is_exempt(entry.members):
+            return decision, preemption
+        leaf = next(outcome.leaf for outcome in decision.leaves if outcome.leaf.members)
+        members = [Rejected(member, None, False) for member in leaf.members]
+        reasons = self._reasons.of_members(leaf.group, members, leaf.missing, 0, None)
+        victims = preemption.victims if preemption else ()
+        if not (remark := self._remark(entry, victims, asks_for_nodes=UNSCHEDULABLE in reasons.values())):
+            return decision, preemption
+        cause = Cause("preemption", remark)
+        leaves = tuple(
+            replace(outcome, status=outcome.before_post_filter or outcome.status, cause=cause)
+            for outcome in decision.leaves
+        )
+        return replace(decision, leaves=leaves, nominations=None), None
+
+    def lasts(self, entry: QueueEntry) -> bool:
+        return entry in self._since_s and self._parts.tasks.now_s < self._since_s[entry] + self._delay_s
+
+    def plan_attempt(self, entry: QueueEntry) -> None:
+        """Give an unschedulable entry an attempt when its delay ends."""
+        if entry in self._since_s:
+            self._parts.queue.wake_at(entry, self._since_s[entry] + self._delay_s)
+
+    @property
+    def _delay_s(self) -> float:
+        settings = self._parts.profiles.config.autoscaler
+        return settings.eviction_delay.seconds if settings else 0.0
+
+    def _is_exempt(self, pods: Sequence[PodInfo]) -> bool:
+        """A pod of a DaemonSet needs its own node, and a nominated one has begun to evict."""
+        nominations = self._parts.cluster.nominations
+        return any(
+            pod.priority >= SYSTEM_CRITICAL
+            or nominations.node_of(pod.uid)
+            or any(owner.kind == "DaemonSet" for owner in pod.pod.metadata.owner_references)
+            for pod in pods
+        )
+
+    def _remark(self, entry: QueueEntry, victims: Sequence[PodInfo], *, asks_for_nodes: bool) -> str:
+        """Start or end the delay. Returns a clause if the entry must spare its victims."""
+        now_s = self._parts.tasks.now_s
+        if not asks_for_nodes:
+            self.forget(entry)
+            return ""
+        self._since_s[entry] = self._since_s.get(entry) or now_s
+        end_s = self._since_s[entry] + self._delay_s
+        leaving = self._parts.cluster.preemptions.leaving
+        if now_s >= end_s or all(victim.uid in leaving or victim.pod.metadata.deletion_timestamp for victim in victims):
+            return ""
+        end = rfc3339(datetime.fromtimestamp(math.ceil(end_s), UTC))
+        return f"it waits for a new node until {end}, and then evicts other pods"

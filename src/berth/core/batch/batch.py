@@ -1,0 +1,207 @@
+"""`Batch`: joins the rules for teams, and implements their door, `BatchRules`.
+
+The rules are off until a configuration asks for one of them, or a group fails. Until then, each call ends in this
+module. They are never turned off again, because their state must run out.
+"""
+
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from berth.api.meta import PodUid
+from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
+from berth.core.batch.autoscaler.reason_choice import ReasonChoice
+from berth.core.batch.autoscaler.scale_up_budget import ScaleUpBudget
+from berth.core.batch.holds.held_room import HeldRoom
+from berth.core.batch.holds.life_cycle import LifeCycle
+from berth.core.batch.holds.on_nodes import RoomHolding
+from berth.core.batch.holds.on_quota import QuotaHolding
+from berth.core.batch.order.fair_order import FairOrder, Turn
+from berth.core.batch.quotas.quota_status import QuotaReport, QuotaStatus
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.readers import READERS
+from berth.core.batch.reclaim.policy import QuotaPolicy
+from berth.core.batch.waiting.backlog import Backlog, JobSize
+from berth.core.batch.waiting.job_sizes import size_of_gang, size_of_pod
+from berth.core.batch.waiting.over_quota import OverQuota
+from berth.core.cluster.pods import PodInfo
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.queue_rules import Departure
+from berth.core.queueing.reports import Senders
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.reasons import UNSCHEDULABLE, reason_by_pre_filter
+from berth.core.scheduling.waiting.time_budgets import TimeBudgets
+
+
+class Batch:
+    """Only the `Scheduler` and its `Questions` know this class."""
+
+    def __init__(self, parts: Parts, budgets: TimeBudgets) -> None:
+        self._parts = parts
+        self._queue = parts.queue
+        self._is_on = False
+        self.quotas = quotas_of(parts.cluster)
+        self.held_room = HeldRoom(parts.queue.rooms, parts.tasks.clock)
+        self._fair_order = partial(FairOrder, self.quotas, needed_pods=parts.queue.needed_pods)
+        self._configure()
+        self.quotas.spec_changes.follow(lambda _old, _new: self._choose_order())
+        self._backlog = Backlog(parts.queue.parked)
+        self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
+        self._over_quota = OverQuota(parts, self._budget.remove)
+        self._reasons = ReasonChoice(parts, self._budget, self._over_quota)
+        self._delay = EvictionDelay(parts, self._reasons)
+        life_cycle = LifeCycle(parts, self.held_room, budgets)
+        self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
+        self._quota_holding = QuotaHolding(parts, life_cycle, self._over_quota.first_refusals)
+        self._status = QuotaStatus(parts)
+        self.delay_evictions = self._delay.of_group
+        self.reasons_of_members = self._reasons.of_members
+        self.senders: Senders = {
+            QuotaReport.OVER_QUOTA: self._over_quota.tell,
+            QuotaReport.QUOTA_FAULT: self._status.report_fault,
+            QuotaReport.QUOTA_USE: self._status.write_use,
+        }
+
+    # -- the configuration ----------------------------------------------------------------------------------------
+
+    def reconfigure(self) -> None:
+        """Follow new profiles, which will check each waiting pod again."""
+        self.quotas.advance(self._parts.tasks.now_s)
+        self._configure()
+        self._over_quota.reset()
+        self._backlog.clear()
+        self._budget.reset(self._parts.profiles.config.autoscaler)
+
+    def _configure(self) -> None:
+        cluster = self._parts.cluster
+        profiles = self._parts.profiles
+        given = (traits.quotas for profile in profiles.by_name.values() for traits in profile.traits.values())
+        args = next(filter(None, given), None)  # a valid configuration has the same in all profiles
+        self._is_on |= bool(args or profiles.config.autoscaler or profiles.config.held_room)
+        if args:
+            cluster.preemptions.policy = cluster.attached(QuotaPolicy)
+            cluster.groups.use_quotas(self.quotas)
+        cluster.groups.classes_preempt = args is None or args.group_priority_preempts
+        half_life_s = args.half_life.seconds if args else 0.0
+        if half_life_s != self.quotas.history.half_life_s:
+            self._fair_order = partial(self._fair_order)  # another function, so that the queue sorts anew
+        self.quotas.set_half_life(half_life_s)
+        self.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))
+        self._choose_order()
+
+    def _choose_order(self) -> None:
+        self._queue.places.make_order = self._fair_order if self.quotas.is_on else None
+
+    def turns(self) -> list[Turn]:
+        """Return the queues of teams in the order in which they would get free room. Gated entries do not count."""
+        if not self.quotas.is_on:
+            return []
+        places = self._queue.places
+        return list(self._fair_order(places.sort_key).play(entry for entry in places if not entry.gated))
+
+    # -- events and time ------------------------------------------------------------------------------------------
+
+    def advance(self, now_s: float) -> None:
+        """Move the time on, before an event."""
+        if self._is_on:
+            self.quotas.advance(now_s)
+
+    def settle(self) -> None:
+        """Wake the entries that an event has helped. Call it after the queue has settled."""
+        if not self._is_on:
+            return
+        self._wake_for_quotas()
+        while pods := self._budget.settle():
+            self._queue.activate(pods)
+            self._queue.settle()
+            self._wake_for_quotas()  # a quota may have gated them
+        if self.quotas.is_on:
+            self._status.follow_use()
+
+    def _wake_for_quotas(self) -> None:
+        self._wake_sleepers()
+        if self._over_quota.settle():
+            self._queue.settle()
+            self._wake_sleepers()
+
+    def _wake_sleepers(self) -> None:
+        while self._backlog.woken:
+            self._queue.unpark(self._backlog.woken.pop())
+
+    def steps_of_each_second(self) -> Sequence[Callable[[], None]]:
+        if not self._is_on:
+            return ()
+        room = self._room_holding
+        return room.end_void_holds, self._over_quota.wake_due_pods, room.review, self._quota_holding.review
+
+    @property
+    def next_timer_s(self) -> float:
+        return min(self._budget.next_timer_s, self.quotas.next_timer_s) if self._is_on else math.inf
+
+    # -- the door -------------------------------------------------------------------------------------------------
+
+    def may_pop(self, entry: QueueEntry) -> bool:
+        return not (self._is_on and self._budget.keeps_back(entry.info))
+
+    def open_room(self, entry: QueueEntry, in_question: bool) -> dict[PodUid, str]:
+        return self._room_holding.open_for(entry, in_question=in_question) if self._is_on and self.held_room else {}
+
+    def may_get_room(self, entry: QueueEntry) -> bool:
+        return self._room_holding.would_search(entry)
+
+    def left(self, uid: PodUid, departure: Departure) -> None:
+        if not self._is_on:
+            return
+        if departure is Departure.DELETED:
+            self._over_quota.forget(uid)
+        if departure is not Departure.SET_ASIDE:
+            self._budget.remove(uid)
+        self._backlog.leave(uid)
+
+    def placed(self, entry: QueueEntry) -> None:
+        if not self._is_on:
+            return
+        self._room_holding.forget(entry)
+        self._quota_holding.forget(entry)
+        self._delay.forget(entry)
+        for pod in entry.members:
+            self._budget.remove(pod.uid)
+        self._backlog.leave(entry.uid)
+        self._over_quota.due_pods.note_start(entry.info)
+
+    def binding_begins(self, pod: PodInfo) -> None:
+        if self.quotas.is_on:
+            self._status.report_wait(pod)
+
+    def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
+        if self._is_on:
+            failure = self._room_holding.pod_failed(entry, self._delay.of_pod(entry, failure))
+            if remark := self._add_to_backlog(entry, size_of_pod(self._parts, entry, failure)):
+                failure = failure.with_remark(remark)
+        if entry.pod.spec.node_name or not failure.status.rejected:
+            return failure
+        rejected = failure.of(entry.info)
+        reason = self._reasons.of_pod(rejected) if self._is_on else reason_by_pre_filter(self._parts, rejected)
+        return failure.with_reason(reason or UNSCHEDULABLE)
+
+    def group_failed(self, entry: GroupEntry, decision: RootDecision) -> RootDecision:
+        self._is_on = True
+        decision = self._room_holding.group_failed(entry, decision)
+        remark = self._add_to_backlog(entry, size_of_gang(self._parts, entry, decision))
+        return decision.with_remark(remark) if remark else decision
+
+    def _add_to_backlog(self, entry: QueueEntry, job: JobSize | None) -> str:
+        """Put a failed entry into the backlog. Returns a remark if it sleeps there."""
+        has_timer = self.held_room.of(entry.key) is not None or self._delay.lasts(entry)
+        if (ahead := self._backlog.add(entry, job, may_sleep=not has_timer)) is None:
+            return ""
+        name = f"PodGroup {ahead.root.name}" if isinstance(ahead, GroupEntry) else f"pod {ahead.pod.metadata.name}"
+        return f"it waits behind the older {name}, which is no larger"
+
+    def returned(self, entry: QueueEntry) -> None:
+        if self._is_on:
+            self._room_holding.plan_attempt(entry)
+            self._delay.plan_attempt(entry)

@@ -1,0 +1,51 @@
+"""Says whether a borrower could run beside the guarantees that the other teams are about to use.
+
+A team is expected to use what it waits for, and twice what it runs, up to its guarantee. For example, 64 GPUs are
+shared by four teams with guarantees of 16. One uses 12, one keeps a notebook of 1, and one is idle. They are expected
+to use 16, 2 and 0, so a gang of the fourth team can count on 46.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from berth.api.pod import Pod
+from berth.core.batch.quotas.quotas import QuotaQueue, Quotas, quotas_of
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.pods import PodInfo
+
+_GROWTH: Final = 2  # with 1, holds cost a busy cluster a point of its useful work; more gains nothing
+
+
+def fits_beside_busy_teams(cluster: Cluster, pods: Sequence[PodInfo]) -> bool:
+    """Say whether the waiting *pods* of one unit are due, or leave each other branch what it is expected to use."""
+    quotas = quotas_of(cluster)
+    unit = quotas.unit_of(pods)
+    if unit is None or quotas.is_due(unit):
+        return True
+    others = [
+        sibling
+        for own in unit.queue.path
+        if own.parent
+        for sibling in own.parent.children.values()
+        if sibling is not own
+    ]
+    return all(
+        unit.demand[name] + sum(_expected(cluster, other, name) for other in others) <= quotas.total(name)
+        for name in quotas.contested(unit.demand)
+    )
+
+
+def _expected(cluster: Cluster, branch: QuotaQueue, resource: str) -> int:
+    guaranteed = branch.guarantee.get(resource, 0)
+    expected = _GROWTH * branch.use.amounts.get(resource, 0)
+    waiting = _waiting_below(quotas_of(cluster), branch)
+    while expected < guaranteed and (pod := next(waiting, None)):
+        unit = quotas_of(cluster).unit_of([cluster.info(pod)])
+        expected += unit.demand.get(resource, 0) if unit else 0
+    return min(expected, guaranteed)
+
+
+def _waiting_below(quotas: Quotas, queue: QuotaQueue) -> Iterator[Pod]:
+    yield from quotas.waiting(queue)
+    for child in queue.children.values():
+        yield from _waiting_below(quotas, child)

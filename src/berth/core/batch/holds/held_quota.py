@@ -1,0 +1,131 @@
+"""`HeldQuotas`: the part of each queue's limit that is held for a waiting gang or pod, and the pods that may use it.
+
+Example: a queue may use 16 GPUs, 16 small jobs run, and a gang has waited long for 12. Later jobs then start only if
+they leave it 12 GPUs.
+
+Held quota decides which pods get an attempt, and no cycle reads it. So a recording does not need it.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from berth.api.meta import PodUid
+from berth.core.batch.holds.overtaking import Overtaking
+from berth.core.batch.quotas.limits import Refusal
+from berth.core.batch.quotas.quotas import Demand, Excess, QuotaQueue, Unit, quotas_of
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pod_ends import longest_run_s, seconds_of
+from berth.core.cluster.pods import PodInfo
+from berth.core.queueing.rooms.room_texts import name_for
+from berth.core.queueing.rooms.rooms import Precedence
+
+
+def waits_since_s(pods: Sequence[PodInfo], now_s: float) -> float:
+    """Return the start of the wait of pods that start together: the creation of the newest."""
+    newest = max(pod.pod.metadata.creation_timestamp or "" for pod in pods)
+    return min(seconds_of(newest, now_s), now_s)
+
+
+def precedence_of_waiting(pods: Sequence[PodInfo], now_s: float) -> Precedence:
+    """Return the precedence of waiting pods: after all partly bound groups, by priority, and then by their wait."""
+    return 1, -pods[0].priority, waits_since_s(pods, now_s)
+
+
+class HeldQuota(NamedTuple):
+    """The quota for the *pods* of an *owner* in the queue *leaf*. Pods that end by *lent_until_s* may use it."""
+
+    owner: Group | PodInfo
+    pods: Sequence[PodInfo]
+    leaf: str
+    precedence: Precedence
+    lent_until_s: float | None
+    overtaking: Overtaking
+
+
+class HeldQuotas:
+    """At most one `HeldQuota` on the limit of each queue.
+
+    Attributes:
+        by_queue: by the queue that has the limit.
+        changed: the queues whose held quota has begun or ended. `OverQuota` empties it.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._quotas = quotas_of(cluster)
+        self._queue_of: dict[PodUid, QuotaQueue] = {}  # for each of the waiting pods
+        self.by_queue: dict[QuotaQueue, HeldQuota] = {}
+        self.changed: dict[QuotaQueue, None] = {}
+
+    def is_for(self, uid: PodUid) -> bool:
+        return uid in self._queue_of
+
+    def put(self, at: QuotaQueue, held: HeldQuota) -> None:
+        if at not in self.by_queue:
+            self.changed[at] = None
+            self._queue_of.update((pod.uid, at) for pod in held.pods)
+        self.by_queue[at] = held
+
+    def release(self, at: QuotaQueue) -> None:
+        if (held := self.by_queue.pop(at, None)) is not None:
+            self.changed[at] = None
+            for pod in held.pods:
+                del self._queue_of[pod.uid]
+
+    def release_for(self, uid: PodUid) -> None:
+        if uid in self._queue_of:
+            self.release(self._queue_of[uid])
+
+    def unpromised_demand(self, pods: Sequence[PodInfo]) -> Demand:
+        """Return the demand of the *pods* that have no nomination. The others count in their queue already."""
+        return self._quotas.demand_of(pod for pod in pods if not self._is_promised(pod))
+
+    def refusal(self, pods: Sequence[PodInfo], now_s: float) -> Refusal | None:
+        """Return a refusal if one pod, or the needed members of a gang, would take quota that is held."""
+        unit = self._quotas.unit_of(pods) if self.by_queue else None
+        if unit is None:
+            return None
+        for at in unit.queue.path:
+            held = self.by_queue.get(at)
+            if held is None or self._may_pass(unit, held, now_s):
+                continue
+            amounts = self.unpromised_demand(held.pods)
+            for name, limit in at.spec.limit.items():
+                used = at.booked.amounts.get(name, 0) + amounts.get(name, 0)
+                if name in amounts and 0 < (asked := unit.demand.get(name, 0)) <= limit < used + asked:
+                    reason = f"quota is held for the waiting {name_for(held.owner, pods[0].pod.metadata.namespace)}"
+                    return Refusal(pods, reason, Excess(at, name, used, asked, limit), amounts[name])
+        return None
+
+    def _may_pass(self, unit: Unit, held: HeldQuota, now_s: float) -> bool:
+        first = unit.pods[0]
+        is_own = any(self.by_queue[self._queue_of[pod.uid]] is held for pod in unit.pods if self.is_for(pod.uid))
+        if is_own or all(map(self._is_promised, unit.pods)):
+            return True
+        group = self._cluster.group_of(first.pod)
+        if group and group.scheduled and (group.missing > 0 or group.spec.min_resources):
+            return True  # its running pods cannot end without these
+        if all(now_s + longest_run_s(pod.pod) <= (held.lent_until_s or 0.0) for pod in unit.pods):
+            return True
+        if unit.queue.name != held.leaf and self._quotas.is_due(unit):
+            return True
+        return self._goes_before(unit, held, now_s)
+
+    def _goes_before(self, unit: Unit, held: HeldQuota, now_s: float) -> bool:
+        first = unit.pods[0]
+        lead = self._quotas.priority_of(first.pod) - self._quotas.priority_of(held.pods[0].pod)
+        if unit.queue.name == held.leaf and lead:
+            return lead > 0
+        has_own = self.is_for(first.uid)  # on another level of the tree; two equals must not block each other
+        own = self.by_queue[self._queue_of[first.uid]].overtaking if has_own else None
+        since_s = waits_since_s(unit.pods, now_s)
+        if (
+            by_team := held.overtaking.lets_pass(unit.pods, since_s, own, in_question=self._cluster.in_question)
+        ) is not None:
+            return by_team
+        precedence = precedence_of_waiting(unit.pods, now_s)
+        return precedence < held.precedence or (has_own and precedence == held.precedence)
+
+    def _is_promised(self, pod: PodInfo) -> bool:
+        return self._cluster.nominations.info_of(pod.uid) is not None

@@ -1,0 +1,206 @@
+"""`HeldRoom`: the room that is held for gangs and pods that have waited long, so that smaller ones cannot starve them.
+
+Each of the teams' queues has one hold at most, and so have all pods without a queue together.
+
+The room is lent to pods that end before the pods that the hold waits for. A cycle reads no clock, so the stand-ins say
+for how long they lend. That time is counted down in steps, each of which is taken in advance.
+
+A gang of the same priority may use held room if it has lost members, or has waited longer. But it may not use room that
+is held within another team's guarantee.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final, Self
+from weakref import WeakKeyDictionary
+
+import msgspec
+
+from berth.api.meta import PodUid
+from berth.core.batch.holds.held_quota import precedence_of_waiting, waits_since_s
+from berth.core.batch.holds.overtaking import Overtaking
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import Purpose, stand_in_for
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.rooms.room_texts import name_for, pod_name_for, some_names, time_text
+from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
+
+_STEP_SHARE: Final = 1 / 8  # of the time left; each step replaces all stand-ins, and an hour takes about 50 steps
+_LEAST_STEP_S: Final = 1.0  # the period of `HeldRoom.review`
+
+
+class HoldWait(msgspec.Struct):
+    """The wait of an entry for held room or for held quota.
+
+    Attributes:
+        since_s: the start of its wait.
+        precedence: see `Precedence`.
+        search_at_s: no search for a hold begins before this time.
+        wake_at_s: the time of the next step. An entry that waits for room then gets an attempt without an event.
+        first_held_s: the start of its first hold.
+        is_searching: its search pauses for other pods.
+        has_paused: its search has paused, and goes on at the next step.
+    """
+
+    since_s: float
+    precedence: Precedence
+    search_at_s: float = 0.0
+    wake_at_s: float = 0.0
+    first_held_s: float = math.inf
+    is_searching: bool = False
+    has_paused: bool = False
+
+    @classmethod
+    def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:
+        return cls(waits_since_s(pods, now_s), precedence_of_waiting(pods, now_s))
+
+
+class Hold(Room, eq=False, kw_only=True):
+    """The room or the quota that is held for one entry of the scheduling queue. Only room has stand-ins.
+
+    Attributes:
+        quota_queue: the name of its team's queue, or empty.
+        since_s: the start of the hold.
+        overtaking: says which other teams pass it.
+        is_due: the guarantee of the queue covers its members.
+        waiting: all pods of the entry, also those beyond its minimum.
+        fewest_awaited: the lowest number of awaited pods so far. A lower one is progress.
+        lent_until_s: pods that end by then may use the room. None if no awaited pod has a known end.
+        step_at_s: then the stand-ins must lend for a shorter time.
+    """
+
+    entry: QueueEntry
+    quota_queue: str
+    since_s: float
+    overtaking: Overtaking
+    is_due: bool = False
+    waiting: frozenset[PodUid] = frozenset()
+    fewest_awaited: float = math.inf
+    lent_until_s: float | None = None
+    step_at_s: float = math.inf
+
+    def is_for(self, pod: PodInfo) -> bool:
+        return pod.uid in self.waiting
+
+    @property
+    def holder(self) -> Group | PodInfo:
+        return self.entry.root if isinstance(self.entry, GroupEntry) else self.entry.info
+
+    def explain(self, namespace: str) -> str:
+        end = f"until that starts, or until {time_text(self.until_s)} if no pod ends there"
+        text = f"{self.kept_out_remark(namespace)}, {end}"
+        if self.step_at_s == math.inf or self.lent_until_s is None:
+            return f"{text}. A pod of higher priority may use it"
+        lent = f"a pod whose activeDeadlineSeconds and grace period end well before {time_text(self.lent_until_s)}"
+        return f"{text}. A pod of higher priority may use it, and so may {lent}"
+
+    def kept_out_remark(self, namespace: str) -> str:
+        """Explain a hold to another pod in few words. They do not change while the hold lasts."""
+        return f"room is held for the waiting {name_for(self.holder, namespace)}"
+
+    def held_for_it_text(self) -> str:
+        """Explain a hold to its own gang or pod."""
+        held = f"room is held for it on {some_names(self.node_names)} since {time_text(math.floor(self.since_s))}"
+        return f"{held}, where it awaits the end of {len(self.awaited)} pod(s)"
+
+    def given_up_text(self) -> str:
+        if not self.awaited:
+            return "quota is held for it no more, because it has found no nodes"
+        namespace = (self.members or self.entry.members)[0].pod.metadata.namespace
+        nodes = some_names(pod.pod.spec.node_name for pod in self.awaited)
+        pods = some_names(pod_name_for(pod, namespace) for pod in self.awaited)
+        kind = "room" if self.stand_ins else "quota"
+        return f"{kind} is held for it no more, because {len(self.awaited)} pod(s) on {nodes} did not end: {pods}"
+
+
+class HeldRoom:
+    """The holds of all queues, and the `waits` of the entries that lack room."""
+
+    def __init__(self, rooms: Rooms, clock: Callable[[], float]) -> None:
+        self._rooms = rooms
+        self._clock = clock
+        self.waits = WeakKeyDictionary[QueueEntry, HoldWait]()
+        self._by_queue: dict[str, Hold] = {}
+        self._by_owner: dict[str, Hold] = {}
+
+    def __len__(self) -> int:
+        return len(self._by_owner)
+
+    def __iter__(self) -> Iterator[Hold]:
+        return iter(self._by_owner.values())
+
+    def of(self, key: str) -> Hold | None:
+        """Return the hold of a single pod, or of the root of a tree of groups."""
+        return self._by_owner.get(key)
+
+    def in_queue(self, quota_queue: str) -> Hold | None:
+        return self._by_queue.get(quota_queue)
+
+    def open_for(self, entry: QueueEntry, wait: HoldWait | None, *, in_question: bool = False) -> None:
+        """Open an entry's own hold, and the holds of its priority that it goes before and that no guarantee covers.
+
+        The teams' standings decide that. Where they do not, a group goes before later holds. Otherwise, the small
+        holds of other queues would never leave a large gang all the nodes that it needs.
+        """
+        if own := self._by_owner.get(entry.key):
+            self._rooms.open(own)
+        if wait is None:
+            return
+        pods = entry.members or (entry.info,)  # a group has members only during its attempt
+        own_overtaking = own.overtaking if own else None
+        for hold in self:
+            if hold.is_due or hold.entry.info.priority != entry.info.priority:
+                continue
+            passes = hold.overtaking.lets_pass(pods, wait.since_s, own_overtaking, in_question=in_question)
+            if passes or (passes is None and entry.is_group and hold.precedence > wait.precedence):
+                self._rooms.open(hold)
+
+    def put(self, hold: Hold, members: Sequence[PodInfo], lent_until_s: float | None, *, is_due: bool) -> None:
+        """Hold room for *members* on the nodes that they name. An earlier hold of the same queue ends."""
+        if (other := self._by_queue.get(hold.quota_queue)) is not None and other is not hold:
+            self.release(other.owner)
+        self._by_queue[hold.quota_queue] = hold
+        self._by_owner[hold.owner] = hold
+        hold.waiting = frozenset(member.uid for member in hold.entry.members)
+        before = [(member.uid, _place(member)) for member in hold.members]
+        is_as_open = (lent_until_s, is_due) == (hold.lent_until_s, hold.is_due)
+        if is_as_open and [(member.uid, _place(member)) for member in members] == before:
+            return
+        lends_longer = lent_until_s is not None and (hold.lent_until_s is None or lent_until_s > hold.lent_until_s)
+        if lends_longer or is_due < hold.is_due or Counter(map(_place, hold.members)) - Counter(map(_place, members)):
+            self._rooms.shrink(hold, 0)  # wakes the pods that were kept out
+        hold.members = members
+        hold.is_due = is_due
+        hold.lent_until_s = lent_until_s
+        self._nominate(hold)
+
+    def release(self, key: str) -> None:
+        if (hold := self._by_owner.pop(key, None)) is not None:
+            del self._by_queue[hold.quota_queue]
+            self._rooms.shrink(hold, 0)
+
+    def review(self, is_waiting: Callable[[QueueEntry], bool]) -> None:
+        """End the holds of entries that wait for nodes no more, and count down the time for which the others lend."""
+        for hold in list(self):
+            if not is_waiting(hold.entry):
+                self.release(hold.owner)
+            elif hold.step_at_s <= self._clock() + _LEAST_STEP_S:
+                self._nominate(hold)
+
+    def _nominate(self, hold: Hold) -> None:
+        now_s = self._clock()
+        left_s = 0.0 if hold.lent_until_s is None else hold.lent_until_s - now_s
+        step_s = max(_LEAST_STEP_S, left_s * _STEP_SHARE)
+        lent_s = int(left_s - step_s) if left_s >= step_s + 1 else None
+        hold.step_at_s = math.inf if lent_s is None else now_s + step_s
+        purpose = Purpose.OWED if hold.is_due else Purpose.HELD
+        self._rooms.replace(
+            hold, [stand_in_for(member, member.pod.spec.node_name, purpose, lent_s) for member in hold.members]
+        )
+
+
+def _place(member: PodInfo) -> tuple[str, bytes]:
+    return member.pod.spec.node_name, member.spec_template

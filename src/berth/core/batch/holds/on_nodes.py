@@ -1,0 +1,190 @@
+"""`RoomHolding`: lets room on nodes gather for a gang or a pod that smaller ones keep waiting.
+
+Each failed attempt advances the wait of its entry. The entry gets such an attempt when the next step is to be taken.
+
+No room is held for a single pod if the end of one other pod would free all that it asks for, nor for a gang that an
+extender has rejected.
+
+Nor is room held for a borrower that would soon be reclaimed. Say that ten busy teams are guaranteed 40 of 400 GPUs
+each, and a gang wants 128. Nodes would idle for hours to start it, and the next job within a guarantee would evict it.
+Such a gang starts when there is room for it anyway. So that it cannot starve, it gets a hold after a day.
+"""
+
+from collections.abc import Collection, Hashable
+from collections.abc import Set as AbstractSet
+from functools import partial
+from typing import Final
+
+from berth.api.meta import PodUid
+from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
+from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
+from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
+from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
+from berth.core.batch.quotas.limits import refusal_of
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.framework.interface import EXTENDER
+from berth.core.framework.status import Code
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.rooms.kept_out import suits
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.decision import RootDecision
+
+_LONGEST_WAIT_S: Final = 86_400.0  # of such a borrower; with half a day, a busy cluster does a twentieth less work
+
+
+class RoomHolding:
+    """The holds on room, at most one for each team's queue. Implements `HoldKind`."""
+
+    def __init__(self, parts: Parts, held: HeldRoom, life_cycle: LifeCycle) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._queue = parts.queue
+        self._held = held
+        self._life_cycle = life_cycle
+        self._search = RoomSearch(parts, life_cycle.ranking)
+        self._searched_in_vain: dict[Hashable, float] = {}  # the time of the next search, by spec
+        self._nodes_key: object = None  # at the last review
+
+    def review(self) -> None:
+        """Let a hold search at once if one of its nodes is gone, or has been closed for its member."""
+        table = self._cluster.table
+        if not self._held or self._nodes_key == (key := (table.layout, table.unschedulable.tobytes())):
+            return
+        self._nodes_key = key
+        for hold in list(self._held):
+            rows = ((table.row_of(member.pod.spec.node_name), member) for member in hold.members if hold.is_for(member))
+            wait = self._held.waits.get(hold.entry)
+            if wait and not all(row is not None and suits(table, row, member) for row, member in rows):
+                wait.search_at_s = 0.0
+                self._queue.activate([hold.entry.pod])
+
+    def end_void_holds(self) -> None:
+        self._held.review(self._queue.waits_for_nodes)
+
+    # -- attempts -------------------------------------------------------------------------------------------------
+
+    def open_for(self, entry: QueueEntry, *, in_question: bool) -> dict[PodUid, str]:
+        queued = self._queue.groups.get(entry.key) if entry.is_group else None  # a question has a copy of it
+        self._held.open_for(entry, self._held.waits.get(queued or entry), in_question=in_question)
+        hold = self._held.of(entry.key)
+        return {member.uid: member.pod.spec.node_name for member in hold.members} if hold else {}
+
+    def would_search(self, entry: QueueEntry) -> bool:
+        wait = self._held.waits.get(entry)
+        if wait is None or self._parts.tasks.now_s < max(wait.wake_at_s, wait.search_at_s):
+            return False
+        queue = quotas_of(self._cluster).queue_of(entry.pod)
+        return self._held.in_queue(queue.name if queue else "") is None
+
+    def forget(self, entry: QueueEntry) -> None:
+        self._held.waits.pop(entry, None)
+        self.release(entry)
+
+    def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
+        """Advance the wait of a pod. Returns the failure, with a remark if held room concerns the pod."""
+        if failure.fit_error is None or failure.is_preempting or entry.pod.spec.node_name:
+            self.release(entry)
+            return failure
+        remark = self._advance(entry, failure.fit_error.unschedulable_plugins)
+        return failure.with_remark(remark) if remark else failure
+
+    def group_failed(self, entry: GroupEntry, decision: RootDecision) -> RootDecision:
+        """Advance the wait of a group. Returns the decision, with a remark as for a pod."""
+        if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None:
+            self.release(entry)
+            return decision
+        remark = self._advance(entry, decision.rejecting_plugins)
+        return decision.with_remark(remark) if remark else decision
+
+    def plan_attempt(self, entry: QueueEntry) -> None:
+        """Give an unschedulable entry an attempt when its wait takes the next step."""
+        if wait := self._held.waits.get(entry):
+            self._queue.wake_at(entry, wait.wake_at_s)
+
+    def _advance(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> str:
+        """Advance the wait of an entry that has found no room, and return a remark for its message, if any."""
+        is_gang = isinstance(entry, GroupEntry) and is_waiting_gang(self._parts, entry)
+        if self._life_cycle.is_off(is_gang=is_gang) or EXTENDER in rejecting:  # the search cannot ask extenders
+            self.forget(entry)
+        else:
+            if entry not in self._held.waits:
+                self._held.waits[entry] = HoldWait.of(entry.members, self._parts.tasks.now_s)
+            job = WaitingJob(entry, self._queue.needed_pods(entry), self._held.waits[entry], is_gang)
+            self._life_cycle.advance(self, job, partial(self._queue.activate, [entry.pod]))
+        if not self._held:
+            return ""
+        if hold := self._held.of(entry.key):
+            hold.awaited = [pod for pod in hold.awaited if self._cluster.placed(pod.uid)]
+            return hold.held_for_it_text()
+        room = self._queue.groups.kept_out.in_the_way(self._cluster, entry.members)
+        return room.kept_out_remark(entry.pod.metadata.namespace) if isinstance(room, Hold) else ""
+
+    # -- `HoldKind` -----------------------------------------------------------------------------------------------
+
+    def hold_at(self, place: Hashable) -> Hold | None:
+        return self._held.in_queue(str(place))
+
+    def place_for(self, job: WaitingJob) -> str | None:
+        """Return the name of the job's queue, which is empty for pods without one."""
+        entry = job.entry
+        # The room of lost members is kept for a group. A hold would count these members twice.
+        has_kept_room = isinstance(entry, GroupEntry) and any(
+            map(self._queue.groups.kept_room.keeps_for, entry.by_leaf)
+        )
+        if has_kept_room or refusal_of(quotas_of(self._cluster), job.pods):
+            return None
+        queue = quotas_of(self._cluster).queue_of(job.pods[0].pod)
+        return queue.name if queue else ""
+
+    def search(self, job: WaitingJob, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
+        """Find the nodes for a job. Equal single pods share a failed search.
+
+        A single pod gets no hold if the room of one other pod suffices. No smaller pod can starve it then.
+        """
+        entry = job.entry
+        now_s = self._parts.tasks.now_s
+        has_waited_long = now_s >= job.wait.since_s + _LONGEST_WAIT_S
+        if not (has_waited_long or fits_beside_busy_teams(self._cluster, job.pods)):
+            return None
+        group = self._cluster.group_of(entry.pod)
+        if len(job.pods) > 1 or (group and group.spec.min_resources) or self._held.of(entry.key):
+            return self._plan(entry, place, stuck)
+        spec = entry.pod.spec
+        is_namespaced = entry.info.volumes or spec.resource_claims or spec.affinity or spec.topology_spread_constraints
+        key = entry.info.spec_template, entry.pod.metadata.namespace if is_namespaced else ""
+        if now_s < self._searched_in_vain.get(key, 0.0):
+            return None
+        plan = self._plan(entry, place, stuck)
+        if plan is not None and len(plan.awaited) == 1:
+            asked, freed = map(quotas_of(self._cluster).demand_of, plan)
+            plan = None if all(amount <= freed.get(name, 0) for name, amount in asked.items()) else plan
+        if plan is None:
+            self._searched_in_vain = {
+                spec_key: at_s for spec_key, at_s in self._searched_in_vain.items() if now_s < at_s
+            }
+            self._searched_in_vain[key] = job.wait.search_at_s
+        return plan
+
+    def _plan(self, entry: QueueEntry, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
+        """Search in the state that the entry's hold would meet: without the hold that it would replace."""
+        rooms = self._queue.rooms
+        own = self._held.of(entry.key)
+        self._held.open_for(entry, self._held.waits.get(entry))
+        if (rival := self.hold_at(place)) is not None:
+            rooms.open(rival)
+        try:
+            return self._search.search(entry, stuck, own.node_names if own else ())
+        finally:
+            rooms.close()
+
+    def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
+        del place
+        quotas = quotas_of(self._cluster)
+        unit = quotas.unit_of(self._queue.needed_pods(hold.entry))
+        self._held.put(hold, plan.members, lent_until_s, is_due=unit is not None and quotas.is_due(unit))
+        return hold.held_for_it_text()
+
+    def release(self, entry: QueueEntry) -> None:
+        self._held.release(entry.key)

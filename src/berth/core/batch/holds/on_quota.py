@@ -1,0 +1,161 @@
+"""`QuotaHolding`: lets quota gather for a gang or a pod that smaller ones of its queue keep over the limit.
+
+Example: a queue may use 16 GPUs, 16 small jobs run, and a gang has waited long for 12. It awaits the 12 jobs that end
+first. Once it is within the limit, room on nodes is held for it, if it lacks any.
+
+No quota is held for a gang that would not fit on emptied nodes, because its queue would drain for nothing. If
+the cluster grows, it may: the gang can ask for nodes only once it has its quota.
+
+Pods that are over their limit get no attempts. So their waits advance each second.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Sequence
+from functools import partial
+from typing import Final, cast
+from weakref import WeakKeyDictionary
+
+import numpy as np
+
+from berth.api.meta import PodUid
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.core.batch.holds.held_quota import HeldQuota, HeldQuotas
+from berth.core.batch.holds.held_room import Hold, HoldWait
+from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
+from berth.core.batch.holds.room_search import RoomSearch
+from berth.core.batch.quotas.limits import Refusal
+from berth.core.batch.quotas.quotas import QuotaQueue, Rule, quotas_of
+from berth.core.cluster.columns import Amounts
+from berth.core.cluster.node_view import MovablePods
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import VictimRanks
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.places import GATED
+from berth.core.scheduling.assembly import Parts
+
+_UNKNOWN_END_S: Final = 2**30  # from now; later than any deadline, and within the range of ranks
+
+
+class QuotaHolding:
+    """The holds on quota, at most one on the limit of each queue. Implements `HoldKind`."""
+
+    def __init__(self, parts: Parts, life_cycle: LifeCycle, refusals: Callable[[], list[Refusal]]) -> None:
+        self._parts = parts
+        self._refusals = refusals
+        self._waits = WeakKeyDictionary[QueueEntry, HoldWait]()
+        self._cluster = parts.cluster
+        self._quotas = quotas_of(parts.cluster)
+        self._held = parts.cluster.attached(HeldQuotas)
+        self._life_cycle = life_cycle
+        self._on_nodes = RoomSearch(parts, life_cycle.ranking)
+        self._holds: dict[Hashable, Hold] = {}  # by the queue that has the limit
+
+    def review(self) -> None:
+        """Renew or end the holds, and give one to the refused units that have waited long enough."""
+        queue = self._parts.queue
+        self._holds = {at: hold for at, hold in self._holds.items() if at in self._held.by_queue}
+        for hold in list(self._holds.values()):
+            self._advance(hold.entry, hold.members)
+        for pods in (refusal.pods for refusal in self._refusals() if refusal.excess):
+            entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
+            if entry is not None and not any(self._held.is_for(pod.uid) for pod in pods):
+                self._advance(entry, pods)
+
+    def forget(self, entry: QueueEntry) -> None:
+        self._waits.pop(entry, None)
+
+    def _advance(self, entry: QueueEntry, pods: Sequence[PodInfo]) -> None:
+        group = self._cluster.group_of(pods[0].pod)
+        is_gang = group is not None and group.missing > 0
+        if is_gang:  # its minimum or its members may have changed
+            pods = self._parts.queue.needed_pods(entry)
+        if not pods or self._life_cycle.is_off(is_gang=is_gang):
+            self.release(entry)
+            return
+        if entry not in self._waits:
+            self._waits[entry] = HoldWait.of(pods, self._parts.tasks.now_s)
+        self._life_cycle.advance(self, WaitingJob(entry, pods, self._waits[entry], is_gang), self.review)
+
+    # -- `HoldKind` -----------------------------------------------------------------------------------------------
+
+    def hold_at(self, place: Hashable) -> Hold | None:
+        return self._holds.get(place)
+
+    def place_for(self, job: WaitingJob) -> QuotaQueue | None:
+        """Return the queue whose limit refuses a job. A hold stays there when the job is within the limit."""
+        entry = job.entry
+        unit = self._quotas.unit_of(job.pods)
+        is_gated = isinstance(entry, GroupEntry) and self._parts.queue.group_place(entry)[0] == GATED
+        if unit is None or is_gated or self._quotas.refusal(job.pods[0].pod):
+            return None
+        if (own := self._place_of(entry)) is not None:
+            return own if own in unit.queue.path else None
+        excess = self._quotas.over_limit(unit)
+        return excess.queue if excess and excess.rule is Rule.LIMIT else None
+
+    def search(self, job: WaitingJob, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
+        """Choose the pods of the queue that end first, and that bring the job within the limit."""
+        at = cast("QuotaQueue", place)
+        limit = at.spec.limit
+        asked = self._held.unpromised_demand(job.pods)
+        lack = +Counter(
+            {name: at.use.amounts.get(name, 0) + asked[name] - limit[name] for name in asked if name in limit}
+        )
+        ending = self._ending(at, stuck)
+        freed = {name: self._amounts(ending, name) for name in lack}
+        has_smaller = any(np.any((amounts > 0) & (amounts < asked[name])) for name, amounts in freed.items())
+        if not (job.is_gang or has_smaller or self._place_of(job.entry)):
+            return None  # the end of any pod frees enough, so the order of the queue shall decide
+        is_awaited = np.zeros(len(ending), dtype=np.bool_)
+        for name, amounts in freed.items():
+            sums = np.cumsum(amounts, dtype=np.float64)  # int64 could overflow
+            if not len(sums) or sums[-1] < lack[name]:
+                return None
+            is_awaited |= (amounts > 0) & (sums - amounts < lack[name])
+        if not self._parts.profiles.config.cluster_grows and self._on_nodes.is_hopeless(job.entry):
+            return None
+        return Plan(job.pods, [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()])
+
+    def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
+        at = cast("QuotaQueue", place)
+        if self._holds.get(at) is not hold or [member.uid for member in hold.members] != [
+            member.uid for member in plan.members
+        ]:
+            self._held.release(at)
+        self._holds[at] = hold
+        hold.members = plan.members
+        hold.lent_until_s = lent_until_s
+        held = HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s, hold.overtaking)
+        self._held.put(at, held)
+        return f"quota of the queue {at.name} is held for it. It awaits the end of {len(hold.awaited)} pod(s)"
+
+    def release(self, entry: QueueEntry) -> None:
+        if (at := self._place_of(entry)) is not None:
+            del self._holds[at]
+            self._held.release(at)
+
+    def _place_of(self, entry: QueueEntry) -> QuotaQueue | None:
+        return next((cast("QuotaQueue", at) for at, hold in self._holds.items() if hold.entry is entry), None)
+
+    def _ending(self, at: QuotaQueue, stuck: Collection[PodUid]) -> MovablePods:
+        """Return the running pods in and below a queue that may end: first by their known end, then the oldest."""
+        ranking = self._life_cycle.ranking
+        pods = ranking.placed_pods()
+        left_s = np.nan_to_num(pods.facts[0] - self._parts.tasks.now_s).clip(0, _UNKNOWN_END_S)
+        ranks = VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=left_s.astype(np.int64))
+        ranked = ranking.evictable(ranks, self._cluster.table.live_rows(), stuck)
+        ranked = ranked.take(np.flatnonzero(ranked.pods.weights(partial(self._runs_in, at), by_family=True)))
+        return ranked.pods.take(np.lexsort((ranked.starts_us, ranked.ranks)))
+
+    def _runs_in(self, at: QuotaQueue, pod: PodInfo) -> bool:
+        queue = self._quotas.queue_of(pod.pod)
+        return queue is not None and at in queue.path and pod.pod.metadata.deletion_timestamp is None
+
+    def _amounts(self, pods: MovablePods, resource: str) -> Amounts:
+        def weigh(pod: PodInfo) -> int:
+            return self._quotas.demand_of((pod,)).get(resource, 0)
+
+        if resource.endswith(CLASS_RESOURCE_SUFFIX):  # pods of one family may have different claims
+            return np.array([weigh(pods.pod(index)) for index in range(len(pods))], dtype=np.int64)
+        return pods.weights(weigh, by_family=True)

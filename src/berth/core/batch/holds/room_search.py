@@ -1,0 +1,182 @@
+"""`RoomSearch`: finds the nodes on which a gang or a pod lacks least, if running pods end by themselves.
+
+For example, a gang needs two whole nodes. n1 runs three pods of Jobs, n2 one, n3 two, and n4 one pod of a Deployment.
+That one never ends, so the gang gets n2 and n3, and awaits three pods.
+
+This is the search of preemption, with the pods that may end as its victims. So it follows all filters and topology
+domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
+"""
+
+import enum
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from typing import Final
+
+import numpy as np
+from msgspec.structs import replace
+
+from berth.api.log_record import muted
+from berth.api.meta import PodUid
+from berth.api.policy import PodDisruptionBudget
+from berth.core.batch.holds.fillers import fillers
+from berth.core.batch.holds.life_cycle import Plan
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.cluster.columns import Amounts, Indices
+from berth.core.cluster.node_view import MovablePods
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import VictimRanks
+from berth.core.framework.cycle_state import CycleState
+from berth.core.framework.preemption.dry_run import Budgets
+from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
+from berth.core.framework.preemption.pick_node import pick_candidate
+from berth.core.framework.preemption.ranking import Ranking
+from berth.core.framework.preemption.victim_units import dry_run_by_node, victim_units
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.groups.decision import Leaf
+from berth.core.scheduling.groups.group_cycle import leaves_of
+from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.group_tree import subtree_of
+from berth.core.scheduling.groups.post_filter import GroupWhatIf
+from berth.core.scheduling.nodes.diagnosis import FitError
+from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
+from berth.core.scheduling.verdicts import QuestionFinders
+
+# Other pods wait, so a search has a time limit. It is three times that of an attempt, because searches are rare, and
+# one for a gang of the cluster's size takes all pods off their nodes.
+_LONGEST_SEARCH_S: Final = 3.0
+
+
+class _Lack(enum.Enum):
+    """The reason why a search has found no plan."""
+
+    ROOM = enum.auto()
+    VICTIMS = enum.auto()
+    TIME = enum.auto()
+
+
+class _NoBudgets(Budgets):
+    """Covers no pod, because a pod that ends by itself is not disrupted."""
+
+    def __init__(self) -> None:
+        pass
+
+    def covering(self, pods: MovablePods, ranks: Amounts) -> Iterator[tuple[PodDisruptionBudget, Indices]]:
+        del pods, ranks
+        return iter(())
+
+
+class RoomSearch:
+    """Searches for all profiles. The *ranking* is that of `LifeCycle`."""
+
+    def __init__(self, parts: Parts, ranking: Ranking) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._finders = QuestionFinders(parts)
+        self._ranking = ranking
+
+    def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
+        """Return a plan for an entry that has just failed, or None if the end of pods cannot help.
+
+        The plan awaits none of the *stuck* pods. The *preferred* nodes are searched in any case.
+
+        Raises:
+            CycleError, PluginError: a plugin failed.
+        """
+        with self._question(entry) as finder:
+            found = self._search(finder, entry, self._ending(), stuck, preferred)
+        return found if isinstance(found, Plan) and found.awaited else None
+
+    def is_hopeless(self, entry: QueueEntry) -> bool:
+        """Say whether an entry would fit neither now nor on emptied nodes, even without limits and held room."""
+        priorities = self._ranking.placed_pods().priorities
+        everything = VictimRanks(may_evict=np.ones_like(priorities, dtype=np.bool_), ranks=np.zeros_like(priorities))
+        rooms = self._parts.queue.rooms
+        for room in rooms:
+            rooms.open(room)
+        try:
+            with self._question(entry) as finder, quotas_of(self._cluster).without_limits():
+                return self._search(finder, entry, everything, (), ()) is _Lack.ROOM
+        finally:
+            rooms.close()
+
+    @contextmanager
+    def _question(self, entry: QueueEntry) -> Iterator[NodeFinder]:
+        finder = self._finders.of(entry.profile)
+        finder.steps.now = self._parts.observer.stopwatch
+        with self._cluster.question(), self._cluster.device_claims.freeing(), muted():
+            yield finder
+
+    def _search(
+        self,
+        finder: NodeFinder,
+        entry: QueueEntry,
+        ending: VictimRanks,
+        stuck: Collection[PodUid],
+        preferred: Collection[str],
+    ) -> Plan | _Lack:
+        if isinstance(entry, GroupEntry):
+            return self._for_group(finder, entry, ending, stuck, preferred)
+        return self._for_pod(finder, entry.info, ending, stuck)
+
+    def _for_pod(
+        self, finder: NodeFinder, pod: PodInfo, ending: VictimRanks, stuck: Collection[PodUid]
+    ) -> Plan | _Lack:
+        state = CycleState()
+        outcome = finder.schedule(state, pod, 0)
+        if not isinstance(outcome, FitError):
+            return Plan((pod,), ()) if isinstance(outcome, Found) else _Lack.ROOM
+        statuses = finder.statuses(state, pod, outcome)
+        rows = statuses.unschedulable_rows()
+        found = dry_run_by_node(self._cluster, self._ranking, ending, statuses, _NoBudgets(), rows, stuck)
+        if not len(found.candidates):
+            return _Lack.ROOM
+        node = pick_candidate(found, found.candidates)
+        return Plan((pod.on(self._cluster.table.name(found.ranked.rows.item(node))),), found.victims(node))
+
+    def _for_group(
+        self,
+        finder: NodeFinder,
+        entry: GroupEntry,
+        ending: VictimRanks,
+        stuck: Collection[PodUid],
+        preferred: Collection[str],
+    ) -> Plan | _Lack:
+        cluster = self._cluster
+        leaves = {leaf.group.key: leaf for leaf in _needed_leaves(self._parts, entry)}
+        tree = subtree_of(cluster.groups, entry.root, leaves)
+        rows = [row for row in map(cluster.table.row_of, preferred) if row is not None]
+        with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
+            search.greedy.renew_time(_LONGEST_SEARCH_S)
+            what_if = GroupWhatIf(search, cluster.groups, entry.root, tree.untried(), None, None)
+            own = frozenset(what_if.leaves)  # their running members wait for the others
+            units = victim_units(cluster, self._ranking, ending, own, protected=stuck)
+            if not len(units.ranked.pods):
+                return _Lack.VICTIMS
+            victims = VictimSearch(cluster, what_if, units, _NoBudgets(), rows)
+            plan = victims.search(like_upstream=False)
+            if not isinstance(plan, VictimPlan):
+                return _Lack.TIME if victims.must_stop() else _Lack.ROOM
+        awaited = [pod for unit in plan.units for pod in unit.pods]
+        return Plan([*plan.members, *fillers(cluster, entry.root, plan.members, awaited)], awaited)
+
+    def _ending(self) -> VictimRanks:
+        """Offer the pods that may end as victims, all of one rank."""
+        pods = self._ranking.placed_pods()
+        return VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=np.zeros_like(pods.priorities))
+
+
+def _needed_leaves(parts: Parts, entry: GroupEntry) -> list[Leaf]:
+    """Return the PodGroups of an entry, each with only its needed members."""
+    needed = {pod.uid for pod in parts.queue.needed_pods(entry)}
+    return [
+        replace(leaf, members=tuple(pod for pod in leaf.members if pod.uid in needed))
+        for leaf in leaves_of(parts, entry)
+    ]
+
+
+def is_waiting_gang(parts: Parts, entry: GroupEntry) -> bool:
+    """Return True if the entry is or has a gang that lacks its minimum. Other members wait like single pods."""
+    short = (leaf for leaf in leaves_of(parts, entry) if leaf.members and leaf.missing)
+    return any(entry.root.spec.is_gang or leaf.group.spec.is_gang for leaf in short)

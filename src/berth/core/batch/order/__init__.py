@@ -1,0 +1,1 @@
+"""The order in which the queues of teams, and the namespaces in them, get free room."""

@@ -1,0 +1,163 @@
+"""VolcanoGangs: pods that name a PodGroup of ``scheduling.volcano.sh`` in an annotation form a gang.
+
+Spark's driver comes alone, and its group's `minResources` include the executors that it will create. If every driver
+that fits were started, the drivers could fill the room and all wait for executors. So the part of `minResources` that
+a running group does not use yet counts as taken when the next such group is checked. A tenant can raise that field at
+any time, so it counts only up to the limit of its queue.
+
+What a group could take back from other teams, within its guarantee, counts as free. If the cluster grows, only
+the limits of its queue count, because nodes come only for pods that exist.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from berth.api.requests import quantity_text
+from berth.core.batch.quotas.limits import QuotaChecks, Refusal
+from berth.core.batch.quotas.ownership import is_covered
+from berth.core.batch.quotas.quotas import Excess, quotas_of
+from berth.core.batch.quotas.tree import QuotaQueue
+from berth.core.batch.reclaim.loans import reclaimable_now
+from berth.core.cluster.group_kinds import PRIORITY_CLASS
+from berth.core.cluster.groups import Form, Group
+from berth.core.cluster.objects import Kind
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
+from berth.core.framework.cycle_state import CycleState
+from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
+from berth.core.framework.handle import Handle
+from berth.core.framework.interface import SKIP_FILTER, PreFilterResult
+from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
+from berth.core.framework.traits import Traits
+from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
+from berth.core.plugins.helpers.hints import before_and_after
+from berth.core.plugins.helpers.volcano_owners import OWNER_KINDS, awaited_group_status
+
+_QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
+
+_Unused = Mapping[QuotaQueue | None, Counter[str]]
+"""The amounts that running groups have yet to use, by queue. The key None has those of the whole cluster."""
+
+
+class VolcanoGangs(CustomGangs):
+    """Enforces the minimum of Volcano's PodGroups."""
+
+    name = "VolcanoGangs"
+
+    def __init__(self, handle: Handle) -> None:
+        super().__init__(handle)
+        self._quotas = quotas_of(handle.cluster)
+        self._checks = handle.cluster.attached(QuotaChecks)
+        self._clock = handle.clock or float
+        self.traits = Traits(implied_points=("preFilter", "placementFeasible"), gang_forms=(Form.VOLCANO,))
+
+    def kinds(self) -> Sequence[Kind[Any]]:
+        return (*super().kinds(), PRIORITY_CLASS, *OWNER_KINDS.values())
+
+    def events_to_register(self) -> Sequence[Registration]:
+        return (*super().events_to_register(), Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True))
+
+    def sign(self, pod: PodInfo) -> tuple[()]:
+        """Return a constant, because no result of PreFilter is cached."""
+        del pod
+        return ()
+
+    def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
+        """Refuse a pod whose group is yet to come. Unlike a gate, a refusal shows in the pod's status and events."""
+        del state
+        status = awaited_group_status(self._cluster, pod.pod, self._clock())
+        return SKIP_FILTER if status.ok else PreFilterResult(status)
+
+    def check_resources(self, group: Group, members: Sequence[PodInfo], wanted: Mapping[str, int]) -> Status:
+        if not members or all(amount <= least_requests(group, members, name) for name, amount in wanted.items()):
+            return SUCCESS  # to place the members is proof enough, and may reclaim or preempt
+        queue = self._quotas.queue_of(members[0].pod)
+        if gaps := self._gaps_on_nodes(members, wanted, queue, {}):  # most fail here, without the slow sum below
+            return unschedulable(gap_message(gaps))
+        unused = self._unused()
+        if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
+            return unresolvable(gap_message(gaps))
+        gaps = self._gaps_on_nodes(members, wanted, queue, unused)
+        return unschedulable(gap_message(gaps)) if gaps else SUCCESS
+
+    def _gaps_in_queues(
+        self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
+    ) -> list[str]:
+        """Check the limits with the amounts that running groups have yet to use. The quota plugin checks the rest."""
+        if queue is None or not self._quotas.has_limits:
+            return []
+        for level in queue.path:
+            taken = Counter(level.booked.amounts) + unused.get(level, Counter())
+            left = {name: limit - taken[name] for name, limit in level.spec.limit.items()}
+            if gaps := _described(wanted, left, f"left in queue {level.name}", unused.get(level)):
+                if not self._cluster.in_question:  # so the group waits for quota, and no node is bought for it
+                    name = next(name for name in wanted if wanted[name] > max(0, left.get(name, wanted[name])))
+                    excess = Excess(level, name, taken[name], wanted[name], level.spec.limit[name])
+                    self._checks.refused[member.uid] = Refusal((member,), gap_message(gaps), excess)
+                return gaps
+        return []
+
+    def _gaps_on_nodes(
+        self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
+    ) -> list[str]:
+        """Check the room of all nodes. Within its guarantee, a group may count on what its pods can ask back later."""
+        if self._cluster_grows():
+            return []
+        quotas = self._quotas
+        free = {name: self.free(name, self._cluster.table.live_rows()) for name in wanted}
+        taken = unused.get(None, Counter())
+        gaps = _described(wanted, {name: free[name] - taken[name] for name in wanted}, "free", taken)
+        if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:
+            return gaps
+        own = unused.get(queue, Counter())
+        if not is_covered(wanted, queue.guarantee, Counter(queue.use.amounts) + own, wanted, quotas.root.guarantee):
+            return gaps
+        lent = reclaimable_now(quotas, self._cluster.table, unit, self._clock())
+        return _described(
+            wanted, {name: free[name] + lent[name] - own[name] for name in wanted}, "free or borrowed", own
+        )
+
+    def _unused(self) -> _Unused:
+        found: dict[QuotaQueue | None, Counter[str]] = {}
+        for group in self._cluster.groups:
+            # Once a member has succeeded, the job has had its room.
+            if group.form is not Form.VOLCANO or not (group.scheduled and group.spec.min_resources) or group.succeeded:
+                continue
+            try:
+                unused = Counter(self.min_resources(group))
+            except ValueError:
+                continue  # it was changed after the start, and Volcano's CRD and ours refuse such a value
+            if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in unused.items()):
+                continue  # it could not have started with these
+            members = list(group.scheduled_members())
+            for member in members:
+                unused.subtract(member.taken)
+            queue = self._quotas.queue_of(members[0].pod)
+            path = queue.path if queue else ()
+            for level in path:
+                for name in unused.keys() & level.spec.limit.keys():
+                    taken = level.booked.amounts.get(name, 0) + found.get(level, Counter())[name]
+                    unused[name] = min(unused[name], level.spec.limit[name] - taken)
+            for key in (None, *path):
+                found.setdefault(key, Counter()).update(+unused)
+        return found
+
+
+def _described(
+    wanted: Mapping[str, int], left: Mapping[str, int], place: str, unused: Counter[str] | None
+) -> list[str]:
+    """Describe each resource of which less is *left* than *wanted*."""
+    gaps = []
+    for name, amount in wanted.items():
+        if amount > max(0, left.get(name, amount)):
+            kept = f" after {quantity_text(name, unused[name])} for running groups" if unused and unused[name] else ""
+            there = quantity_text(name, max(0, left[name]))
+            gaps.append(f"{quantity_text(name, amount)} {name:.100} ({there} {place}{kept})")
+    return gaps
+
+
+def _hint_for_queue(pod: PodInfo, old: Any, new: Any) -> Hint:
+    del pod
+    before_and_after(VOLCANO_QUEUE.type, old, new or old)  # raises for objects of another kind
+    return Hint.SKIP if old and new and old.spec == new.spec else Hint.QUEUE

@@ -1,0 +1,79 @@
+"""`OlderJobs`: a queue's guarantee goes first to the job for which the queue holds room.
+
+For example, a team is guaranteed 8 GPUs and uses 5, and room is held for its gang of 4. A younger pod of one GPU is not
+due, so it neither reclaims nor takes that room. Otherwise such pods would refill the guarantee for ever.
+
+The job is known by its stand-ins. So a recording replays this rule, and a hold that is open does not count.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from berth.api.meta import PodKey
+from berth.api.pod import Pod
+from berth.core.batch.quotas.demand import Loads
+from berth.core.batch.quotas.routes import Routes
+from berth.core.batch.quotas.tally import Load
+from berth.core.batch.quotas.tree import QuotaQueue
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import is_held, lends_to
+
+
+class _Job(NamedTuple):
+    """A job that has held room, with its newest stand-in."""
+
+    newest: Pod
+    keys: frozenset[PodKey]
+    loads: list[Load]
+
+
+class OlderJobs:
+    """Finds each queue's job again after the nominations have changed."""
+
+    def __init__(self, cache: Cluster, routes: Routes, loads: Loads) -> None:
+        self._cache = cache
+        self._routes = routes
+        self._loads = loads
+        self._version = 0
+        self._jobs: dict[QuotaQueue, _Job | None] = {}
+
+    def ahead_of(self, queue: QuotaQueue, pods: Sequence[PodInfo]) -> Sequence[Load]:
+        """Return the loads of the job that gets the guarantee before the waiting *pods*, which start together."""
+        nominations = self._cache.nominations
+        if not nominations or any(nominations.node_of(pod.uid) for pod in pods):  # these have evicted already
+            return ()
+        job = self._job_of(queue)
+        if job is None or max(_created(pod.pod) for pod in pods) < _created(job.newest):
+            return ()
+        owner = self._cache.unscheduled.get(job.newest.key, job.newest)  # a stand-in has no group
+        if self._order_priority(pods[0].pod) > self._order_priority(owner):
+            return ()
+        if any(pod.key in job.keys for pod in pods):
+            return ()
+        group = self._cache.groups.of(pods[0].pod)
+        if (group and group.runs_incomplete) or all(lends_to(job.newest, pod.pod) for pod in pods):
+            return ()
+        return job.loads
+
+    def _order_priority(self, pod: Pod) -> int:
+        group = self._cache.groups.of(pod)
+        return pod.priority if group is None or group.spec.order_priority is None else group.spec.order_priority
+
+    def _job_of(self, queue: QuotaQueue) -> _Job | None:
+        nominations = self._cache.nominations
+        if self._version != nominations.version:
+            self._version = nominations.version
+            self._jobs.clear()
+        if queue not in self._jobs:
+            held = [pod for pod in nominations.pods() if is_held(pod.pod) and self._routes.queue_of(pod.pod) is queue]
+            self._jobs[queue] = self._job(held) if held else None
+        return self._jobs[queue]
+
+    def _job(self, stand_ins: Sequence[PodInfo]) -> _Job:
+        newest = max((pod.pod for pod in stand_ins), key=_created)
+        return _Job(newest, frozenset(pod.key for pod in stand_ins), list(map(self._loads.of, stand_ins)))
+
+
+def _created(pod: Pod) -> str:
+    return pod.metadata.creation_timestamp or ""

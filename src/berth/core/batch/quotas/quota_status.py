@@ -1,0 +1,166 @@
+"""`QuotaStatus`: writes the use of each queue into the status of its object, and reports the faults of objects.
+
+A status is written when Berth's own count changes, and never in answer to another client's write. The controller of
+scheduler-plugins counts only running pods, and the two would otherwise overwrite each other for ever.
+"""
+
+import enum
+import logging
+import math
+from collections import deque
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final
+
+from berth.api.json_objects import parse_time
+from berth.api.quantity import QuantityError, nano_value
+from berth.api.requests import CPU, PODS, amount, quantity_text
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.specs import Fault, Reader
+from berth.core.batch.quotas.tree import QuotaQueue
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
+from berth.core.log_lines.few_warnings import FewWarnings
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.core_events import WriteResult
+from berth.core.scheduling.instructions import PatchObject, RecordEvent
+
+_LOG = logging.getLogger(__name__)
+
+_REST_S: Final = 1.0  # between two rounds of writes; users read no faster
+_REST_PER_WRITE_S: Final = 0.2  # so many busy queues leave most of the rate limit to bindings
+_REST_AFTER_REFUSAL_S: Final = 60.0  # a missing right is seldom granted sooner
+
+
+class QuotaReport(enum.Enum):
+    """Further kinds of `Reports`. The comment names the type of the subject."""
+
+    OVER_QUOTA = enum.auto()  # `PodKey`
+    QUOTA_FAULT = enum.auto()  # `Fault`
+    QUOTA_USE = enum.auto()  # None
+
+
+class QuotaStatus:
+    """The reports about quota objects. One task at a time writes, so that quick changes are merged."""
+
+    def __init__(self, parts: Parts) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._quotas = quotas_of(parts.cluster)
+        self._tasks = tasks = parts.tasks
+        self._reports = parts.queue.reports
+        self._warnings = FewWarnings(_LOG, monotonic=tasks.clock)
+        self._mark: Mark | None = None  # of the last round
+        self._unwritten: deque[QuotaQueue] = deque()
+        self._written: dict[str, Mapping[str, str]] = {}  # by the uid of the object
+        self._write_at_s = -math.inf
+        self._has_warned = False
+        self._quotas.fault_changes.follow(self._fault_changed)
+
+    def follow_use(self) -> None:
+        """Ask for a round of writes if the use of a queue has changed, and the rest after the last round is over."""
+        if self._tasks.now_s >= self._write_at_s and (self._unwritten or self._quotas.mark() != self._mark):
+            self._reports.add(QuotaReport.QUOTA_USE, None, None)
+
+    def write_use(self, _subject: None) -> None:
+        if (reader := self._quotas.reader) is None:
+            return
+        changed = self._quotas.changed_since(self._mark)
+        self._mark = self._quotas.mark()
+        if changed is None:
+            changed = list(self._quotas)
+            uids = {queue.spec.source.uid for queue in changed}
+            self._written = {uid: texts for uid, texts in self._written.items() if uid in uids}
+        self._unwritten = deque(dict.fromkeys((*self._unwritten, *changed)))
+        self._write_at_s = math.inf
+        self._tasks.start(self._write_round(reader, self._unwritten))
+
+    def report_wait(self, pod: PodInfo) -> None:
+        """Measure the wait of an assumed pod at once, because later pods of its queue may exceed the guarantee."""
+        if unit := self._quotas.unit_of((pod,)):
+            with suppress(ValueError):  # the time is absent, or of the year 0
+                waited_s = self._tasks.now_s - parse_time(pod.pod.metadata.creation_timestamp or "").timestamp()
+                self._parts.observer.quota_waited(unit.queue.name, self._quotas.is_due(unit), max(0.0, waited_s))
+
+    def report_fault(self, fault: Fault) -> None:
+        source = fault.source
+        name = "/".join(filter(None, (source.namespace, source.name)))
+        self._warnings.warn("%s %s: %s", source.kind, name, fault.message)
+        controller = next(iter(self._parts.profiles.by_name))
+        self._tasks.emit(RecordEvent(source, "Warning", "InvalidQuota", "Reading", fault.message, controller, False))
+
+    def _fault_changed(self, mended: Fault | None, new: Fault | None) -> None:
+        if new is not None:
+            self._reports.add(QuotaReport.QUOTA_FAULT, new, new)
+        else:
+            self._reports.drop(QuotaReport.QUOTA_FAULT, mended)
+
+    async def _write_round(self, reader: Reader, queues: deque[QuotaQueue]) -> None:
+        rest_s = 0.0
+        try:
+            while queues and self._quotas.reader is reader:
+                result = await self._write(reader, queues[0])
+                if result in (WriteResult.REFUSED, WriteResult.FAILED):
+                    queues.rotate(-1)  # one bad object must not block the others
+                    rest_s = _REST_AFTER_REFUSAL_S if result is WriteResult.REFUSED else rest_s
+                    return
+                queues.popleft()
+                rest_s += 0 if result is None else _REST_PER_WRITE_S
+        finally:
+            self._write_at_s = self._tasks.now_s + max(_REST_S, rest_s)
+
+    async def _write(self, reader: Reader, queue: QuotaQueue) -> WriteResult | None:
+        """Bring the status of one queue up to date. Returns None if that needs no request."""
+        source = queue.spec.source
+        obj = self._cluster.objects.get(reader.kind, source.name, source.namespace)
+        if obj is None or self._quotas.get(queue.name) is not queue:
+            return None
+        used = _used(queue, with_pods=reader.kind is VOLCANO_QUEUE)
+        texts = {name: _text(name, amount) for name, amount in used.items()}
+        shown = getattr(obj.status, reader.status_field) or {}
+        last = self._written.get(source.uid)
+        if texts == last or (last is None and _amounts(shown) == used):
+            self._written[source.uid] = texts
+            return None
+        patch = {reader.status_field: dict.fromkeys((*shown, *(last or ()))) | texts}  # null removes a resource
+        answer = await self._tasks.write(
+            PatchObject(reader.kind, obj.metadata, {"status": patch}, "status", only_informs=True)
+        )
+        if answer.result is WriteResult.REFUSED and not self._has_warned:
+            _LOG.warning(
+                "status.%s of %s objects is not written, but quotas are enforced. It needs the right to patch "
+                "%s/status in %s: %s",
+                reader.status_field,
+                source.kind,
+                reader.kind.plural,
+                reader.kind.group_version.partition("/")[0],
+                answer.message,
+            )
+            self._has_warned = True
+        if answer.result in (WriteResult.OK, WriteResult.GONE):
+            self._written[source.uid] = texts
+        return answer.result
+
+
+def _used(queue: QuotaQueue, *, with_pods: bool) -> dict[str, int]:
+    """Return the requests of a queue's placed pods. The resources that its object names are there even if unused.
+
+    By the number of pods, Volcano's webhook tells a busy Queue, which must get no children.
+    """
+    placed = queue.placed.amounts
+    in_use = (name for name, amount in placed.items() if amount and (with_pods or name != PODS))
+    return {name: placed.get(name, 0) for name in (*queue.spec.guarantee, *queue.spec.limit, *in_use)}
+
+
+def _text(resource: str, count: int) -> str:
+    """Format an amount without rounding it."""
+    short = quantity_text(resource, count)
+    return short if resource == CPU or nano_value(short) == count * 10**9 else str(count)
+
+
+def _amounts(shown: Mapping[str, Any]) -> dict[str, int] | None:
+    try:
+        return {name: amount(name, nano_value(str(text))) for name, text in shown.items()}
+    except QuantityError:
+        return None

@@ -1,0 +1,532 @@
+"""`Quotas`: answers who is over a limit, who is due, who borrows how much, and what can be asked back.
+
+A *unit* is a pod, or the members of a group that are placed together. It is *due* if its queue's guarantee covers it
+on top of the queue's use. The *share* of a queue is the largest part of a resource of the cluster that it borrows,
+divided by its weight. Its *standing* is the same, with its past use added.
+
+A terminating pod counts for limits until it is gone or overdue, since it takes its room. For all else, it does not.
+"""
+
+import enum
+import math
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from berth.api.meta import PodUid
+from berth.api.past_use import Means
+from berth.api.pod import Pod
+from berth.api.quantity import QuantityError
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.api.requests import PODS, quantity_text
+from berth.core.batch.quotas.accounts import Accounts
+from berth.core.batch.quotas.demand import is_device
+from berth.core.batch.quotas.gang_minimum import GangMinimum
+from berth.core.batch.quotas.ledger import Charge
+from berth.core.batch.quotas.older_jobs import OlderJobs
+from berth.core.batch.quotas.ownership import PlacedUnit, fits, is_covered
+from berth.core.batch.quotas.tally import Demand, Load, Stage, Tally, add, demand_of
+from berth.core.batch.quotas.tree import QuotaQueue
+from berth.core.batch.quotas.usage_history import PAST_FACTOR, Team
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.groups import Group
+from berth.core.cluster.min_resources import rest_of_min_resources
+from berth.core.cluster.pods import PodInfo
+
+__all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "quotas_of"]
+
+
+SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
+
+
+class Unit(NamedTuple):
+    """Pods of one queue that ask for room together. It is valid until they, their claims or their queue change."""
+
+    queue: QuotaQueue
+    pods: tuple[PodInfo, ...]
+    loads: list[Load]
+    demand: Demand
+
+
+class Rule(enum.Enum):
+    """A bound that a unit can exceed."""
+
+    LIMIT = enum.auto()  # of a queue
+    RESERVED = enum.auto()  # the cluster or the limit of a parent, without the idle room that other queues never lend
+    TOTAL = enum.auto()  # the sum of all guarantees
+
+
+class Excess(NamedTuple):
+    """A resource of which a unit asks too much."""
+
+    queue: QuotaQueue
+    resource: str
+    used: int
+    asked: int
+    limit: int
+    rule: Rule = Rule.LIMIT
+
+    @property
+    def is_for_lack_of_nodes(self) -> bool:
+        """True if the bound is the size of the cluster, so that a new node helps."""
+        return self.rule is Rule.RESERVED and not self.queue.path
+
+    @property
+    def numbers(self) -> str:
+        used, asked, limit = (quantity_text(self.resource, amount) for amount in (self.used, self.asked, self.limit))
+        return f"{self.resource} {used} of {limit} used, {asked} asked"
+
+
+class Quotas(Accounts):
+    """The queues of a cluster. There are none until `switch` names a reader, and an object of its kind exists.
+
+    An argument *at* is the queue at which a unit is judged: its own by default, or one above it. The methods that
+    gangs call are described in `QuotaView`.
+
+    Attributes:
+        has_limits: False within `without_limits`.
+        gang: set within `together`.
+    """
+
+    def __init__(self, cache: Cluster) -> None:
+        super().__init__(cache, self.total)
+        self.root = self._tree.root
+        self._allocatable: dict[str, int] = {}
+        self._nodes_version = -1  # of that sum
+        self._older_jobs = OlderJobs(cache, self._routes, self._loads)
+        self.has_limits = True
+        self.gang: GangMinimum | None = None
+
+    # -- queues -----------------------------------------------------------------------------------------------------
+
+    def __iter__(self) -> Iterator[QuotaQueue]:
+        """Yield all queues but the root, each before its children, and siblings by name."""
+        return self._tree.below(self.root)
+
+    def get(self, name: str) -> QuotaQueue | None:
+        return self._tree.by_name.get(name)
+
+    def queue_of(self, pod: Pod) -> QuotaQueue | None:
+        return self._routes.queue_of(pod)
+
+    def refusal(self, pod: Pod) -> str:
+        """Return the reason why the queue that a pod names does not take it, or an empty string."""
+        return self._routes.refusal(pod)
+
+    def goes_by_priority(self, pod: Pod) -> bool:
+        """Say whether a pod is above the rules of quotas. Tenants can name any class, so no pod of a queue is."""
+        return not self.is_on or (pod.priority >= SYSTEM_CRITICAL and self.queue_of(pod) is None)
+
+    def priority_of(self, pod: Pod) -> int:
+        """Return the priority that a pod has inside its queue: that of its PodGroup's class, or else its own."""
+        of_class = self._cache.groups.class_priority(pod)
+        return pod.priority if of_class is None else of_class
+
+    def branches(self, one: QuotaQueue, other: QuotaQueue) -> tuple[QuotaQueue, QuotaQueue]:
+        """Return the ancestors of two queues that are siblings. If one is in or below the other, return it twice."""
+        pairs = list(zip(reversed(one.path), reversed(other.path), strict=False))
+        return next((pair for pair in pairs if pair[0] is not pair[1]), pairs[-1])
+
+    def waiting(self, queue: QuotaQueue) -> Iterator[Pod]:
+        """Yield the pending pods of a queue that are not assumed, without those of its children."""
+        pods = self._pending.under(queue.name).values()
+        return (pod for pod in pods if self._cache.placed(pod.uid) is None and self.queue_of(pod) is queue)
+
+    def mark(self) -> Mark:
+        """Return the present position in the log of changes, for `changed_since`."""
+        self._sum_allocatable()
+        return self._tree.mark
+
+    def changed_since(self, mark: Mark | None) -> list[QuotaQueue] | None:
+        """Return the queues whose use changed after *mark*, with all above them. None if anything may have changed."""
+        self._sum_allocatable()
+        return [] if mark == self._tree.mark else self._tree.changed_since(mark)
+
+    # -- units that ask for room ------------------------------------------------------------------------------------
+
+    def demand_of(self, pods: Iterable[PodInfo]) -> Demand:
+        return demand_of(self._loads_of(tuple(pods)))
+
+    def _loads_of(self, pods: Sequence[PodInfo]) -> list[Load]:
+        """Return the load of each pod. For a gang that is still to start, the first has the rest of `minResources`."""
+        loads = [self._loads.of(pod) for pod in pods]
+        if pods and self.reader and self.reader.link_kind and not pods[0].pod.spec.node_name:
+            group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
+            if group and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
+                add(rest, loads[0].own)
+                loads[0] = Load(rest, loads[0].claims)
+        return loads
+
+    def unit_of(self, pods: Sequence[PodInfo]) -> Unit | None:
+        """Return the unit of the *pods* that are in the queue of the first.
+
+        It is None if that has no queue, or if a request is no quantity. The attempt reports that, and places nothing.
+        """
+        queue = self._routes.queue_of(pods[0].pod) if pods else None
+        if queue is None:
+            return None
+        members = (pods[0],) if len(pods) == 1 else tuple(pod for pod in pods if self.queue_of(pod.pod) is queue)
+        try:
+            loads = self._loads_of(members)
+        except QuantityError:
+            return None
+        return Unit(queue, members, loads, demand_of(loads))
+
+    def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
+        """Return lists of the members' sizes: in each resource that their quota names, and as a part of its limits."""
+        queue = self.queue_of(members[0].pod)
+        if queue is None:
+            return []
+        demands = [demand_of([self._loads.of(member)]) for member in members]
+        named = {name for level in queue.path for name in (*level.spec.limit, *level.guarantee)}
+        asked = {name for demand in demands for name in demand}
+        by_resource = ([demand.get(name, 0) for demand in demands] for name in sorted(named & asked))
+        return [*by_resource, [_part_of_limits(queue, demand) for demand in demands]]
+
+    def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
+        """Return a sort key for a gang's choices: those within the limits come first, and of these the due ones.
+
+        Among those over a limit, the first is the one that needs the least part of it, since it can start soonest.
+        """
+        unit = self.unit_of(members)
+        if unit is None:
+            return ()
+        if self._over_limit(unit, []) is None:
+            return 0, not any(self.is_due(unit, level) for level in unit.queue.path)
+        return 1, _part_of_limits(unit.queue, unit.demand)
+
+    def over_limit(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
+        """Return the first limit that a unit would exceed, if the placed pods *without* were gone.
+
+        A unit that is promised its nodes need not leave room for other promises. Otherwise two of them would wait for
+        each other after a limit is lowered.
+        """
+        if not self.has_limits:
+            return None
+        gone = self._placed_among(without) if without else []
+        excess = self._over_limit(unit, gone)
+        if excess is not None and (outranked := self.outranked(unit)):
+            return self._over_limit(unit, gone + outranked)
+        return excess
+
+    def outranked(self, unit: Unit) -> list[Charge]:
+        """Return the less important pods of a unit's queue that are promised a node. It may take their quota too."""
+        if unit.queue.booked is unit.queue.placed:
+            return []
+        priority = self.priority_of(unit.pods[0].pod)
+        charges = filter(None, (self._ledger.charges.get(pod.uid) for pod in self._cache.nominations.pods()))
+        promised = (charge for charge in charges if charge.stage is Stage.PROMISED and charge.queue is unit.queue)
+        return [charge for charge in promised if self.priority_of(charge.info.pod) < priority]
+
+    def _over_limit(self, unit: Unit, gone: list[Charge]) -> Excess | None:
+        for queue in unit.queue.path:
+            if limit := queue.spec.limit:
+                used, added = self._booked_with(unit, queue, gone)
+                for name, asked in added.items():
+                    if name in limit and used.get(name, 0) + asked > limit[name]:
+                        return Excess(queue, name, used.get(name, 0), asked, limit[name])
+        return self._over_reserves(unit, gone) if self._reserves else None
+
+    @contextmanager
+    def without_limits(self) -> Iterator[None]:
+        """Let all units pass the limits, for a what-if whose victims will be chosen so that the unit does pass them."""
+        self.has_limits = False
+        try:
+            yield
+        finally:
+            self.has_limits = True
+
+    def over_total(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
+        """With `strict`, return a resource of which all queues would together use more than they are guaranteed."""
+        if not self.strict:
+            return None
+        used, added = self._booked_with(unit, self.root, self._placed_among(without))
+        for name, asked in added.items():
+            is_unknown_upstream = name == PODS or name.endswith(CLASS_RESOURCE_SUFFIX)
+            total = self.root.guarantee.get(name, None if is_unknown_upstream else 0)
+            if total is not None and used.get(name, 0) + asked > total:
+                return Excess(self.root, name, used.get(name, 0), asked, total, Rule.TOTAL)
+        return None
+
+    def is_due(
+        self, unit: Unit, at: QuotaQueue | None = None, without: Sequence[Load] = (), older: Sequence[Load] = ()
+    ) -> bool:
+        """Say whether the guarantee of a queue covers a unit, if the loads *without* left the unit's queue.
+
+        A unit that is due in a child is also due in the parent, unless it exceeds a number of the parent's own. The sum
+        that a parent inherits must not harm it, since the children may name different resources.
+
+        The loads of an *older* job that waits count too, in each guarantee that can ever cover that job.
+        """
+        loads = self._uncounted(unit)
+        is_due = False
+        for queue in unit.queue.path:
+            use = queue.use.without(without)
+            used = use.amounts
+            added = use.growth(loads)
+            if older and self._can_become_due(older, queue):
+                added = use.growth([*loads, *older])
+            is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
+            is_due = is_due or is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
+            if at is None or queue is at:
+                break
+        return is_due
+
+    def _can_become_due(self, loads: Sequence[Load], at: QuotaQueue) -> bool:
+        """Say whether a guarantee covers some loads beside the queue's pods that do not end by themselves."""
+        demand = Tally(loads).amounts
+        return is_covered(demand, at.guarantee, at.lasting.amounts, demand, self.root.guarantee)
+
+    def due_levels(self, unit: Unit | None, without: Sequence[Load] = ()) -> tuple[QuotaQueue, ...]:
+        """Return the levels of the tree at which a unit is due, beside the older job for which its queue holds room."""
+        if unit is None:
+            return ()
+        older = self._older_jobs.ahead_of(unit.queue, unit.pods)
+        return tuple(level for level in unit.queue.path if self.is_due(unit, level, without, older))
+
+    def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
+        """Return the levels at which a unit is due, or would be once it has evicted the less important pods."""
+        if unit is None:
+            return ()
+        return self.due_levels(unit, [load for placed in self.less_important(unit) for load in placed.loads])
+
+    def less_important(self, unit: Unit) -> list[PlacedUnit]:
+        """Return the running units of a waiting unit's queue that have a lower priority."""
+        priority = self.priority_of(unit.pods[0].pod)
+        if min(unit.queue.priorities, default=priority) >= priority and not self._cache.groups.has_classes:
+            return []
+        return [placed for placed in self._ownership.units(unit.queue) if placed.priority < priority]
+
+    def may_evict(self, unit: Unit) -> bool:
+        return bool(self.due_levels(unit) or self.less_important(unit))
+
+    def crowds_out(self, rival: Unit, unit: Unit, others: Sequence[Unit]) -> bool:
+        for level in set(unit.queue.path).intersection(rival.queue.path):
+            used = Counter(level.booked.amounts)
+            for other in (unit, rival, *others):
+                if level in other.queue.path:
+                    used.update(other.demand)
+            if any(used[name] > limit for name, limit in level.spec.limit.items() if unit.demand.get(name)):
+                return True
+        return False
+
+    def contested(self, demand: Demand) -> list[str]:
+        """Return the resources of a demand for which queues compete: its guaranteed devices, or else all guaranteed."""
+        named = [name for name in demand if name in self.root.guarantee]
+        return list(filter(is_device, named)) or named
+
+    def due_levels_of(self, pods: Sequence[PodInfo]) -> tuple[QuotaQueue, ...]:
+        return self.due_levels(self.unit_of(pods))
+
+    def together(self, members: Sequence[PodInfo]) -> GangMinimum:
+        return GangMinimum(self, self._cache.groups, members)
+
+    def share(self, unit: Unit, at: QuotaQueue | None = None) -> float:
+        """Return the share that a queue would have with a unit."""
+        queue = at or unit.queue
+        return self._share(queue, queue.use.growth(self._uncounted(unit)))
+
+    def share_of(self, queue: QuotaQueue) -> float:
+        return self._share(queue, {})
+
+    # -- past use ---------------------------------------------------------------------------------------------------
+
+    def standing(self, team: Team, without: Iterable[PodUid] = ()) -> float:
+        """Return the standing of a queue or of a namespace in it, if the running pods *without* had ended."""
+        used = self.history.use_of(team)
+        if without:
+            queue = self.get(team[0])
+            charges = (
+                charge
+                for charge in self._placed_among(without)
+                if charge.stage is Stage.RUNNING and queue in charge.queue.path
+            )
+            gone = demand_of([charge.load for charge in charges if team[1] in ("", charge.info.pod.metadata.namespace)])
+            used = {name: amount - gone.get(name, 0) for name, amount in used.items() if amount > gone.get(name, 0)}
+        factor = self.history.present_factor
+        return self._standing(team, {name: factor * amount for name, amount in used.items()}, self.history.of(team))
+
+    def rivals(self, one: Pod, other: Pod) -> tuple[Team, Team] | None:
+        """Return the teams of two pods, at the level where they part. None if no standing decides between them."""
+        if not self.history.half_life_s or one.priority != other.priority:
+            return None
+        queue = self.queue_of(one)
+        second = self.queue_of(other)
+        if queue is None or second is None:
+            return None
+        if queue is second and self.history.splits(queue):
+            teams = (queue.name, one.metadata.namespace), (queue.name, other.metadata.namespace)
+        else:
+            queue, second = self.branches(queue, second)
+            teams = (queue.name, ""), (second.name, "")
+        return None if teams[0] == teams[1] else teams
+
+    def standing_for_reclaim(self, queue: QuotaQueue) -> float:
+        """Return the standing of a queue as a cycle may read it: with the past at the last step."""
+        team = queue.name, ""
+        return self._standing(team, self.history.use_of(team), self.history.at_step.get(queue.name, {}))
+
+    def past_share(self, team: Team) -> float:
+        """Return the share that a team has had on average."""
+        return self._standing(team, self.history.of(team), {})
+
+    def _standing(self, team: Team, used: Means, past: Means) -> float:
+        queue = None if team[1] else self.get(team[0])
+        most = 0.0
+        for name in self._measured(used.keys() | past.keys(), queue):
+            most = max(most, (used.get(name, 0) + PAST_FACTOR * past.get(name, 0)) / self.total(name))
+        return most if queue is None else most / queue.spec.weight
+
+    # -- placed units -----------------------------------------------------------------------------------------------
+
+    def borrowed(self, at: QuotaQueue) -> Sequence[PlacedUnit]:
+        """Return the running units in and below a queue that no guarantee up to it covers, the most important first."""
+        return self._ownership.borrowed(at)
+
+    def is_running(self, uid: PodUid) -> bool:
+        """Say whether a pod is placed, and not terminating."""
+        placed = self._cache.placed(uid)
+        return placed is not None and placed.info.pod.metadata.deletion_timestamp is None
+
+    def placed_units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
+        """Return the running units of a queue, owned or borrowed, without those of its children."""
+        return self._ownership.units(queue)
+
+    def loses_a_role(self, gang: Group, going: Collection[PodUid]) -> bool:
+        queue = next((self.queue_of(member.pod) for member in gang.scheduled_members() if member.uid in going), None)
+        return queue is not None and self._ownership.loses_a_role(queue, gang, going)
+
+    def helpers(self, gang: Group) -> Collection[PodUid]:
+        queue = next((self.queue_of(member.pod) for member in gang.scheduled_members()), None)
+        return self._ownership.helpers(queue, gang) if queue else ()
+
+    def last_to_go(self, queue: QuotaQueue) -> Sequence[PodUid]:
+        """Return the pods of a queue that go only after the spare members of their jobs, such as a driver."""
+        return self._ownership.last_to_go(queue) if self._cache.groups.is_on else ()
+
+    def reclaimable(
+        self, unit: Unit, levels: Iterable[QuotaQueue]
+    ) -> Iterator[tuple[QuotaQueue, Sequence[PlacedUnit]]]:
+        """Yield the siblings of the *levels* from which a unit may ask back room, each with the units that may go."""
+        group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
+        for own in levels:
+            if own.parent is None:
+                continue
+            if group and group.scheduled and self._ownership.has_excess_minimum(own, group):
+                continue  # it would borrow, and be reclaimed in turn
+            for _, branch in sorted(own.parent.children.items()):
+                if branch is not own and branch.use.amounts and branch.spec.is_reclaimable:
+                    units = self.borrowed(branch)
+                    if branch.children:
+                        units = [unit for unit in units if unit.queue.spec.is_reclaimable]
+                    if units:
+                        yield branch, units
+
+    # -- the size of the cluster ------------------------------------------------------------------------------------
+
+    def total(self, resource: str) -> int:
+        """Return how much of a resource the nodes offer. If they offer none, the sum of the guarantees stands in."""
+        return self._sum_allocatable().get(resource) or self.root.guarantee.get(resource, 0)
+
+    def _sum_allocatable(self) -> dict[str, int]:
+        if self._nodes_version != self._cache.nodes_version:
+            self._nodes_version = self._cache.nodes_version
+            table = self._cache.table
+            sums = table.allocatable.sum(axis=1, dtype=np.float64).tolist()  # int64 could overflow
+            amounts = dict(zip(table.resources(), sums, strict=False))
+            amounts[PODS] = table.allowed_pods.sum(dtype=np.float64)
+            allocatable = {name: int(amount) for name, amount in amounts.items() if amount > 0}
+            if allocatable != self._allocatable:
+                self._allocatable = allocatable
+                self._tree.touch_all()
+        return self._allocatable
+
+    # -- sums -------------------------------------------------------------------------------------------------------
+
+    def _uncounted(self, unit: Unit) -> list[Load]:
+        charges = self._ledger.charges
+        if len(unit.pods) == 1:
+            return [] if unit.pods[0].uid in charges else unit.loads
+        return [load for pod, load in zip(unit.pods, unit.loads, strict=True) if pod.uid not in charges]
+
+    def _placed_among(self, uids: Iterable[PodUid]) -> list[Charge]:
+        charges = (self._ledger.charges.get(uid) for uid in dict.fromkeys(uids))
+        return [charge for charge in charges if charge is not None and charge.stage is not Stage.PROMISED]
+
+    def _booked_with(self, unit: Unit, queue: QuotaQueue, gone: list[Charge]) -> tuple[Demand, Demand]:
+        """Return two amounts for the check of a limit: what *queue* uses without *unit*, and what *unit* would add.
+
+        The pods *gone* count as evicted. If all pods of the unit are nominated or placed already, the nominations of
+        other pods do not count.
+        """
+        uncounted = self._uncounted(unit)
+        if not gone and len(uncounted) == len(unit.loads):
+            return queue.booked.amounts, queue.booked.growth(uncounted)
+        charges = self._ledger.charges
+        counted = (charge for charge in gone if uncounted or charge.stage is not Stage.PROMISED)
+        leaving = [charge.load for charge in counted if queue is self.root or queue in charge.queue.path]
+        promised = [each.load for pod in unit.pods if (each := charges.get(pod.uid)) and each.stage is Stage.PROMISED]
+        tally = queue.booked.without(leaving + promised) if uncounted else queue.placed.without(leaving)
+        return tally.amounts, tally.growth(uncounted + promised)
+
+    def _over_reserves(self, unit: Unit, gone: list[Charge]) -> Excess | None:
+        for at, name, limit, of_others in self.reserved_bounds(unit):
+            booked, added = self._booked_with(unit, at, gone)
+            used = booked.get(name, 0) + of_others
+            if name in added and used + added[name] > limit:
+                return Excess(at, name, used, added[name], max(0, limit), Rule.RESERVED)
+        return None
+
+    def reserved_bounds(self, unit: Unit) -> Iterator[tuple[QuotaQueue, str, int, int]]:
+        """Yield what idle reserves leave to a unit of each parent's limit, and of the cluster. A due unit has no bound.
+
+        Each item has the parent or the root, a resource, the amount, and the part that pods without a queue take.
+        Devices from claims are reserved only within a parent's limit, because the cluster's devices are not added up.
+        """
+        if not self._reserves or self.is_due(unit):
+            return
+        for at in (*unit.queue.path[1:], self.root):
+            growth = at.booked.growth(self._uncounted(unit))
+            bounds = self._sum_allocatable() if at is self.root else at.spec.limit
+            for name in filter(bounds.__contains__, unit.demand):
+                if idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0), at):
+                    of_others = 0 if at.path else self.requested(name) - at.placed.amounts.get(name, 0)
+                    yield at, name, bounds[name] - idle, max(0, of_others)
+
+    def requested(self, resource: str) -> int:
+        """Return what all pods on nodes take of a resource, also those without a queue."""
+        table = self._cache.table
+        index = table.resource_index(resource)
+        return int((table.pod_count if index is None else table.requested[index]).sum(dtype=np.float64))
+
+    def _share(self, queue: QuotaQueue, added: Demand) -> float:
+        used = queue.use.amounts
+        most = 0.0
+        for name in self._measured(used.keys() | added.keys(), queue):
+            if (borrowed := used.get(name, 0) + added.get(name, 0) - queue.guarantee.get(name, 0)) > 0:
+                most = max(most, borrowed / self.total(name))
+        return most / queue.spec.weight
+
+    def _measured(self, used: set[str], queue: QuotaQueue | None) -> set[str]:
+        """Return those of the *used* resources that count for a share: the ones that some queue is guaranteed.
+
+        A team that neither has a guarantee nor uses such a resource is measured by all, or its weight would do nothing.
+        """
+        contested = used & self.root.guarantee.keys()
+        if contested or (queue and queue.guarantee and self.root.guarantee):
+            return contested
+        return (used & self._sum_allocatable().keys()) - {PODS}
+
+
+def quotas_of(cluster: Cluster) -> Quotas:
+    return cluster.attached(Quotas)
+
+
+def _part_of_limits(queue: QuotaQueue, demand: Demand) -> float:
+    """Return the largest part that a demand takes of any limit in or above a queue."""
+    limits = (item for level in queue.path for item in level.spec.limit.items())
+    return max((demand[name] / most if most else math.inf for name, most in limits if demand.get(name)), default=0.0)

@@ -1,0 +1,98 @@
+"""`summarize`: the state of each queue as plain values, for commands, pages and metrics."""
+
+import msgspec
+
+from berth.api.meta import ObjectReference
+from berth.api.requests import CPU, MEMORY, PODS
+from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.tally import Demand, add
+from berth.core.batch.quotas.tree import QuotaQueue
+
+
+class QueueSummary(msgspec.Struct, frozen=True, kw_only=True):
+    """A queue, with all below it.
+
+    Attributes:
+        depth: 0 for a queue below the root.
+        resources: those worth showing: it names them, or they count for its share. Devices come first.
+        used: by pods that run or are promised a node.
+        promised, terminating: by the pods in these states.
+        borrowed: the part of *used* above the guarantee, for the resources that count for the share.
+        past_share: the mean of its share over the past. None if past use does not count.
+    """
+
+    name: str
+    parent: str
+    depth: int
+    source: ObjectReference
+    weight: int
+    resources: tuple[str, ...]
+    guarantee: Demand
+    limit: Demand
+    reserved: Demand
+    used: Demand
+    promised: Demand
+    terminating: Demand
+    borrowed: Demand
+    share: float
+    past_share: float | None
+    running_pods: int
+    waiting_pods: int
+    is_closed: bool
+    faults: tuple[str, ...]
+
+
+def summarize(quotas: Quotas) -> list[QueueSummary]:
+    """Describe all queues, each before its children."""
+    waiting = dict.fromkeys(quotas, 0)
+    for queue in waiting:
+        count = sum(1 for _ in quotas.waiting(queue))
+        for level in queue.path:
+            waiting[level] += count
+    return [_summary(quotas, queue, count) for queue, count in waiting.items()]
+
+
+def _summary(quotas: Quotas, queue: QuotaQueue, waiting_pods: int) -> QueueSummary:
+    spec = queue.spec
+    used = queue.use.amounts
+    promised = _less(queue.booked.amounts, queue.placed.amounts)
+    above = _less(used, queue.guarantee)
+    guaranteed = quotas.root.guarantee
+    return QueueSummary(
+        name=queue.name,
+        parent=queue.parent.name if queue.parent else "",
+        depth=len(queue.path) - 1,
+        source=spec.source,
+        weight=spec.weight,
+        resources=_resources(queue, guaranteed),
+        guarantee=dict(queue.guarantee),
+        limit=dict(spec.limit),
+        reserved=dict(spec.reserved),
+        used=dict(used),
+        promised=promised,
+        terminating=_less(queue.booked.amounts, used),
+        borrowed={name: amount for name, amount in above.items() if amount > 0 and _is_shared(name, guaranteed)},
+        share=quotas.share_of(queue),
+        past_share=quotas.past_share((queue.name, "")) if quotas.history.half_life_s else None,
+        running_pods=used.get(PODS, 0) - promised.get(PODS, 0),
+        waiting_pods=waiting_pods,
+        is_closed=spec.is_closed,
+        faults=tuple(fault.message for fault in quotas.faults_of(queue)),
+    )
+
+
+def _is_shared(resource: str, guaranteed: Demand) -> bool:
+    """Say whether a resource counts for the share. Without any guarantee, weights divide all resources."""
+    return resource in guaranteed if guaranteed else resource != PODS
+
+
+def _resources(queue: QuotaQueue, guaranteed: Demand) -> tuple[str, ...]:
+    used = (name for name in queue.use.amounts if _is_shared(name, guaranteed))
+    names = {*queue.guarantee, *queue.spec.limit, *used}
+    return tuple(sorted(names, key=lambda name: ("/" not in name, name not in (CPU, MEMORY), name)))
+
+
+def _less(amounts: Demand, others: Demand) -> dict[str, int]:
+    rest = dict(amounts)
+    add(rest, others, -1)
+    return rest

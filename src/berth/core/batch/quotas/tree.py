@@ -1,0 +1,201 @@
+"""`QueueTree`: the queues, each below its parent, and a log of those whose use changed.
+
+A queue whose parent is missing, or leads into a cycle or too deep, stands below the root. So it keeps its own limit.
+"""
+
+from collections.abc import Iterator
+from itertools import count
+from typing import Final
+
+from berth.api.requests import PODS
+from berth.core.batch.quotas.specs import Fault, QueueSpec
+from berth.core.batch.quotas.tally import Demand, Load, Stage, Tally, add
+from berth.core.cluster.changelog import ChangeLog, Mark
+
+MAX_DEPTH: Final = 16  # more levels than any organisation has; each pod is counted once on each level
+
+
+class QuotaQueue:
+    """One queue. It stays the same object as long as a queue of its name exists.
+
+    Attributes:
+        path: the queue and its ancestors, without the root.
+        guarantee: that of the spec. For a resource that the spec does not name, the sum of the children.
+        use: the pods in and below it that are placed or promised a node, and not terminating.
+        placed: those that are bound or assumed, also if they are terminating.
+        booked: those that are placed or promised a node, also if they are terminating.
+        lasting: those of its *use* that do not end by themselves.
+        priorities: the number of its own running pods of each priority.
+        fault: the reason why it is not below the parent that its spec names.
+    """
+
+    def __init__(self, spec: QueueSpec, number: int) -> None:
+        self.name: Final = spec.name
+        self.number: Final = number
+        self.spec = spec
+        self.parent: QuotaQueue | None = None
+        self.children: dict[str, QuotaQueue] = {}
+        self.path: tuple[QuotaQueue, ...] = ()
+        self.guarantee: Demand = {}
+        self.children_guarantee: dict[str, int] = {}
+        self.use = self.placed = self.booked = Tally()
+        self.lasting = Tally()
+        self.priorities: dict[int, int] = {}
+        self.fault: Fault | None = None
+
+    def __repr__(self) -> str:
+        return f"QuotaQueue({self.name!r})"
+
+    def count(self, load: Load, stage: Stage, sign: int) -> None:
+        """Add a load or take it out. While all pods are running, the three tallies are one, and cost a third."""
+        booked = self.booked
+        if stage is Stage.TERMINATING:
+            self.use = booked.copy() if self.use is booked else self.use
+        elif self.use is not booked:
+            self.use.count(load, sign)
+        if stage is Stage.PROMISED:
+            self.placed = booked.copy() if self.placed is booked else self.placed
+        elif self.placed is not booked:
+            self.placed.count(load, sign)
+        booked.count(load, sign)
+        if stage is not Stage.RUNNING:
+            pods = booked.amounts.get(PODS)
+            self.use = booked if self.use.amounts.get(PODS) == pods else self.use
+            self.placed = booked if self.placed.amounts.get(PODS) == pods else self.placed
+
+
+class QueueTree:
+    """The queues by name.
+
+    Attributes:
+        root: it has no name and no limit. Its guarantee names all resources that some queue guarantees.
+        mark: the end of the log.
+    """
+
+    def __init__(self) -> None:
+        self._numbers = count()
+        self.root: Final = QuotaQueue(QueueSpec(name=""), next(self._numbers))
+        self.root.guarantee = self.root.children_guarantee
+        self.by_name: dict[str, QuotaQueue] = {}
+        self._by_number: dict[int, QuotaQueue] = {}
+        self._naming: dict[str, dict[str, None]] = {}  # the queues that name a parent, by its name
+        self._log = ChangeLog()
+        self.mark = self._all_changed_at = self._log.mark()
+
+    def below(self, queue: QuotaQueue) -> Iterator[QuotaQueue]:
+        """Yield all queues below one, each before its children, and siblings by name."""
+        for _, child in sorted(queue.children.items()):
+            yield child
+            yield from self.below(child)
+
+    def dependents(self, name: str) -> list[str]:
+        """Return *name*, and the names of all queues whose place in the tree depends on that queue."""
+        found = [name]
+        level = [name]
+        for _ in range(MAX_DEPTH):  # those further down are too deep in any case
+            level = [child for queue in level for child in self._naming.get(queue, ()) if child != name]
+            found += level
+        return found
+
+    def update(self, spec: QueueSpec) -> None:
+        """Change the spec of a queue that keeps its parent."""
+        queue = self.by_name[spec.name]
+        queue.spec = spec
+        self._sum_guarantees(queue)
+        self.touch_all()
+
+    def replace(self, name: str, spec: QueueSpec | None) -> None:
+        """Add, move or remove a queue. No pod may be counted in its `dependents`."""
+        names = self.dependents(name)
+        for dependent in names:
+            if dependent in self.by_name:
+                self._detach(self.by_name[dependent])
+        self._set(name, spec)
+        queues = [self.by_name[name] for name in names if name in self.by_name]
+        for queue in queues:
+            self._attach(queue)
+        for queue in queues:
+            queue.path = tuple(self._upwards(queue))
+        self.touch_all()
+
+    # -- the log ----------------------------------------------------------------------------------------------------
+
+    def touch(self, queue: QuotaQueue) -> None:
+        self._log.touch(queue.number)
+        self.mark = self._log.mark()
+
+    def touch_all(self) -> None:
+        self.touch(self.root)
+        self._all_changed_at = self.mark
+
+    def changed_since(self, mark: Mark | None) -> list[QuotaQueue] | None:
+        numbers = None if mark is None or mark < self._all_changed_at else self._log.since(mark)
+        if not numbers:
+            return None if numbers is None else []
+        return [*{level: None for number in numbers for level in self._by_number[number].path}, self.root]
+
+    # -- links ------------------------------------------------------------------------------------------------------
+
+    def _set(self, name: str, spec: QueueSpec | None) -> None:
+        queue = self.by_name.get(name)
+        if queue is not None:
+            del self._naming[queue.spec.parent][name]
+            if not self._naming[queue.spec.parent]:
+                del self._naming[queue.spec.parent]
+        if spec is not None:
+            queue = self.by_name[name] = queue or QuotaQueue(spec, next(self._numbers))
+            queue.spec = spec
+            self._by_number[queue.number] = queue
+            self._naming.setdefault(spec.parent, {})[name] = None
+            self._sum_guarantees(queue)
+        elif queue is not None:
+            del self.by_name[name]
+            del self._by_number[queue.number]
+
+    def _detach(self, queue: QuotaQueue) -> None:
+        if (parent := queue.parent) is not None:
+            queue.parent = None
+            del parent.children[queue.name]
+            add(parent.children_guarantee, queue.guarantee, -1)
+            self._sum_guarantees(parent)
+
+    def _attach(self, queue: QuotaQueue) -> None:
+        spec = queue.spec
+        problem = self._parent_problem(spec)
+        queue.fault = None
+        if problem:
+            queue.fault = Fault(spec.source, "spec.parent", spec.parent, f"{problem}; the queue stands below the root")
+        parent = queue.parent = self.root if problem or not spec.parent else self.by_name[spec.parent]
+        parent.children[queue.name] = queue
+        add(parent.children_guarantee, queue.guarantee)
+        self._sum_guarantees(parent)
+
+    def _parent_problem(self, spec: QueueSpec) -> str:
+        if spec.parent and spec.parent not in self.by_name:
+            return "must name a queue that exists"
+        seen = {spec.name}
+        above = spec.parent
+        while above in self.by_name and above not in seen:
+            if len(seen) == MAX_DEPTH:
+                return f"must not make the tree deeper than {MAX_DEPTH} levels"
+            seen.add(above)
+            above = self.by_name[above].spec.parent
+        return "must not lead back to this queue" if above == spec.name else ""
+
+    def _upwards(self, queue: QuotaQueue) -> Iterator[QuotaQueue]:
+        while queue.parent is not None:
+            yield queue
+            queue = queue.parent
+
+    def _sum_guarantees(self, queue: QuotaQueue) -> None:
+        """Calculate the guarantee of a queue again, and those of its ancestors."""
+        if queue is self.root:
+            return
+        before = queue.guarantee
+        guarantee = queue.guarantee = {**queue.children_guarantee, **queue.spec.guarantee}
+        for name, amount in queue.spec.reserved.items():
+            guarantee[name] = max(amount, guarantee.get(name, 0))
+        if queue.parent is not None:
+            add(queue.parent.children_guarantee, before, -1)
+            add(queue.parent.children_guarantee, guarantee)
+            self._sum_guarantees(queue.parent)

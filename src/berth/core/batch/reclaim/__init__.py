@@ -1,0 +1,1 @@
+"""The policy of preemption among queues. `policy` has the rules."""

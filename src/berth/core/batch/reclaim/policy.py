@@ -1,0 +1,433 @@
+"""`QuotaPolicy`: preemption among queues. While no queue exists, it gives the answers of `PriorityPolicy`.
+
+A unit may evict less important pods of its own queue. If it is due, it may also *reclaim*: evict units that other
+queues run on borrowed room, whatever their priority. It prefers victims in this order:
+
+1. Pods that are leaving anyway.
+2. Borrowed units that use a resource which it lacks on their node, in the order of `lenders`.
+3. The pods of its own queue, by priority.
+4. As a last resort, owned units in place of equal borrowed ones (see `loans`), and then the pods that their jobs cannot
+   lose, such as a driver.
+5. If it would be due without the less important pods of its queue, enough of these together with borrowed units.
+
+A gang that would fall below its minimum or lose such a pod goes whole, since its rest would use the quota for nothing.
+
+Pods without a queue evict only each other, and are not reclaimed. If they are system-critical, they go by priority.
+
+A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
+the victims would take it first. This follows from the objects alone, so a new leader keeps the promise.
+
+Held room never counts against a unit that could reclaim. That unit would else evict pods beside idle room. Nor does it
+count once the unit has reclaimed, or it would lose the room to a new borrower, and evict that one too.
+"""
+
+import math
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import compress, islice
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from berth.api.meta import PodUid
+from berth.api.pod import Pod
+from berth.core.batch.quotas.demand import is_device
+from berth.core.batch.quotas.gang_minimum import Rights
+from berth.core.batch.quotas.ownership import PlacedUnit
+from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.reclaim import reclaim_texts
+from berth.core.batch.reclaim.lenders import Lender, Lenders
+from berth.core.batch.reclaim.loans import Loans, exceeded_by, substitutes
+from berth.core.batch.reclaim.shortfall import shortfall_of
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.columns import Amounts, Indices, Mask
+from berth.core.cluster.min_resources import rest_of_min_resources
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import (
+    LEAVING_RANK,
+    WITHOUT_VICTIMS,
+    Allowance,
+    Obstacle,
+    PlacedPods,
+    Preemptor,
+    PriorityPolicy,
+    Reclaim,
+    VictimRanks,
+)
+from berth.core.cluster.slots import free_amounts
+from berth.core.cluster.stand_ins import is_held, is_held_for_borrower
+
+# Borrowed units have the ranks below this one, and the pods of the own queue those from it on. It is far above the
+# least rank, so that the sum of ranks still prefers fewer victims.
+_LEAST_OWN_RANK: Final = -(2**30)
+_ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
+_MOST_SERVED_SPECS: Final = 16  # each reads all members; the others get an attempt once these run
+_OTHER, _OWN, _TERMINATING = range(3)
+_Levels = Sequence[QuotaQueue]
+
+
+class QuotaPolicy(PriorityPolicy):
+    """The policy of a cluster."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._quotas = quotas_of(cluster)
+        self._lenders = Lenders(cluster)
+        self._mark: Mark | None = None
+        self._tree_version = 0
+        self._exceeded: dict[QuotaQueue, frozenset[str]] = {}  # the resources of which a queue borrows
+        self._exceeded_version = 0
+        self._last_rights: tuple[Pod, int, Rights] | None = None  # one pod meets all nominations in a row
+
+    @property
+    def has_queues(self) -> bool:
+        return self._quotas.is_on
+
+    def has_queue(self, pod: Pod) -> bool:
+        return self._quotas.queue_of(pod) is not None
+
+    def reclaims(self, preemptors: Sequence[PodInfo], victims: Sequence[PodInfo]) -> dict[PodUid, Reclaim | None]:
+        if not self._quotas.is_on:
+            return {}
+        taker = self._quotas.unit_of(preemptors)
+        return {victim.uid: reclaim_texts.reclaim_of(taker, self._quotas.unit_of([victim])) for victim in victims}
+
+    def counted_work(self, victim: PodInfo) -> Iterator[tuple[str, str, int]]:
+        if unit := self._quotas.unit_of([victim]):
+            for name, amount in unit.demand.items():
+                if name in self._quotas.root.guarantee or is_device(name):
+                    yield unit.queue.name, name, amount
+
+    # -- victims ----------------------------------------------------------------------------------------------------
+
+    def rank_victims(self, preemptor: Preemptor, pods: PlacedPods) -> VictimRanks:
+        by_priority = super().rank_victims(preemptor, pods)
+        if self._quotas.goes_by_priority(preemptor.pod.pod):
+            return by_priority
+        unit = self._quotas.unit_of(preemptor.members)
+        if unit is None:
+            may_evict = by_priority.may_evict
+            may_evict[may_evict] = pods.cells.ask_families(partial(self._is_in, None), may_evict) != 0
+            return by_priority
+        return self._answer(preemptor, pods, unit, self._quotas.due_levels(unit))
+
+    def _answer(
+        self, preemptor: Preemptor, pods: PlacedPods, unit: Unit, levels: _Levels, *, must_become_due: bool = False
+    ) -> VictimRanks:
+        """Return the victims of a unit that reclaims at these *levels* of the tree."""
+        uses_freed_room = bool(levels) or _is_nominated(unit)
+        priority, priorities = self._priorities_in_queues(preemptor, pods)
+        may_evict = priorities < priority
+        is_asked = pods.priorities < _ABOVE_PRIORITIES if uses_freed_room else may_evict
+        kinds = np.full(may_evict.shape, _OTHER, dtype=np.int8)
+        kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
+        may_evict &= kinds == _OWN
+        self._spare_owned(unit, pods, may_evict)
+        shortfall = shortfall_of(self._cluster, unit, levels if must_become_due else ())
+        answer = VictimRanks(may_evict, np.maximum(priorities, _LEAST_OWN_RANK), takes_gangs=True, shortfall=shortfall)
+        lacks: Mapping[str, Mask] = {}
+        if uses_freed_room:
+            lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
+        self._follow_changes()
+        offers = _Offers(preemptor, pods, lacks, self._lenders.of(unit, levels, preemptor))
+        later = [pods.cells.cells_of(self._quotas.last_to_go(unit.queue))]
+        if (
+            any(lender.is_owned for lender in offers.lenders) and not must_become_due
+        ):  # borrowers go before its own pods
+            later.append(np.flatnonzero(may_evict))
+        for lender in offers.lenders:
+            offers.offer(answer, lender, ~lender.is_replaced)
+            later += [pods.cells.cells_of(self._quotas.last_to_go(queue)) for queue in lender.loans.queues]
+        withheld = np.concatenate(later)
+        withheld = withheld[withheld >= 0]
+        withheld = withheld[may_evict.take(withheld)]
+        _withdraw(may_evict, withheld)
+        _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
+        if uses_freed_room:
+            _offer(answer, pods.cells.cells_of(list(self._cluster.preemptions.leaving)), LEAVING_RANK)
+        then = None if must_become_due else partial(self._with_less_important, preemptor, pods, unit, levels)
+        return answer._replace(
+            last_resort=partial(self._last_resort, offers, answer._replace(last_resort=then), withheld)
+        )
+
+    def _with_less_important(
+        self, preemptor: Preemptor, pods: PlacedPods, unit: Unit, due_at: _Levels
+    ) -> VictimRanks | None:
+        levels = self._quotas.reclaim_levels(unit)
+        awaits_victims = self._quotas.over_limit(unit) and shortfall_of(self._cluster, unit) is None
+        return (
+            None
+            if levels == due_at or awaits_victims
+            else self._answer(preemptor, pods, unit, levels, must_become_due=True)
+        )
+
+    def _priorities_in_queues(self, preemptor: Preemptor, pods: PlacedPods) -> tuple[int, Amounts]:
+        """Return the priorities of a preemptor and of the *pods*, in which the classes of their PodGroups count."""
+        groups = self._cluster.groups
+        if not groups.has_classes:
+            return preemptor.priority, pods.priorities
+
+        def class_priority(pod: PodInfo, default: int = _ABOVE_PRIORITIES) -> int:
+            found = groups.class_priority(pod.pod)
+            return default if found is None else found
+
+        of_classes = np.full_like(pods.priorities, _ABOVE_PRIORITIES)
+        is_used = pods.priorities < _ABOVE_PRIORITIES
+        of_classes[is_used] = pods.cells.ask_families(class_priority, is_used)
+        priorities = np.where(of_classes < _ABOVE_PRIORITIES, of_classes, pods.priorities)
+        return class_priority(preemptor.pod, preemptor.priority), priorities
+
+    def victims_key(self, pod: PodInfo) -> Hashable | None:
+        if self._quotas.goes_by_priority(pod.pod):
+            return pod.priority
+        unit = self._quotas.unit_of([pod])
+        if unit is not None and (self._quotas.reclaim_levels(unit) or _is_nominated(unit)):
+            return None
+        if unit and unit.queue.use is unit.queue.booked and not self._quotas.less_important(unit):  # none terminates
+            return WITHOUT_VICTIMS
+        self._follow_changes()
+        return self._quotas.priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
+
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        """Serve the needed members, and as many further ones as exceed no limit, and no further guarantee.
+
+        If the group needs only one member, any that is due will do.
+        """
+        quotas = self._quotas
+        if quotas.goes_by_priority(members[0].pod):
+            return members
+        specs: dict[bytes, list[PodInfo]] = {}
+        for member in members:
+            specs.setdefault(member.spec_template, []).append(member)
+        if len(needed) == 1 and not quotas.due_levels_of(needed):
+            needed = next((equals[:1] for equals in specs.values() if quotas.due_levels_of(equals[:1])), needed)
+        served = {member.uid: member for member in needed}
+
+        def claim_of(unit: Unit | None) -> object:
+            return unit and (quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
+
+        claim = claim_of(quotas.unit_of(needed))
+
+        def are_too_many(further: list[PodInfo], count: int) -> bool:
+            unit = quotas.unit_of([*served.values(), *further[:count]])
+            return unit is not None and bool(quotas.over_limit(unit) or claim_of(unit) != claim)
+
+        for equals in islice(specs.values(), _MOST_SERVED_SPECS):
+            further = [member for member in equals if member.uid not in served]
+            count = bisect_left(range(1, len(further) + 1), True, key=partial(are_too_many, further))
+            served.update((member.uid, member) for member in further[:count])
+        return [member for member in members if member.uid in served]
+
+    def explain_failure(self, preemptor: Preemptor) -> Obstacle:
+        if self._quotas.goes_by_priority(preemptor.pod.pod):
+            return Obstacle()
+        unit = self._quotas.unit_of(preemptor.members)
+        if unit is None:
+            return Obstacle(reclaim_texts.WITHOUT_QUEUE)
+        if not (levels := self._quotas.reclaim_levels(unit)):
+            is_behind = any(self._quotas.is_due(unit, level) for level in unit.queue.path)
+            return Obstacle(reclaim_texts.behind_older_job(unit) if is_behind else reclaim_texts.not_due(unit))
+        lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
+        self._follow_changes()
+        borrowed = (lender.loans for lender in self._lenders.of(unit, levels, preemptor) if not lender.is_owned)
+        helping = [(loans, mask) for loans in borrowed if (mask := loans.helping(lacks)).any()]
+        until_s = min((loans.next_old_enough_s(mask, preemptor.now_s) for loans, mask in helping), default=math.inf)
+        return Obstacle(reclaim_texts.due(unit, has_lenders=bool(helping), until_s=until_s), until_s)
+
+    def _spare_owned(self, unit: Unit, pods: PlacedPods, may_evict: Mask) -> None:
+        """Take out of *may_evict* the owned units of the own queue that would be due again once *unit* has their room.
+
+        Say that only GPUs are guaranteed, and CPU is short. If an important pod without a GPU could evict an owned
+        pod, that one would reclaim such a pod of another queue, which would evict an owned pod in turn, without end.
+        """
+        quotas = self._quotas
+        if not may_evict.any():
+            return
+        for level in unit.queue.path:
+            if not level.guarantee or quotas.is_due(unit, level):
+                continue
+            exceeded = exceeded_by(unit, level)
+            units = quotas.placed_units(unit.queue)
+            if spared := {unit for unit in units if not (exceeded and exceeded <= unit.demand.keys())}:
+                owned = spared.difference(quotas.borrowed(level))
+                _withdraw(may_evict, pods.cells.cells_of([pod.uid for unit in owned for pod in unit.pods]))
+
+    def _is_in(self, queue: QuotaQueue | None, pod: PodInfo) -> bool:
+        return self._quotas.queue_of(pod.pod) is queue
+
+    def _kind(self, queue: QuotaQueue, uses_freed_room: bool, pod: PodInfo) -> int:
+        is_own = self._is_in(queue, pod)
+        if (uses_freed_room or is_own) and pod.pod.metadata.deletion_timestamp is not None:
+            return _TERMINATING
+        return _OWN if is_own else _OTHER
+
+    def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
+        """Return for each resource of a unit the rows that may have too little of it. Held room counts as free."""
+        table = self._cluster.table
+        nominations = self._cluster.nominations
+        promised = (
+            at for at in nominations.nodes() if not all(is_held(nominated.pod) for nominated in nominations.pods_on(at))
+        )
+        is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
+        is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
+        rows = np.arange(len(table.live))
+        demand = Counter(unit.demand)
+        if group := self._cluster.group_of(unit.pods[0].pod):  # an ElasticQuota does not count `minResources`
+            demand.update(rest_of_min_resources(group, unit.pods, lambda: unit.demand))
+        return {name: is_unsure | (free_amounts(table, name, rows) < float(amount)) for name, amount in demand.items()}
+
+    def _last_resort(self, offers: "_Offers", first: VictimRanks, withheld: Indices) -> VictimRanks | None:
+        """Widen the *first* answer by the cells *withheld*, by all borrowed units, and by substitutes for these."""
+        cluster = self._cluster
+        cells_of = offers.pods.cells.cells_of
+        answer = first._replace(may_evict=first.may_evict.copy(), ranks=first.ranks.copy())
+        _offer(answer, withheld, np.maximum(answer.ranks.take(withheld), _LEAST_OWN_RANK - 1))
+        now_s = offers.preemptor.now_s
+        pool_of: dict[PodUid, int] = {}
+        most: list[int] = []
+        for lender in (lender for lender in offers.lenders if lender.is_owned):
+            _withdraw(answer.may_evict, cells_of(lender.loans.uids))
+        for lender in (lender for lender in offers.lenders if not lender.is_owned):
+            offers.offer(answer, lender, lender.is_replaced)
+            rank_of = dict(zip(lender.loans.units, (_LEAST_OWN_RANK + lender.ranks).tolist(), strict=True))
+            for units, count in substitutes(self._quotas, lender.loans, now_s, cluster.preemptions.leaving):
+                pool = Loans(units, cluster.table)
+                offered = list(compress(pool.units, pool.helping(offers.lacks) & pool.old_enough(now_s)))
+                is_group = cluster.group_of(offers.preemptor.pod.pod) is not None
+                uids = [
+                    pod.uid for unit in (offered if is_group else _on_each_node(offered, count)) for pod in unit.pods
+                ]
+                _withdraw(answer.may_evict, cells_of(pool.uids))
+                _offer(answer, cells_of(uids), next(rank_of[unit] for unit in units if unit in rank_of))
+                pool_of.update(dict.fromkeys(uids, len(most)))
+                most.append(count)
+        if most or not np.array_equal(answer.may_evict, first.may_evict):
+            return answer._replace(allowance=Allowance(pool_of, most))
+        return first.last_resort() if first.last_resort else None
+
+    # -- nominations ------------------------------------------------------------------------------------------------
+
+    def nomination_counts(self, nominated: Pod, against: Pod) -> bool:
+        quotas = self._quotas
+        if quotas.goes_by_priority(nominated) or quotas.goes_by_priority(against):
+            return nominated.priority >= against.priority
+        own = quotas.queue_of(nominated)
+        other = quotas.queue_of(against)
+        rights = self._rights(against)
+        if is_held(nominated) and rights.may_reclaim:
+            return False
+        if own is other:
+            owner = self._cluster.unscheduled.get(nominated.key, nominated)  # a stand-in has no group
+            return quotas.priority_of(owner) >= quotas.priority_of(against)
+        outranks_hold = is_held(nominated) and against.priority > nominated.priority
+        if outranks_hold or (is_held_for_borrower(nominated) and rights.due_levels):
+            return False
+        return own is None or other is None or not self._could_reclaim(nominated, own, other, rights)
+
+    def _could_reclaim(self, nominated: Pod, own: QuotaQueue, other: QuotaQueue, rights: Rights) -> bool:
+        """Say whether a pod of the *other* queue could ask back the room of a pod of the queue *own*, once it ran."""
+        giver, taker = self._quotas.branches(own, other)
+        if taker not in rights.due_levels or not (own.spec.is_reclaimable and giver.spec.is_reclaimable):
+            return False
+        return giver not in self._quotas.due_levels(self._unit_of(nominated))
+
+    def cache_key(self, pod: Pod) -> Hashable | None:
+        quotas = self._quotas
+        if quotas.goes_by_priority(pod):
+            return pod.priority
+        rights = self._rights(pod)
+        groups = self._cluster.groups
+        versions = self._tree_version, rights.due_levels and self._exceeded_version, groups.has_classes and groups.epoch
+        return pod.priority, quotas.priority_of(pod), quotas.queue_of(pod), rights, versions
+
+    def _rights(self, pod: Pod) -> Rights:
+        """Return the rights of a waiting pod, or of the gang that needs it."""
+        self._follow_changes()
+        if (gang := self._quotas.gang) and gang.has(pod):
+            gang.rights = gang.rights or self._rights_of(self._quotas.unit_of(gang.needed))
+            return gang.rights
+        last = self._last_rights
+        version = self._cluster.nominations.version
+        if last is None or last[0] is not pod or last[1] != version or pod.spec.resource_claims:
+            last = self._last_rights = pod, version, self._rights_of(self._unit_of(pod))
+        return last[2]
+
+    def _rights_of(self, unit: Unit | None) -> Rights:
+        levels = self._quotas.reclaim_levels(unit) if self._exceeded else ()
+        wanted = self._quotas.contested(unit.demand) if unit and levels else ()
+        borrowers = (queue for queue, names in self._exceeded.items() if not names.isdisjoint(wanted))
+        siblings = (queue for queue in borrowers for at in levels if queue.parent is at.parent and queue is not at)
+        may_reclaim = bool(wanted) and any(sibling.spec.is_reclaimable for sibling in siblings)
+        due_levels = self._quotas.due_levels(unit)
+        return Rights(due_levels, may_reclaim or bool(unit and due_levels and _is_nominated(unit)))
+
+    def _unit_of(self, pod: Pod) -> Unit | None:
+        return self._quotas.unit_of([self._cluster.info(pod)])
+
+    def _follow_changes(self) -> None:
+        """Advance the versions in the keys. A nominated pod is due until its queue exceeds a guarantee."""
+        quotas = self._quotas
+        changed = quotas.changed_since(self._mark)
+        if changed == []:
+            return
+        self._mark = quotas.mark()
+        self._last_rights = None
+        if changed is None:
+            self._tree_version += 1
+            self._exceeded.clear()
+            self._lenders.loans.clear()
+        for queue in quotas if changed is None else changed:
+            used = queue.use.amounts
+            exceeded = frozenset(
+                name for name in quotas.root.guarantee if used.get(name, 0) > queue.guarantee.get(name, 0)
+            )
+            if exceeded != self._exceeded.pop(queue, frozenset()):
+                self._exceeded_version += 1
+            if exceeded:
+                self._exceeded[queue] = exceeded
+
+
+class _Offers(NamedTuple):
+    """The lenders of one preemptor, and the rows that lack each of its resources."""
+
+    preemptor: Preemptor
+    pods: PlacedPods
+    lacks: Mapping[str, Mask]
+    lenders: Sequence[Lender]
+
+    def offer(self, answer: VictimRanks, lender: Lender, among: Mask) -> None:
+        """Let those of a lender's units go that are in the mask *among*, and that can help now."""
+        loans = lender.loans
+        helps = among & lender.is_offered & loans.helping(self.lacks) & loans.old_enough(self.preemptor.now_s)
+        chosen = np.flatnonzero(helps[loans.unit_of])
+        ranks = _LEAST_OWN_RANK + lender.ranks[loans.unit_of[chosen]]
+        _offer(answer, self.pods.cells.cells_of(loans.uids)[chosen], ranks)
+
+
+def _is_nominated(unit: Unit) -> bool:
+    """Say whether a unit waits for its victims. It goes on doing so, even if it is due no longer."""
+    return any(pod.pod.status.nominated_node_name for pod in unit.pods)
+
+
+def _offer(answer: VictimRanks, cells: Indices, ranks: Amounts | int) -> None:
+    """Let the pods in *cells* go, with these ranks. The cell -1 is skipped."""
+    is_known = cells >= 0
+    answer.may_evict.put(cells[is_known], True)
+    answer.ranks.put(cells[is_known], np.broadcast_to(ranks, cells.shape)[is_known])
+
+
+def _withdraw(may_evict: Mask, cells: Indices) -> None:
+    may_evict.put(cells[cells >= 0], False)
+
+
+def _on_each_node(units: Iterable[PlacedUnit], count: int) -> Iterator[PlacedUnit]:
+    """Yield the first of the *units*, so that no node has pods of more than *count* of them."""
+    taken = Counter[str]()
+    for unit in units:
+        names = {pod.pod.spec.node_name for pod in unit.pods}
+        if all(taken[name] < count for name in names):
+            taken.update(names)
+            yield unit

@@ -1,0 +1,60 @@
+"""The sentences about reclaim: why it did not help a unit, and who asked back what from a victim.
+
+The reasons name no amounts in use, because each new message of a waiting pod costs a write.
+"""
+
+import datetime as dt
+import math
+from collections.abc import Iterable
+from typing import Final
+
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.api.requests import PODS, quantity_text
+from berth.core.batch.quotas.demand import is_device
+from berth.core.batch.quotas.quotas import Demand, Unit
+from berth.core.batch.reclaim.loans import exceeded_by
+from berth.core.cluster.preemption_policy import Reclaim
+
+WITHOUT_QUEUE: Final = "A pod without a queue evicts no pod of a queue"
+
+
+def not_due(unit: Unit) -> str:
+    queue = unit.queue
+    if exceeded := exceeded_by(unit, queue):
+        amounts = _amounts(queue.guarantee, exceeded)
+        return f"Queue {queue.name} would exceed its guarantee of {amounts}, so it cannot ask room back"
+    asked = min(filter(is_device, unit.demand), key=len, default="the requested resources")
+    return f"Queue {queue.name} has no guarantee of {asked}, so only its own borrowed pods can be evicted"
+
+
+def behind_older_job(unit: Unit) -> str:
+    return f"Queue {unit.queue.name} keeps the rest of its guarantee for an older job, for which room is held"
+
+
+def due(unit: Unit, *, has_lenders: bool, until_s: float) -> str:
+    if not has_lenders:
+        reason = "no other queue runs borrowed pods that hold what is lacking"
+    elif math.isinf(until_s):
+        reason = "the borrowed pods of other queues do not free enough room on a suitable node"
+    else:
+        end = dt.datetime.fromtimestamp(math.ceil(until_s), dt.UTC)
+        reason = f"borrowed pods are within their minimum run time until {end:%Y-%m-%dT%H:%M:%SZ}"
+    return f"Queue {unit.queue.name} is within its guarantee, but {reason}"
+
+
+def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:
+    """Say what a victim gives back: what it uses of the taker's guarantee, or else of the taker's demand.
+
+    Returns None if the victim goes for its priority.
+    """
+    if taker is None or victim is None or taker.queue is victim.queue:
+        return None
+    shared = [name for name in victim.demand if name in taker.demand]
+    guaranteed = [name for name in shared if any(name in level.guarantee for level in taker.queue.path)]
+    names = guaranteed or [name for name in shared if name != PODS and not name.endswith(CLASS_RESOURCE_SUFFIX)]
+    note = f"{taker.queue.name} asked back {_amounts(victim.demand, names or shared)} that {victim.queue.name} borrowed"
+    return Reclaim(victim.queue.name, taker.queue.name, note)
+
+
+def _amounts(amounts: Demand, names: Iterable[str]) -> str:
+    return " and ".join(f"{quantity_text(name, amounts[name])} {name}" for name in sorted(names))

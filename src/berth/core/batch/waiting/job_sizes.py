@@ -1,0 +1,90 @@
+"""Says which failed pods and gangs the `Backlog` may compare by their size alone.
+
+These are the entries of a team's queue that have lacked only room on suitable nodes, or quota. If a larger entry with
+the same wishes could start, such a one would pass these checks too. It then starts, or fails for another reason. Either
+way it leaves the backlog, and the larger one wakes.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from collections.abc import Set as AbstractSet
+
+import msgspec
+
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.waiting.backlog import JobSize
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.profile import Profile
+from berth.core.framework.status import Code
+from berth.core.framework.traits import SPEC_CHECKS, Checks
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.bounds import by_spec
+from berth.core.scheduling.groups.decision import RootDecision
+
+
+def size_of_pod(parts: Parts, entry: QueueEntry, failure: Failure) -> JobSize | None:
+    """A filter counts even if it has rejected no node, because it may have made a preemption fail."""
+    profile = parts.profiles.by_name[entry.profile]
+    if (
+        failure.fit_error is None
+        or failure.is_preempting
+        or entry.pod.spec.node_name
+        or not quotas_of(parts.cluster).is_on
+    ):
+        return None
+    others = {plugin.name for plugin in profile.filter} - failure.skipped_filters - profile.checking(*SPEC_CHECKS)
+    return _size(parts, entry, entry.members, others | failure.fit_error.unschedulable_plugins)
+
+
+def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> JobSize | None:
+    """The gang must not have started, and Berth must have no choice between unequal members."""
+    group = entry.root
+    if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None or not decision.is_proven:
+        return None
+    if group.children or group.scheduled or not group.missing or not quotas_of(parts.cluster).is_on:
+        return None
+    needed = parts.queue.needed_pods(entry)
+    if len(needed) < len(entry.members) and len(by_spec(entry.members)) > 1:
+        return None
+    gang_plugin = parts.queue.groups.gang_plugin(group, entry.profile)
+    rejecting = decision.rejecting_plugins - {gang_plugin.name if gang_plugin else ""}
+    spec = group.spec
+    job = _size(parts, entry, needed, rejecting)
+    rules = group.form, spec.priority, spec.order_priority, spec.preemption_policy, spec.topology_key, spec.topology
+    return job and job._replace(line=(job.line, msgspec.json.encode(rules)))
+
+
+def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: AbstractSet[str]) -> JobSize | None:
+    """The size has the demand on the quota, which includes `minResources`, and each spec's number and requests."""
+    profile = parts.profiles.by_name[entry.profile]
+    unit = quotas_of(parts.cluster).unit_of(pods)
+    if unit is None or parts.profiles.config.extenders or not _lacks_only_room(profile, rejecting):
+        return None
+    shapes = sorted(Counter((_wishes(pod), tuple(sorted(pod.asked.items()))) for pod in pods).items())
+    demand = dict(sorted(unit.demand.items()))
+    names = tuple((wishes, tuple(dict(asked))) for (wishes, asked), _ in shapes)
+    size = (*demand.values(), *(amount for (_, asked), count in shapes for amount in (count, *dict(asked).values())))
+    line = unit.queue, entry.info.pod.metadata.namespace, entry.profile, tuple(demand), names
+    created = max(pod.pod.metadata.creation_timestamp or "" for pod in pods)
+    return JobSize(line, size, (created, entry.initial_attempt_timestamp_s or 0.0, entry.key))
+
+
+def _lacks_only_room(profile: Profile, rejecting: AbstractSet[str]) -> bool:
+    """A user's plugin for preemption may treat any two pods differently."""
+    by_room = profile.checking(Checks.NODE, Checks.TAINTS, Checks.RESOURCES)
+    if profile.quota_plugin is None:
+        return False
+    preempting = (*profile.post_filter, *profile.pod_group_post_filter)
+    has_users = any(profile.traits[plugin.name].is_users for plugin in preempting)
+    return bool(rejecting) and rejecting <= by_room | {profile.quota_plugin.name} and not has_users
+
+
+def _wishes(pod: PodInfo) -> bytes:
+    """Return all that decides which nodes, victims and held room a pod may use."""
+    spec = pod.pod.spec
+    nodes = spec.node_selector, spec.affinity and spec.affinity.node_affinity, spec.tolerations
+    times = spec.active_deadline_seconds, spec.termination_grace_period_seconds
+    return msgspec.json.encode((nodes, spec.priority, spec.preemption_policy, times), order="sorted")

@@ -1,0 +1,217 @@
+"""`OverQuota`: follows the checks of quotas after each event, and wakes the pods that a change of quotas may help.
+
+No queueing hint does that, because it would look at each of thousands of equal pods whenever one pod ends. Instead:
+
+1. During an event, the plugin notes in `QuotaChecks` which pods it has let pass, gated, or refused in their cycle.
+2. `settle` then hands the gated and refused ones to `RefusedUnits`, which wakes them once they fit below their limit.
+3. `DuePods` wakes the pods that may reclaim, and `RefusalReports` tells gated pods why they wait.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from berth.api.meta import PodKey, PodUid
+from berth.api.pod import Pod
+from berth.core.batch.holds.held_quota import HeldQuotas
+from berth.core.batch.quotas.limits import QuotaChecks, Refusal
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.reclaim.shortfall import awaits_only_victims, may_preempt
+from berth.core.batch.waiting.due_pods import DuePods
+from berth.core.batch.waiting.refusal_reports import RefusalReports
+from berth.core.batch.waiting.refused import RefusedUnits
+from berth.core.cluster.changelog import Mark
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.events import Action, ClusterEvent, Resource
+from berth.core.queueing.entries import QueueEntry
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import tell_gated
+from berth.core.scheduling.reasons import WAITING_FOR_QUOTA
+
+_RECHECK_S: Final = 1.0  # as long as the shortest backoff, so users notice no delay
+_MAY_RECLAIM: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "MayReclaim")
+
+
+class OverQuota:
+    """The pods that wait for their quota. *wants_no_node* gets each pod that is gated, placed, moved or gone."""
+
+    def __init__(self, parts: Parts, wants_no_node: Callable[[PodUid], None]) -> None:
+        cluster = parts.cluster
+        queue = parts.queue
+        self._parts = parts
+        self._cluster = cluster
+        self._quotas = quotas_of(cluster)
+        self._held = cluster.attached(HeldQuotas)
+        self._checks = cluster.attached(QuotaChecks)
+        self._places = queue.places
+        self._moves = queue.moves
+        self._waking = queue.waking
+        self._reports = RefusalReports(queue.reports)
+        self._clock = parts.tasks.clock
+        self._refused = RefusedUnits(cluster, queue.places, queue.moves, self._wake, self._clock)
+        self._wants_no_node = wants_no_node
+        self.due_pods = DuePods(cluster)
+        self._mark: Mark | None = None  # None while no pod waits for a change
+        self._recheck_at_s = 0.0
+        self._moved: list[Pod] = []
+        self._tried_with: dict[PodUid, object] = {}  # by the first pod of a unit: what its last attempt could evict
+        self._quotas.moves.follow(self._pod_moved)
+
+    # -- waking ---------------------------------------------------------------------------------------------------
+
+    def settle(self) -> bool:
+        """Keep the units that were refused during an event, and wake those that it has helped. False if it was idle."""
+        checks = self._checks
+        is_busy = bool(self._refused or self._moved or checks.gated or checks.refused)
+        if is_busy or self._held.by_queue or self._held.changed:
+            self._follow_pods()
+            self._follow_quotas()
+            self._follow_time()
+            self._follow_holds()
+            self._take_refusals()
+            self._refused.follow_woken()
+            self._take_refusals()  # of the woken pods
+        else:
+            self._mark = None
+        checks.passed.clear()
+        return is_busy
+
+    def wake_due_pods(self) -> None:
+        if (test := self.due_pods.test_for_waking(self._clock())) is not None:
+            self._waking.wake_for(_MAY_RECLAIM, None, None, test)
+
+    def _wake(self, pod: Pod) -> None:
+        self._waking.activate(pod)
+        if self._cluster.groups.is_on:
+            self._moves.follow_groups()  # admits the group that the pod may have joined
+
+    def _pod_moved(self, _old: Pod, pod: Pod) -> None:
+        """Give a pod or its group a position in the pod's new queue, and check it again after the event."""
+        if entry := self._moves.group_of(pod) or self._places.get(pod.key):
+            self._places.reposition(entry)
+        self._moved.append(pod)
+
+    def _follow_pods(self) -> None:
+        """Forget the pods that have got a node, and check again those that have changed their queue."""
+        for uid in self._checks.passed:
+            if self._cluster.is_assumed(uid):
+                self.forget(uid)
+        while self._moved:
+            pod = self._moved.pop()
+            self.forget(pod.uid)
+            self._wake(pod)
+
+    def _follow_quotas(self) -> None:
+        changed = () if self._mark is None else self._quotas.changed_since(self._mark)
+        self._mark = self._quotas.mark()
+        if changed is None:
+            self._refused.follow_objects()
+        else:
+            self._refused.follow_use(changed)
+
+    def _follow_time(self) -> None:
+        """Check each second what changes without an event for the queue, such as the standings of teams."""
+        if self._clock() >= self._recheck_at_s:
+            self._recheck_at_s = self._clock() + _RECHECK_S
+            self._refused.follow_cluster()
+            for queue in [at for at, held in self._held.by_queue.items() if held.overtaking.has_rivals]:
+                self._refused.follow_hold(queue)
+            self._wake_preemptors()
+
+    def _follow_holds(self) -> None:
+        while self._held.changed:
+            queue, _ = self._held.changed.popitem()
+            self._refused.follow_hold(queue)
+            for pod in self._refused.pods_at(queue):
+                self._reports.hold_changed(pod)
+
+    def _wake_preemptors(self) -> None:
+        """Wake the units that could preempt by now, for example because another pod took the quota that was freed."""
+        for first in self._refused.firsts():
+            pod = first.pods[0]
+            entry = self._moves.entry_of(pod.key)
+            refusal = self._refused.refusal(first.pods) if entry and first.excess else None  # a hold may have ended
+            if entry is None or refusal is None or not may_preempt(self._cluster, refusal):
+                continue
+            if entry.gated or self._is_worth_another_try(entry, refusal):
+                self._wake(pod.pod)
+
+    def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:
+        has_changed = self._tried_with.get(refusal.pods[0].uid) != self._evictable(refusal)
+        return has_changed and self._places.backoff.expiration_s(entry) <= self._clock()
+
+    def _evictable(self, refusal: Refusal) -> object:
+        """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes."""
+        own = self._quotas.queue_of(refusal.pods[0].pod)
+        table = self._cluster.table
+        of_queue = own and (dict(own.priorities), dict(own.use.amounts))
+        return refusal.held, of_queue, dict(self._quotas.root.use.amounts), len(table), int(table.pod_count.sum())
+
+    # -- refusals -------------------------------------------------------------------------------------------------
+
+    def forget(self, uid: PodUid) -> None:
+        """Forget a pod that waits for its quota no longer."""
+        if self._quotas.reader is not None:
+            self._refused.remove(uid)
+            self._held.release_for(uid)
+            self._wants_no_node(uid)
+            self._tried_with.pop(uid, None)
+            self._reports.forget(uid)
+
+    def reset(self) -> None:
+        """Forget all pods, because new profiles will check each of them again."""
+        self._refused.clear()
+        self._checks.clear()
+        self._moved.clear()
+        if self._quotas.reader is None:
+            self._reports.told.clear()
+            for queue in list(self._held.by_queue):
+                self._held.release(queue)
+
+    def first_refusals(self) -> list[Refusal]:
+        """Return the first of each set of equal refused units."""
+        return self._refused.firsts()
+
+    def _take_refusals(self) -> None:
+        refused = list(self._checks.refused.values())
+        gated = list(self._checks.gated.items())
+        self._checks.clear()
+        for refusal in refused:
+            self._keep_after_cycle(refusal)
+        for uid, refusal in gated:
+            self._wants_no_node(uid)
+            self._refused.add(refusal)
+            self._reports.refused(refusal)
+
+    def _keep_after_cycle(self, refusal: Refusal) -> None:
+        """Keep a unit that a cycle has refused, once all its pods are back in the scheduling queue."""
+        entries = [self._moves.entry_of(pod.key) for pod in refusal.pods]
+        pods = [entry.info for entry in entries if entry]  # without the nodes of their trial
+        if len(pods) == len(entries):
+            lasting = self._refused.refusal(pods)
+            self._tried_with[pods[0].uid] = self._evictable(refusal)
+            self._refused.add(lasting or refusal._replace(pods=pods), is_alone=lasting is None)
+        elif len(entries) == 1 and self._waking.is_in_flight(refusal.pods[0]):
+            self._checks.refused[refusal.pods[0].uid] = refusal  # it is still evicting its victims
+
+    # -- failed attempts ------------------------------------------------------------------------------------------
+
+    def refusal_in_attempt(self, pods: Sequence[PodInfo]) -> Refusal | None:
+        """Note that the attempt of a unit has failed. Returns the refusal, if a quota was the cause."""
+        if not self._quotas.is_on:
+            return None
+        for pod in pods:
+            self._reports.forget(pod.uid)
+        return next(filter(None, (self._checks.refused.get(pod.uid) for pod in pods)), None)
+
+    # -- reports --------------------------------------------------------------------------------------------------
+
+    def tell(self, key: PodKey) -> None:
+        """Tell a gated pod its present refusal, if that is new to it."""
+        entry = self._moves.entry_of(key)
+        refusal = self._refused.refusal((entry.info,)) if entry and entry.gated else None
+        if refusal is None or not self._reports.is_new(refusal):
+            return
+        if self._cluster.nominations.node_of(refusal.pods[0].uid) and awaits_only_victims(self._cluster, refusal):
+            return
+        self._reports.told[refusal.pods[0].uid] = refusal._replace(pods=())
+        tell_gated(self._parts, refusal.pods[0].pod, WAITING_FOR_QUOTA, refusal.message())

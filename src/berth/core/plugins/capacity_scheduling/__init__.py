@@ -1,1 +1,0 @@
-"""CapacityScheduling: guarantees and limits for the queues of teams."""

@@ -1,0 +1,381 @@
+"""`Scheduler`, the core: events go in through `handle`, and instructions come out.
+
+It does no I/O and reads no clock. The same events at the same times lead to the same instructions.
+It joins the loop of ``scheduling/`` with the rules of ``batch/``.
+
+Source: k8s pkg/scheduler/scheduler.go.
+"""
+
+import logging
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from functools import cached_property
+from typing import Any, Final, Self
+
+import msgspec
+
+from berth.core.batch.batch import Batch
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.objects import Kind
+from berth.core.config.features import Features
+from berth.core.config.types import KubeSchedulerConfiguration
+from berth.core.config.versions import VersionRow
+from berth.core.framework.profile import PluginRegistry, Profile
+from berth.core.framework.user_calls import PermitDecided, PluginChanged
+from berth.core.questions import Questions
+from berth.core.registry import IN_TREE
+from berth.core.scheduling.assembly import Parts, SchedulerSettings, assemble, request_rules
+from berth.core.scheduling.audit import SelfAudit, Store
+from berth.core.scheduling.beside.other_schedulers import OtherSchedulers
+from berth.core.scheduling.binding_cycle import AssumedPod, Bindings
+from berth.core.scheduling.core_events import (
+    Answered,
+    AuditEnded,
+    CoreEvent,
+    Delayed,
+    Difference,
+    HistoryLoaded,
+    ObjectDeleted,
+    ObjectUpdated,
+    RareEvent,
+    ScheduleOne,
+    Stopping,
+    Tick,
+)
+from berth.core.scheduling.event_handlers import EventHandlers
+from berth.core.scheduling.evicting.evictions import Evictions
+from berth.core.scheduling.history.journal import Journal
+from berth.core.scheduling.history.lines import KINDS, DecisionLine, HistoryLine
+from berth.core.scheduling.history.recorder import Recorder
+from berth.core.scheduling.history.repeater import NotRepeatableError, Repeater, Repetition
+from berth.core.scheduling.history.restorer import Restorer
+from berth.core.scheduling.history.state import state_lines
+from berth.core.scheduling.instructions import Instruction
+from berth.core.scheduling.observer import Observer
+from berth.core.scheduling.reconfiguration import Reconfiguration
+from berth.core.scheduling.reports.reporter import Reporter
+from berth.core.scheduling.schedule_one import Attempts
+from berth.core.scheduling.user_plugins import UserPlugins
+from berth.core.scheduling.waiting.time_budgets import TimeBudgets
+from berth.core.scheduling.wakeups import wake_for_released
+
+__all__ = ["NotRepeatableError", "Repetition", "Scheduler", "SchedulerCounts", "SchedulerSettings", "request_rules"]
+
+_LOG = logging.getLogger(__name__)
+
+MAX_BINDINGS: Final = 32  # more would save CPU, but a small API server then drops watches that fall behind
+_FLUSH_S: Final = 1.0  # as in kube-scheduler, the period in which pods leave the backoff
+LEFTOVER_FLUSH_S: Final = 30.0  # as in kube-scheduler, the period of looking for pods that have waited too long
+
+
+class SchedulerCounts(msgspec.Struct, frozen=True):
+    """Sizes for the gauges, by metric label: pods in each queue, contents of the cache, and running tasks."""
+
+    queue: Mapping[str, int]
+    cache: Mapping[str, int]
+    running: Mapping[str, int]
+    members: Mapping[str, int] = {}  # the pods that wait with their group; `queue` lacks them
+    groups: Mapping[str, int] = {}
+    resizes: Mapping[str, int] = {}  # the bound pods that wait for a resize; `queue` lacks them
+    placeholders: Mapping[str, int] = {}
+
+
+class Scheduler:
+    """The core of Berth. A running scheduler changes only in `handle`; a replay uses `restore` and `repeat` instead.
+
+    Args:
+        config: a valid configuration.
+        version: the version of Kubernetes to follow.
+        features: gates and behaviours of that version.
+        settings: the seed and time limits.
+        registry: the plugins that profiles may name.
+        observer: records metrics.
+        cluster: the state to start from. The scheduler owns it from now on. Empty by default.
+
+    Raises:
+        ConfigError: a profile cannot be built.
+    """
+
+    def __init__(
+        self,
+        config: KubeSchedulerConfiguration,
+        version: VersionRow,
+        features: Features,
+        settings: SchedulerSettings | None = None,
+        *,
+        registry: PluginRegistry = IN_TREE,
+        observer: Observer | None = None,
+        cluster: Cluster | None = None,
+    ) -> None:
+        settings = settings or SchedulerSettings()
+        cluster = cluster or Cluster(request_rules(features))
+        self._connect(assemble(config, version, features, settings, registry, observer or Observer(), cluster))
+
+    @classmethod
+    def of(cls, parts: Parts) -> Self:
+        """Make a scheduler from parts that the caller has assembled, so that a test can look at them."""
+        scheduler = cls.__new__(cls)
+        cls._connect(scheduler, parts)
+        return scheduler
+
+    def _connect(self, parts: Parts) -> None:
+        self._parts = parts
+        self._recorder: Recorder | None = None
+        self._tasks = parts.tasks
+        budgets = TimeBudgets(parts.tasks.clock)
+        self._batch = Batch(parts, budgets)
+        self._usage = self._batch.quotas.history
+        parts.queue.use_rules(self._batch)
+        self._others = OtherSchedulers(parts)
+        self._bindings = Bindings(parts, self._others, self._batch)
+        self._evictions = Evictions(parts, self._bindings)
+        self._attempts = Attempts(parts, self._bindings, self._evictions, budgets, self._batch)
+        self._commits = self._attempts.group_commits
+        self._reporter = Reporter(parts, self._commits.reports, self._batch.senders)
+        self._unsent_reports = parts.queue.reports.unsent
+        self._handlers = EventHandlers(parts, self._bindings, self._evictions)
+        self._audit = SelfAudit(parts, self._handlers)
+        self._reconfiguration = Reconfiguration(parts, self._bindings, self._batch.reconfigure)
+        self._user_plugins = UserPlugins(parts)
+        self._flush_at_s = 0.0
+        self._leftover_flush_at_s = 0.0
+
+    def handle(self, event: CoreEvent, now_s: float) -> Sequence[Instruction]:
+        """Process one event. *now_s* is in seconds since 1970, and never runs backwards.
+
+        Raises:
+            ConfigError: see `ReconfigureStep`.
+            Exception: a plugin failed to process an object. The scheduler stays usable.
+        """
+        if self._recorder is not None:
+            self._recorder.event_begins(event, now_s)
+        self._tasks.now_s = now_s
+        self._batch.advance(now_s)
+        match event:
+            case ObjectUpdated():
+                self._handlers.updated(event.kind, event.object)
+            case ScheduleOne() if self._unsent_reports:
+                self._reporter.send_next()
+            case ScheduleOne():
+                self._evictions.take_over()
+                self._attempts.schedule_one()
+            case Answered():
+                self._tasks.answered(event)
+            case ObjectDeleted():
+                self._handlers.deleted(event.kind, event.object)
+            case Tick():
+                self._tick(now_s)
+            case _:
+                self._handle_rare(event)
+        self._tasks.run()
+        if self._parts.notices:
+            self._user_plugins.take_notices()
+        wake_for_released(self._parts)
+        self._parts.queue.settle()
+        self._batch.settle()
+        return self._tasks.take_instructions()
+
+    def _handle_rare(self, event: RareEvent) -> None:
+        match event:
+            case PluginChanged() | PermitDecided():
+                self._parts.notices.append(event)
+            case Delayed():
+                self._tasks.binding_writes.discard(event.id)
+            case Stopping():
+                self._others.stop(has_successor=event.has_successor)
+                self._commits.stop()
+            case HistoryLoaded():
+                self._usage.load(event.pasts)
+            case Difference():
+                self._audit.mend(event)
+            case AuditEnded():
+                self._audit.end()
+            case _:
+                self._reconfiguration.handle(event)
+
+    @property
+    def has_work(self) -> bool:
+        """True if a cycle can start. False while many bindings wait, so that a slow server cannot fill memory."""
+        if len(self._tasks.binding_writes) >= MAX_BINDINGS:
+            return False
+        return bool(self._unsent_reports) or self._attempts.has_work()
+
+    @property
+    def now_s(self) -> float:
+        """The time of the last event."""
+        return self._tasks.now_s
+
+    @property
+    def features(self) -> Features:
+        return self._parts.features
+
+    @property
+    def settings(self) -> SchedulerSettings:
+        return self._parts.settings
+
+    @property
+    def placements(self) -> AbstractSet[AssumedPod]:
+        """The assumed pods whose binding cycles are under way."""
+        return self._bindings.running
+
+    @property
+    def binding_writes(self) -> int:
+        """The number of bindings that wait for the API server's answer."""
+        return len(self._tasks.binding_writes)
+
+    @property
+    def is_binding_group(self) -> bool:
+        """True if the end of the process would leave a group partly bound."""
+        return self._commits.is_sending
+
+    @property
+    def has_placeholders(self) -> bool:
+        """True if the end of the process would leave a placeholder behind."""
+        return self._others.placeholders.must_be_removed
+
+    @property
+    def is_reconfiguring(self) -> bool:
+        """True if a `ReconfigureStep` is left."""
+        return self._reconfiguration.steps is not None
+
+    @property
+    def wake_at_s(self) -> float:
+        """The time of the next `Tick`."""
+        return min(self._flush_at_s, self.next_timer_s)
+
+    @property
+    def next_timer_s(self) -> float:
+        """The time of the next `Tick` that a pod or a group waits for. The others only look for work."""
+        return min(self._tasks.next_timer_s, self._parts.queue.next_timer_s, self._batch.next_timer_s)
+
+    @property
+    def config(self) -> KubeSchedulerConfiguration:
+        return self._parts.profiles.config
+
+    @property
+    def profiles(self) -> Mapping[str, Profile]:
+        return self._parts.profiles.by_name
+
+    @property
+    def kinds(self) -> tuple[Kind[Any], ...]:
+        """The kinds to watch besides pods and nodes.
+
+        Proposed plugins count, and so do replaced ones that still bind a pod.
+        """
+        return tuple(dict.fromkeys((*self._parts.profiles.kinds(), *self._parts.cluster.groups.kinds)))
+
+    @property
+    def needs_raw_json(self) -> bool:
+        """True if events must carry `Pod.raw` and `Node.raw`, because an extender or a plugin reads them."""
+        profiles = self._parts.profiles
+        if self.config.extenders or (profiles.proposal and profiles.proposal.config.extenders):
+            return True
+        return any(traits.needs_raw_json for profile in profiles.in_use() for traits in profile.traits.values())
+
+    @property
+    def running(self) -> dict[str, int]:
+        """The number of running tasks, by metric label."""
+        return {
+            "binding": len(self._bindings.running),
+            "PreBind": len(self._bindings.in_pre_bind),
+            "DefaultPreemption": self._evictions.running,
+            "prioritizing_extender": self._attempts.extenders.prioritizing,
+        }
+
+    def counts(self) -> SchedulerCounts:
+        running = self.running
+        queue = self._parts.queue
+        members, groups = queue.group_counts()
+        cache = self._parts.cluster.counts()
+        placeholders = self._others.placeholders.counts()
+        return SchedulerCounts(queue.counts(), cache, running, members, groups, queue.resize_counts(), placeholders)
+
+    def questions(self) -> Questions:
+        """Return a view that reads the state and tries pods. It has caches, so keep it for a series of questions."""
+        return Questions(self._parts, self._attempts, self._batch)
+
+    def differences(self, kind: Kind[Any], store: Store) -> Iterator[Difference | None]:
+        """Yield each difference between the core and an informer's store.
+
+        An equal object yields None, so that the caller can pause anywhere.
+        """
+        return self._audit.differences(kind, store)
+
+    @property
+    def recorded_kinds(self) -> dict[str, Kind[Any]]:
+        """The watched kinds that `capture` and `record` cover besides pods and nodes, by their names in lines."""
+        return {name: kind for kind in self.kinds if (name := kind.name.lower()) in KINDS}
+
+    def capture(self) -> Iterator[HistoryLine]:
+        """Return the present state as lines. Call it between two events; the result may be read much later.
+
+        A journal first gets the changes that it lacks, so that its further lines continue this state.
+        """
+        if self._recorder is not None:
+            self._recorder.catch_up()
+        return state_lines(self._parts, self._usage, self.recorded_kinds)
+
+    def record(self, journal: Journal | None) -> None:
+        """Report all further changes and decisions to *journal*. None ends the recording."""
+        if self._recorder is not None:
+            self._recorder.close()
+        self._recorder = None if journal is None else Recorder(self._parts, self._usage, journal)
+        self._attempts.recorder = self._recorder
+
+    def restore(self, line: HistoryLine, now_s: float) -> None:
+        """Apply a captured or recorded line to the state. Such a scheduler must get no `ScheduleOne`.
+
+        Raises:
+            Exception: as in `handle`, or the line contradicts the earlier ones.
+        """
+        self._tasks.now_s = now_s
+        self._batch.advance(now_s)
+        self._restorer.restore(line)
+
+    def repeat(self, line: DecisionLine, now_s: float) -> Repetition:
+        """Run a recorded cycle again on the restored state, and undo its effects.
+
+        Raises:
+            NotRepeatableError: the line lacks an input, or a time limit ended the search.
+        """
+        self._tasks.now_s = now_s
+        self._restorer.restore_nominations()
+        try:
+            return self._repeater.repeat(line)
+        finally:
+            self.handle(Answered(0), now_s)  # drops the writes that plugins have started
+
+    @cached_property
+    def _restorer(self) -> Restorer:
+        return Restorer(self._parts.cluster, self._usage, lambda event: self.handle(event, self._tasks.now_s))
+
+    @cached_property
+    def _repeater(self) -> Repeater:
+        return Repeater(self._parts, self._usage)
+
+    def _tick(self, now_s: float) -> None:
+        """Run the timers and the periodic work whose time has come.
+
+        Periods begin at whole seconds, because backoffs end there.
+        """
+        self._tasks.fire_timers()
+        _guarded(self._parts.queue.fire_timers)
+        if now_s >= self._flush_at_s:
+            self._flush_at_s = (now_s // _FLUSH_S + 1) * _FLUSH_S
+            _guarded(self._parts.queue.flush_backoff_completed)
+            for step in self._batch.steps_of_each_second():
+                _guarded(step)
+            _guarded(self._evictions.check_deadlines)
+            _guarded(self._user_plugins.each_second)
+            _guarded(self._reconfiguration.retire_plugins)
+        if now_s >= self._leftover_flush_at_s:
+            self._leftover_flush_at_s = (now_s // LEFTOVER_FLUSH_S + 1) * LEFTOVER_FLUSH_S
+            _guarded(self._parts.queue.flush_unschedulable_leftover)
+            _guarded(self._commits.reports.find_unmarked)
+
+
+def _guarded(flush: Callable[[], None]) -> None:
+    try:
+        flush()
+    except Exception:  # noqa: BLE001 - one flush must not stop the others
+        _LOG.exception("a step of the scheduling loop failed unexpectedly")

@@ -1,1 +1,0 @@
-"""Questions: scheduling cycles whose results are only reported."""

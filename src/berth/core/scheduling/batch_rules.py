@@ -1,0 +1,41 @@
+"""`BatchRules`: the door through which queue and loop reach the rules for teams, in ``core/batch/``."""
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from berth.api.meta import PodUid
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.queue_rules import QueueRules
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.reasons import Reason, Rejected
+
+
+class BatchRules(QueueRules, Protocol):
+    """Hears how each attempt ends. A failure comes back with the remarks that explain it."""
+
+    def placed(self, entry: QueueEntry) -> None: ...
+
+    def binding_begins(self, pod: PodInfo) -> None: ...
+
+    def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
+        """Also choose the reason in the pod's condition, and take out the victims if the pod must spare them."""
+
+    def delay_evictions(
+        self, entry: GroupEntry, decision: RootDecision, preemption: GroupPostFilterResult | None
+    ) -> tuple[RootDecision, GroupPostFilterResult | None]:
+        """Return the decision and the preemption, or a plain failure if the group must wait for new nodes."""
+
+    def group_failed(self, entry: GroupEntry, decision: RootDecision) -> RootDecision: ...
+
+    def reasons_of_members(
+        self, group: Group, members: Sequence[Rejected], missing: int, placed: int, fault: Reason | None
+    ) -> dict[PodUid, Reason]:
+        """The group is *missing* so many *members*, so many were *placed*, and it may have a *fault* of its own."""
+
+    def returned(self, entry: QueueEntry) -> None:
+        """Follow the return of a failed entry to the queue."""

@@ -1,0 +1,99 @@
+"""A team's pods and gangs sleep behind older ones that are no larger, and still start as soon as they can."""
+
+import pytest
+from testkit.drivers.reclaiming_teams import Teams
+from testkit.live.quotas import a_gpu_node, a_team_pod, team_pods
+
+from berth.api.json_objects import merge_patch
+
+SHAPES = pytest.mark.parametrize("is_gang", [False, True], ids=["pods", "gangs"])
+
+
+def backlog(sizes, is_gang, gpus=8):
+    """The node is full, and the jobs j0, j1 and so on of the team a wait for these numbers of GPUs."""
+    teams = Teams(gpus, a=0, b=0).arrive(*team_pods("b", gpus, prefix="busy"))
+    for number, size in enumerate(sizes):
+        name = f"j{number}"
+        teams.arrive(*(teams.gang("a", name, size, size) if is_gang else [a_team_pod("a", name, size)]))
+    return teams
+
+
+def waiting(teams):
+    pods = (each for each in teams.queue.entries() if not teams.queue.groups.entry_of(each.pod))
+    entries = (*teams.queue.groups, *pods)
+    return {each.key.rpartition("/")[2]: each for each in entries}
+
+
+def sleepers(teams):
+    ahead = teams.scheduler._batch._backlog._ahead
+    parked = ((name, entry) for name, entry in waiting(teams).items() if entry in teams.queue.parked)
+    return {name: ahead[entry.uid].entry.key.rpartition("/")[2] for name, entry in parked}
+
+
+def end(teams, prefix, count=None):
+    teams.delete(*[pod for name, pod in teams.listed("pods").items() if name.startswith(prefix)][:count])
+    return teams.settle(1)
+
+
+def started(teams):
+    return sorted({name.partition("-")[0] for name in teams.bound("j")})
+
+
+@SHAPES
+def test_only_the_jobs_without_an_older_and_smaller_one_stay_awake(is_gang):
+    assert sleepers(backlog([4, 8, 2, 2, 4], is_gang)) == {"j1": "j0", "j3": "j2", "j4": "j0"}
+
+
+@SHAPES
+def test_a_sleeper_says_so_and_keeps_the_mark_for_autoscalers(is_gang):
+    teams = backlog([2, 2], is_gang)
+    assert f"waits behind the older {'PodGroup' if is_gang else 'pod'} j0, which is no larger" in teams.notes["j1"]
+    assert teams.status("j1-0" if is_gang else "j1")["conditions"][0]["reason"] == "Unschedulable"
+
+
+@SHAPES
+def test_neither_events_nor_time_cost_a_sleeper_an_attempt(is_gang):
+    teams = backlog([4, 4], is_gang)
+    end(teams, "busy", 3).run(700)
+    attempts = {name: each.attempts for name, each in waiting(teams).items()}
+    assert attempts["j1"] == 1 < attempts["j0"]
+
+
+@SHAPES
+def test_all_that_fit_start_at_once_by_age(is_gang):
+    teams = end(backlog([2, 2, 8, 2, 2, 2], is_gang), "busy")
+    assert started(teams) == ["j0", "j1", "j3", "j4"]
+
+
+@SHAPES
+def test_a_sleeper_takes_over_when_the_older_one_is_deleted(is_gang):
+    teams = end(backlog([2, 4, 4], is_gang), "j0")
+    assert sleepers(teams) == {"j2": "j1"}
+    assert started(end(teams, "busy", 4)) == ["j1"]
+
+
+@pytest.mark.parametrize(
+    "fields", [{"priority": 9}, {"nodeSelector": {"pool": "x"}}, {"tolerations": [{"operator": "Exists"}]}], ids=str
+)
+def test_a_pod_with_other_wishes_stays_awake(fields):
+    assert sleepers(backlog([2], False).arrive(a_team_pod("a", "other", 2, **fields))) == {}
+
+
+def test_a_pod_does_not_sleep_behind_one_that_a_rule_between_pods_keeps_out():
+    term = {"labelSelector": {"matchLabels": {"no": "such"}}, "topologyKey": "kubernetes.io/hostname"}
+    affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    teams = backlog([], False).arrive(a_team_pod("a", "picky", affinity=affinity)).arrive(a_team_pod("a", "j0"))
+    assert started(teams.arrive(a_gpu_node("new"))) == ["j0"]
+
+
+def test_pods_of_another_queue_or_without_one_stay_awake():
+    teams = backlog([2], False).arrive(a_team_pod("b", "other", 2), *team_pods("none", 2, 2))
+    assert sleepers(teams) == {}
+
+
+@SHAPES
+def test_no_job_sleeps_behind_one_that_is_being_deleted(is_gang):
+    teams = backlog([2, 2], is_gang)
+    deleted = {"metadata": {"finalizers": ["example.com/keep"], "deletionTimestamp": "1970-01-01T00:20:00Z"}}
+    teams.arrive(*(merge_patch(pod, deleted) for name, pod in teams.listed("pods").items() if name.startswith("j0")))
+    assert started(end(teams, "busy")) == ["j1"]
