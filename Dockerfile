@@ -16,7 +16,7 @@ RUN python3 -m pip install --quiet --no-cache-dir --disable-pip-version-check --
 
 FROM ${BASE} AS scheduler
 COPY --from=packages /packages /opt/berth/packages
-COPY release/commands /opt/berth/bin
+COPY hack/release/commands /opt/berth/bin
 COPY src/berth /opt/berth/source/berth
 ENV PATH=/opt/berth/bin:/usr/local/bin:/usr/bin:/bin \
     PYTHONPATH=/opt/berth/source:/opt/berth/packages \
@@ -26,7 +26,7 @@ ENV PATH=/opt/berth/bin:/usr/local/bin:/usr/bin:/bin \
 # Schedules pods in a sandbox cluster. A broken image fails here, and Python leaves the bytecode of all that was imported.
 FROM scheduler AS checked
 USER 0
-COPY release/check_image.py /
+COPY hack/release/check_image.py /
 RUN ["/usr/bin/python3", "/check_image.py"]
 
 FROM scheduler

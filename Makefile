@@ -23,7 +23,11 @@ RELEASE_TOOLS := .venv/.release
 .PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest prepare release release-check released clean
 
 help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## / - /'
+	@for target in $(COMMON); do $(DESCRIBED) | grep "^$$target "; done
+	@echo; echo "More:"
+	@$(DESCRIBED) | grep -v $(COMMON:%=-e '^% ')
+COMMON := demo sandbox test test-all unit fix docs image
+DESCRIBED = sed -nE 's/^([a-z0-9-]+):[^\#]*\#\# /\1 - /p' $(MAKEFILE_LIST)
 
 env: $(TOOLS) ## .venv with all that a developer needs
 	@$(BIN)/python -m compileall -q src
@@ -121,7 +125,7 @@ compat: env ## the whole scheduler on the oldest real control plane; `make compa
 COMPAT_K8S := $(if $(filter file,$(origin K8S)),$(OLDEST_K8S),$(K8S))
 
 record: env ## record kube-scheduler's decisions of K8S, and print what differs from the version before; needs Go
-	@$(BIN)/python -m suites.conformance.record $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.conformance.record $(K8S) $(ARGS)
 
 e2e: env ## image and chart on real kubelets; CLUSTER=nodes, kind or current; e2e/README.md
 	@$(E2E) $(ARGS)
@@ -134,62 +138,62 @@ e2e-upstream: env ## the reference's own end-to-end suite with Berth, and with k
 	@$(BIN)/python -m e2e.upstream --k8s $(K8S) $(ARGS)
 
 chaos: env ## kill, cut off, delay and lie, and see that no pod is lost; `make chaos SEED=7`
-	@$(BIN)/python -m suites.chaos --seed $(SEED) --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.chaos --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
 requeue: env ## what wakes a waiting pod, and what must not, on both API servers
-	@$(BIN)/python -m suites.requeue --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.requeue --kubernetes $(K8S) $(ARGS)
 
 reload: env ## 1000 good and bad reloads under load: no pod lost, no mixed decision, no pause, no growth
-	@$(BIN)/python -m suites.reload --seed $(SEED) --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.reload --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
 moves: env ## 100 plans of moves on a real control plane: each pod is placed, no budget is broken
-	@$(BIN)/python -m suites.moves --seed $(SEED) --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.moves --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
 stories: env ## seeded stories of quotas, gangs and failures in virtual time, for MINUTES; `make stories SEED=7000`
-	@$(BIN)/python -m suites.stories --seed $(SEED) --minutes $(MINUTES) $(ARGS)
+	@$(BIN)/python -m hack.suites.stories --seed $(SEED) --minutes $(MINUTES) $(ARGS)
 
 beside: env ## Berth and kube-scheduler on the same full nodes: no room is given twice; ARGS=--help lists the scenes
-	@$(BIN)/python -m suites.beside --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.beside --kubernetes $(K8S) $(ARGS)
 
 kueue: env ## `kubectl why`, gangs and racks beside Kueue's real manager, which it builds once with Go
-	@$(BIN)/python -m suites.kueue --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.kueue --kubernetes $(K8S) $(ARGS)
 
 karpenter: env ## limits, gangs and the delay before evictions beside the real Karpenter, which it builds once with Go; needs root
-	@$(BIN)/python -m suites.karpenter --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.karpenter --kubernetes $(K8S) $(ARGS)
 
 volcano: env ## gangs and quotas with Volcano's real controller manager, which it builds once with Go
-	@$(BIN)/python -m suites.volcano --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.volcano --kubernetes $(K8S) $(ARGS)
 
 soak: env ## churn for MINUTES, and nothing grows
-	@$(BIN)/python -m suites.soak --minutes $(MINUTES) --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.soak --minutes $(MINUTES) --kubernetes $(K8S) $(ARGS)
 
 fuzz: env ## write odd objects for SECONDS, and check that ordinary pods are not delayed; `make fuzz SEED=7`
-	@$(BIN)/python -m suites.fuzz --seconds $(SECONDS) --seed $(SEED) --kubernetes $(K8S) $(ARGS)
+	@$(BIN)/python -m hack.suites.fuzz --seconds $(SECONDS) --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
 bench: env ## measure the manual's figures beside kube-scheduler; ARGS=--help lists the benchmarks, ARGS=NAME runs one
-	@$(BIN)/python -m bench $(or $(ARGS),figures --kubernetes $(K8S))
+	@$(BIN)/python -m hack.bench $(or $(ARGS),figures --kubernetes $(K8S))
 
 manifests: env ## write the files of deploy/ from the Helm chart
-	@$(BIN)/python -m deploy.render
+	@$(BIN)/python -m hack.manifests
 
 lock: $(RELEASE_TOOLS) ## the newest versions of all packages for the image, with their hashes
 	echo kubernetes | $(BIN)/uv pip compile --excludes=/dev/stdin --quiet --upgrade --universal --python-version=3.13 --generate-hashes --no-header \
 		--annotation-style=line --output-file=requirements.lock pyproject.toml
 
 lowest: $(RELEASE_TOOLS) ## some tests with the lowest versions that pyproject.toml allows; ARGS names other tests
-	@PYTHONDONTWRITEBYTECODE= $(BIN)/python -m release.lowest $(ARGS)
+	@PYTHONDONTWRITEBYTECODE= $(BIN)/python -m hack.release.lowest $(ARGS)
 
 image: ## the container image; `make image PLATFORM=linux/arm64 BASE=debian ARCHIVE=berth.tar`
-	@$(PYTHON) -m release.image $(if $(IMAGE),--image='$(IMAGE)') $(if $(PLATFORM),--platform='$(PLATFORM)') \
+	@$(PYTHON) -m e2e.image $(if $(IMAGE),--image='$(IMAGE)') $(if $(PLATFORM),--platform='$(PLATFORM)') \
 		$(if $(BASE),--base='$(BASE)') $(if $(ARCHIVE),--archive='$(ARCHIVE)') $(ARGS)
 
 reference: env ## write the parts of docs/ that are made from the code, and add to the record of the public surface
-	@$(BIN)/python -m docs.render
-	@$(BIN)/python -m release.surface
+	@$(BIN)/python -m hack.pages.render
+	@$(BIN)/python -m hack.release.surface
 
 docs: $(FOR_DOCS) ## build the documentation site; fails on dead links, and if a page would load anything from other hosts
 	@$(MKDOCS) build --quiet
-	@$(BIN)/python -m docs.check build/site
+	@$(BIN)/python -m hack.pages.check build/site
 	@echo "build/site/index.html; make docs-serve shows it with its search"
 
 docs-serve: $(FOR_DOCS) ## show the site on 127.0.0.1:8000, and follow changes; ARGS="--dev-addr 127.0.0.1:9000" for another port
@@ -202,19 +206,19 @@ $(FOR_DOCS): $(INSTALLED)
 MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
 prepare: $(RELEASE_TOOLS) ## set the next version and make its changelog; `make prepare VERSION=1.2.3`
-	@$(BIN)/python -m release.prepare $(VERSION)
+	@$(BIN)/python -m hack.release.prepare $(VERSION)
 
 release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and BASE as `make image`, and the image's REGISTRY
-	@$(BIN)/python -m release.build $(PLATFORM:%=--platform=%) $(if $(BASE),--base='$(BASE)') --registry='$(REGISTRY)'
+	@$(BIN)/python -m hack.release.build $(PLATFORM:%=--platform=%) $(if $(BASE),--base='$(BASE)') --registry='$(REGISTRY)'
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
-	@$(BIN)/python -m release.check
+	@$(BIN)/python -m hack.release.check
 	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak compat
 	@$(MAKE) --no-print-directory stories || echo "The stories above break a rule. Read them before you publish."
 	@$(MAKE) --no-print-directory release
 
 released: ## install the last release in build/released, and print its command; `make released COMMIT=3f2e8f1` for another
-	@$(PYTHON) -m release.released $(if $(COMMIT),'$(COMMIT)')
+	@$(PYTHON) -m e2e.released $(if $(COMMIT),'$(COMMIT)')
 
 clean: ## what can be made again
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis

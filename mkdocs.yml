@@ -5,7 +5,6 @@ docs_dir: docs
 site_dir: build/site
 use_directory_urls: false # pages open from a folder, too
 strict: true
-exclude_docs: "*.py"
 validation:
   omitted_files: warn
   absolute_links: warn
@@ -24,7 +23,7 @@ extra:
   generator: false
 extra_css: [assets/site.css]
 plugins: [search]
-hooks: [docs/hooks.py]
+hooks: [hack/pages/hooks.py]
 markdown_extensions:
   - admonition
   - tables

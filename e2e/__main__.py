@@ -11,10 +11,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from e2e import earlier, gobuild, helm
+from e2e import earlier, gobuild, helm, image
 from e2e.controlplane import build as controlplane
 from e2e.nodes import build as nodes
-from release import image
 
 DEBIAN_PACKAGES = {"dockerd": "docker.io", "ip": "iproute2", "pgrep": "procps"}
 """The packages whose names differ from those of their programs."""

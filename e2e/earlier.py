@@ -6,12 +6,11 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from release import image, released
+from e2e import image, released
 
 COMMIT = released.LAST
 IMAGE = f"berth:{COMMIT}"
 CHART = image.ROOT / "tests" / "released" / COMMIT / "chart.tgz"
-_IN_IMAGE = ("Dockerfile", ".dockerignore", "release", "src")
 
 
 def is_in_history() -> bool:
@@ -22,6 +21,6 @@ def is_in_history() -> bool:
 def build_image(base: str, archive: Path) -> None:
     """Build `IMAGE` from git's history. It gets today's packages, so that their layer is built only once."""
     with tempfile.TemporaryDirectory() as folder:
-        released.extract(COMMIT, Path(folder), *_IN_IMAGE)
+        released.extract(COMMIT, Path(folder))
         shutil.copy2(image.ROOT / "requirements.lock", folder)
         image.build(IMAGE, "", base, archive, ["--quiet"], Path(folder))

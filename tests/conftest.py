@@ -31,7 +31,7 @@ settings.load_profile("ci" if os.environ.get("CI") else "everywhere")
 # Every fixture of the real control plane uses the first. It also builds kubectl.
 BUILT = frozenset({"envtest_assets", "kubectl"})
 
-SLOWEST = ("tests/suites/", "tests/integration/", "tests/process/", "tests/property/", "tests/tools/repairs/")
+SLOWEST = ("tests/hack/suites/", "tests/integration/", "tests/process/", "tests/property/", "tests/tools/repairs/")
 COLLECT_AFTER = 50_000  # new objects; most tests make fewer, so their garbage is collected once, when they have ended
 
 

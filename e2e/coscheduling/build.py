@@ -1,6 +1,6 @@
-"""Builds the scheduler of kubernetes-sigs/scheduler-plugins, with which `bench.groups` compares Berth.
+"""Builds the scheduler of kubernetes-sigs/scheduler-plugins, with which `hack.bench.groups` compares Berth.
 
-A second program gives the scores of its NodeResourceTopologyMatch to `suites.numa`.
+A second program gives the scores of its NodeResourceTopologyMatch to `hack.suites.numa`.
 
 It stands on an older Kubernetes than the control plane, so it shares no compiled package with it. CI does not build it.
 To move the pins, edit the versions in go-MINOR.mod, and run ``go mod tidy -modfile=go-MINOR.mod`` here.

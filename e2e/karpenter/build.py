@@ -1,4 +1,4 @@
-"""The build of Karpenter with its kwok provider, for ``suites.karpenter``. CI does not build it."""
+"""The build of Karpenter with its kwok provider, for ``hack.suites.karpenter``. CI does not build it."""
 
 from __future__ import annotations
 

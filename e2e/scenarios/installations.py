@@ -7,7 +7,7 @@ import os
 
 import msgspec
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.scenarios import cluster
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, name_of, node_of, on_node, until
 

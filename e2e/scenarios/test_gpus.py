@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, name_of, node_of, until, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
 from e2e.scenarios.logs_and_events import Warnings

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 
 import pytest
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.scenarios.cluster import HOSTNAME, helm, is_ready, node_of, until, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
 from e2e.scenarios.logs_and_events import Warnings

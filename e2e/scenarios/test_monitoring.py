@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from deploy.render import CHART
 from e2e import helm
+from e2e.helm import CHART
 from e2e.scenarios import prometheus
 from e2e.scenarios.cluster import SYSTEM, until
 from e2e.scenarios.installations import RELEASE, Chart

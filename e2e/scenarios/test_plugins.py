@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.scenarios.cluster import helm, kubectl, name_of, node_of, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
 from e2e.scenarios.logs_and_events import Warnings

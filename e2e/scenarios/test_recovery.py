@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.scenarios import cluster
 from e2e.scenarios.cluster import get, helm, is_ready, kubectl, name_of, node_of, on_node, until, workers
 from e2e.scenarios.installations import RELEASE, WAIT, Chart, Installation

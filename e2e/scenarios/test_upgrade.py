@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from deploy.render import CHART
 from e2e import earlier
+from e2e.helm import CHART
 from e2e.scenarios import cluster
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, name_of, until
 from e2e.scenarios.installations import WAIT, Chart

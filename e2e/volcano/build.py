@@ -1,4 +1,4 @@
-"""The builds of Volcano's controller manager and scheduler, for ``suites.volcano`` and ``bench.batch``.
+"""The builds of Volcano's controller manager and scheduler, for ``hack.suites.volcano`` and ``hack.bench.batch``.
 
 CI builds neither.
 """

@@ -13,9 +13,10 @@ from typing import Any
 
 import pytest
 import yaml
-from deploy.render import CHART, HERE, RELEASES, rendered
-from docs.parts.reference import metrics
 from e2e import helm
+from e2e.helm import CHART
+from hack.manifests import DEPLOY, RELEASES, rendered
+from hack.pages.parts.reference import metrics
 from testkit.builders.config import decoded, faults_of
 
 from berth import __version__
@@ -384,7 +385,7 @@ def test_a_second_default_scheduler_is_made_only_on_purpose(values, wanted, rend
 
 def profiles_of_the_manual():
     """The profiles of each YAML block, be it a configuration or values. One with a kubeconfig is not for the chart."""
-    for page in sorted((HERE.parent / "docs").rglob("*.md")):
+    for page in sorted((DEPLOY.parent / "docs").rglob("*.md")):
         for block in re.findall(r"^```yaml.*?\n(.*?)^```", page.read_text("utf-8"), re.MULTILINE | re.DOTALL):
             if re.search(r"^ *profiles:", block, re.MULTILINE) and "kubeconfig" not in block:
                 document = yaml.safe_load(block)
@@ -434,7 +435,7 @@ def test_one_value_turns_on_the_topology(topology, arguments, reads_hyper_nodes,
         assert ("hypernodes" in str(found["ClusterRole", role])) == reads_hyper_nodes
 
 
-STORED_CHARTS = sorted((HERE.parent / "tests" / "released").glob("*/chart.tgz"))
+STORED_CHARTS = sorted((DEPLOY.parent / "tests" / "released").glob("*/chart.tgz"))
 SET_AFTER_REUSE = {
     "nothing": {},
     "all features": ALL_ON,
@@ -602,7 +603,7 @@ def test_the_chart_passes_helm_lint() -> None:
 
 @pytest.mark.parametrize("file", RELEASES)
 def test_the_plain_manifests_match_the_chart(file: str) -> None:
-    assert (HERE / file).read_text("utf-8") == rendered(file), "run: make manifests"
+    assert (DEPLOY / file).read_text("utf-8") == rendered(file), "run: make manifests"
 
 
 @pytest.mark.parametrize(("namespace", "forwarding"), [("berth", ["berth"]), ("kube-system", [])])

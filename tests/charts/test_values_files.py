@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from deploy.render import CHART
 from e2e import helm
+from e2e.helm import CHART
 from testkit.servers.client import ApiClient, collection_path
 
 FILES = sorted(Path(__file__).with_name("values").iterdir())

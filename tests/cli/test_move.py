@@ -1,4 +1,4 @@
-"""`berth move` on the sandbox, with faults between its requests. `suites.moves` has a real control plane."""
+"""`berth move` on the sandbox, with faults between its requests. `hack.suites.moves` has a real control plane."""
 
 import io
 import json

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 import yaml
-from deploy.render import CHART, HERE
 from e2e import helm
+from e2e.helm import CHART
+from hack.manifests import DEPLOY
 from testkit.builders.config import names, with_profile
 from testkit.drivers.bundled_plugins import example
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
@@ -31,7 +32,7 @@ def test_the_default_configuration_needs_the_rights_of_the_chart(
 ) -> None:
     # For the lookup, the chart binds an existing role.
     assert doctor(["--rbac", "--authentication-skip-lookup", "--leader-elect-resource-name=berth", *flags]) == 0
-    manifests = (HERE / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler]", "[berth]")
+    manifests = (DEPLOY / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler]", "[berth]")
     assert granted(capsys.readouterr().out) == granted(manifests)
 
 

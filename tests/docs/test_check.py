@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from docs import check
+from hack.pages import check
 
 FOUND = {
     "a page that is not there": ('<a href="other.html">', "index.html: other.html leads nowhere"),

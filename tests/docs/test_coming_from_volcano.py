@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 import yaml
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.worlds import world_of

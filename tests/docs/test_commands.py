@@ -4,8 +4,8 @@ import re
 import shlex
 
 import pytest
-from docs.parts.commands import PARSERS
-from docs.parts.markdown import DOCS
+from hack.pages.parts.commands import PARSERS
+from hack.pages.parts.markdown import DOCS
 
 from berth.cli.flag_table import FLAGS
 from berth.cli.main import COMMANDS, main

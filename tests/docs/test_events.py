@@ -2,7 +2,7 @@
 
 import re
 
-from docs.parts.markdown import DOCS, SOURCE
+from hack.pages.parts.markdown import DOCS, SOURCE
 
 WRITTEN = re.compile(r'(?:"(?:Normal|Warning)",|record_event\([\w.]+,)\s+"(\w+)"')
 

@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from docs.parts.markdown import CHART, DOCS
 from e2e import helm
+from hack.pages.parts.markdown import CHART, DOCS
 
 from berth.core.extending.plugin_class import METHODS
 

@@ -12,7 +12,7 @@ import time
 from contextlib import ExitStack
 
 import pytest
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

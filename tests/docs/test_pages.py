@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 import yaml
-from docs import render, schema
-from docs.parts.markdown import CHART
-from docs.parts.reference import alerts
+from hack.pages import render, schema
+from hack.pages.parts.markdown import CHART
+from hack.pages.parts.reference import alerts
 
 ROOT = render.DOCS.parent
 PAGES = [

@@ -2,8 +2,8 @@
 
 import re
 
-from docs.parts.markdown import DOCS
-from docs.parts.plugins import DESCRIBED
+from hack.pages.parts.markdown import DOCS
+from hack.pages.parts.plugins import DESCRIBED
 
 
 def test_each_link_of_the_table_leads_to_a_section():

@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 
 from berth.cli.main import main
 

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 
 from berth.cli.main import main
 

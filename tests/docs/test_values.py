@@ -6,8 +6,8 @@ from itertools import pairwise
 
 import pytest
 import yaml
-from docs.parts.markdown import CHART, DOCS
 from e2e import helm
+from hack.pages.parts.markdown import CHART, DOCS
 from testkit.builders.config import faults_of
 
 PAGES = {

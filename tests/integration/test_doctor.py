@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 import yaml
-from deploy.render import CHART
 from e2e import helm
+from e2e.helm import CHART
 from testkit.builders.config import a_document, names
 from testkit.live import device_claims, shared_nodes
 from testkit.live.manifests import a_node, a_pod

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.helm import find as find_helm
 from testkit.live.deployed import ACCOUNT, OPERATOR_ACCOUNT, Deployed, permissions_of
 from testkit.live.manifests import a_node

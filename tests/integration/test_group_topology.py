@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import BuiltInGroups, members
 from testkit.live.scene import ALONE, FAST, Scene, condition_of

@@ -14,8 +14,8 @@ from urllib.request import urlopen
 import pytest
 import trustme
 import yaml
-from deploy.render import CHART
 from e2e import helm
+from e2e.helm import CHART
 from msgspec.structs import replace
 from testkit.browser import berth_ui
 from testkit.fakes.http_api import FakeServer

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 import yaml
-from docs.parts.markdown import DOCS
+from hack.pages.parts.markdown import DOCS
 from testkit.builders.config import a_document, names
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene

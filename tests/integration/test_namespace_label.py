@@ -6,8 +6,8 @@ import subprocess
 import msgspec
 import pytest
 import yaml
-from deploy.render import CHART
 from e2e import helm
+from e2e.helm import CHART
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene
 from testkit.servers.client import ApiError, object_path

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.helm import find as find_helm
 from testkit.builders.network import a_hyper_node, rack_of, racked, workers
 from testkit.live.deployed import Deployed

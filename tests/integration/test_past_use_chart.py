@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.helm import find as find_helm
 from testkit.live.deployed import Deployed
 from testkit.live.quotas import GPU, QUOTA_API_VERSION, a_gpu_node, a_quota, a_team_pod

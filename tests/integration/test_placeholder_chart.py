@@ -13,9 +13,8 @@ from pathlib import Path
 import msgspec
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART, render
 from e2e.helm import find as find_helm
-from e2e.helm import render
 from testkit.live.deployed import Deployed
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.scene import Scene

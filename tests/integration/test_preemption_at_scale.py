@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from suites.chaos.oracle import Oracle
+from hack.suites.chaos.oracle import Oracle
 from testkit.live.manifests import a_node
 from testkit.live.priorities import Replicas, held, is_terminating, let_go, nominated, pod
 from testkit.live.scene import ALONE, FAST, Scene

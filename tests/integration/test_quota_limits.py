@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from testkit.live.quotas import GPU, QUOTA_API_VERSION, a_gpu_node, a_quota, quota_profile, team_pods
 from testkit.live.scene import ALONE, Scene, condition_of
 from testkit.servers.client import object_path

@@ -1,9 +1,9 @@
-"""A sample of `suites.applied_repairs`."""
+"""A sample of `hack.suites.applied_repairs`."""
 
 from pathlib import Path
 
 import pytest
-from suites.applied_repairs import Applier
+from hack.suites.applied_repairs import Applier
 from testkit.live.repair_cases import CASES
 from testkit.live.scene import Scene
 

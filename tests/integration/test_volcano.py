@@ -4,8 +4,9 @@ import subprocess
 
 import pytest
 import yaml
-from deploy.render import CHART, HERE
+from e2e.helm import CHART
 from e2e.helm import find as find_helm
+from hack.manifests import DEPLOY
 from testkit.live.deployed import ACCOUNT, OPERATOR_ACCOUNT, Deployed, permissions_of
 from testkit.live.manifests import a_node
 from testkit.live.pod_groups import VolcanoGroups, members
@@ -39,7 +40,7 @@ def install_and_start(scene):
     helm = [find_helm(), f"--kubeconfig={scene.cluster.kubeconfig}", "--namespace=kube-system", "install", "berth"]
     values = "--set=quotas.from=Volcano,volcanoProfile=true"
     subprocess.run([*helm, CHART, values, "--disable-openapi-validation"], check=True)
-    scene.api.create(yaml.safe_load((HERE / "elasticquotas-crd.yaml").read_text("utf-8")))
+    scene.api.create(yaml.safe_load((DEPLOY / "elasticquotas-crd.yaml").read_text("utf-8")))
     for path in (FORM.path, QUEUES, QUOTAS):
         scene.api.wait_for(path, bool, deadline_s=60)
 

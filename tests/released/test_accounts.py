@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pytest
 import yaml
-from deploy.render import CHART
+from e2e.helm import CHART
 from e2e.helm import find as find_helm
 from testkit.builders.network import a_hyper_node
 from testkit.live.deployed import Deployed

@@ -4,13 +4,13 @@ import subprocess
 import sys
 
 import pytest
-from release import surface
+from hack.release import surface
 
 
 @pytest.fixture(scope="module")
 def current():
     """In a process of its own, because the commands that it tries set up logging."""
-    code = "from release.surface import current; print(*current(), sep='\\n')"
+    code = "from hack.release.surface import current; print(*current(), sep='\\n')"
     found = subprocess.run([sys.executable, "-c", code], cwd=surface.ROOT, stdout=subprocess.PIPE, check=True)
     return set(found.stdout.decode().splitlines())
 
@@ -29,7 +29,7 @@ def test_each_broken_promise_is_seen_as_broken_and_stated_in_the_manual(current)
 
 def test_all_that_is_public_is_in_the_record(current):
     new = sorted(current - surface.recorded())
-    assert not new, "To add these for good, run: .venv/bin/python -m release.surface\n" + "\n".join(new)
+    assert not new, "To add these for good, run: .venv/bin/python -m hack.release.surface\n" + "\n".join(new)
 
 
 def test_the_command_only_adds_lines(tmp_path, monkeypatch):

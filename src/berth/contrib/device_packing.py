@@ -21,7 +21,7 @@ from berth.v1 import Args, DeviceRequest, Nodes, Plugin, Pod, Scores, Shape
 
 _MOST_SHAPES: Final = 96  # rarer ones change few decisions, and each costs time for every node
 _MOST_REQUESTS: Final = 4  # of one shape; pods have one or two, but may have hundreds
-# The next four were chosen on Alibaba's GPU trace. `bench/packing.py` measures them.
+# The next four were chosen on Alibaba's GPU trace. `hack/bench/packing.py` measures them.
 _SMOOTH: Final = 0.04  # this part of a free device is usable only as far as there is CPU and memory for more pods
 _LEAST_SUPPLY: Final = 8  # devices; keeps the weight of a shape finite when no node has room for it
 _PER_FREE_DEVICE: Final = 0.005  # of equal losses the fuller node wins, so that empty nodes stay empty

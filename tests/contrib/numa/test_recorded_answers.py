@@ -1,9 +1,9 @@
-"""Compares NodeResourceTopologyMatch with the answers that `suites.numa.record` has written."""
+"""Compares NodeResourceTopologyMatch with the answers that `hack.suites.numa.record` has written."""
 
 import json
 
 import msgspec
-from suites.numa.cases import ANSWERS, STRATEGIES, admission_cases, checksum, report_of, score_cases
+from hack.suites.numa.cases import ANSWERS, STRATEGIES, admission_cases, checksum, report_of, score_cases
 from testkit.builders.objects import a_cluster
 
 from berth.api.pod import Pod

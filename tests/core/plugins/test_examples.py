@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 import pytest
 import yaml
-from suites.conformance.evaluate import evaluate
-from suites.conformance.records import Outcome, Scenario
+from hack.suites.conformance.evaluate import evaluate
+from hack.suites.conformance.records import Outcome, Scenario
 from testkit.builders.objects import a_cluster, a_handle
 from testkit.builders.racks import GATES
 from testkit.drivers.scheduler_core import DEFAULT, DrivenCluster, parts_with

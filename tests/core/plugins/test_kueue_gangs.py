@@ -1,4 +1,4 @@
-"""Kueue's Workloads as gangs, with the whole core. `suites.kueue` runs such cases with Kueue's real manager."""
+"""Kueue's Workloads as gangs, with the whole core. `hack.suites.kueue` runs such cases with Kueue's real manager."""
 
 import msgspec
 import pytest

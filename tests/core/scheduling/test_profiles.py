@@ -5,9 +5,9 @@ import weakref
 from itertools import islice
 
 import pytest
-from suites.conformance.__main__ import VECTORS
-from suites.conformance.records import Scenario, read_vectors
-from suites.conformance.scenario import POD, ScenarioCluster
+from hack.suites.conformance.__main__ import VECTORS
+from hack.suites.conformance.records import Scenario, read_vectors
+from hack.suites.conformance.scenario import POD, ScenarioCluster
 from testkit.builders.objects import a_cluster, a_handle, started
 from testkit.builders.storage import a_claim, a_class, a_pod_with, a_volume, claim, with_objects
 from testkit.builders.versioned import features

@@ -4,7 +4,7 @@ import json
 import re
 
 import pytest
-from deploy.render import CHART
+from e2e.helm import CHART
 from testkit.builders.config import features_of, row_of
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, quota_profile, team_pods
 from testkit.worlds import world_of

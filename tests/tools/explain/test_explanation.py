@@ -2,7 +2,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from suites.conformance.explanations import differences, explained
+from hack.suites.conformance.explanations import differences, explained
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.live.manifests import a_node, a_pod, a_taint, keep_apart_from, near
 from testkit.live.pending_causes import CAUSES, HOST, PendingCause, nodes, pinned_to, running

@@ -1,4 +1,4 @@
-"""The answers about jobs and pods that Kueue does not admit. `suites.kueue` asks the same of Kueue's real manager."""
+"""The answers about jobs and pods that Kueue does not admit. `make kueue` asks the same of Kueue's real manager."""
 
 import json
 from contextlib import nullcontext

@@ -2,7 +2,7 @@ from itertools import count
 from typing import Any
 
 import pytest
-from suites.cheapest_repairs import compare
+from hack.suites.cheapest_repairs import compare
 from testkit.live.manifests import a_node, a_pod, a_taint, affinity_term
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups, members
 from testkit.live.repair_cases import CASES, WEB, WITH_CONTROLLERS, cordoned, gang_cases, owned

@@ -79,7 +79,7 @@ def memberships(pods: Sequence[LabelledPod], weighted: Iterable[tuple[int, PodSe
     """Return for each of *pods* the sum of the weights of the selections that match the pod, as int64.
 
     Each selection is matched with all pods at once. Pod by pod, the case "apart from all, known keys" of
-    ``bench/hostile.py`` would exceed the bound.
+    ``hack/bench/hostile.py`` would exceed the bound.
     """
     sets = _PodSets(pods)
     weights: defaultdict[int, int] = defaultdict(int)

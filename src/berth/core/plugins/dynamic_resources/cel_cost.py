@@ -2,7 +2,7 @@
 
 The evaluator cannot be interrupted, and it limits only the number of iterations. A selector of 300 characters can
 double a list until memory is full. So the time is estimated first, from the syntax tree and the size of the device.
-Each value takes time to build, so the estimate also bounds memory. `python -m bench.cel_selectors` checks the prices.
+Each value takes time to build, so the estimate also bounds memory. hack/bench/cel_selectors.py checks the prices.
 
 Source: the numbers of the fields are those of cel-spec proto/cel/expr/syntax.proto.
 """

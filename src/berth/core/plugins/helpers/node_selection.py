@@ -33,7 +33,7 @@ def allowed_rows(table: NodeTable, pod: PodInfo, rows: Rows) -> Mask:
     """Return for each of *rows* whether the node selector and the required node affinity of *pod* match the node.
 
     A large pod keeps its mask until a node's labels change. Preemption and topology spread ask again within one
-    attempt: without the kept mask, the case "node terms, comparisons" of ``bench/hostile.py`` exceeds the bound.
+    attempt: without the kept mask, the case "node terms, comparisons" of ``hack/bench/hostile.py`` exceeds the bound.
     """
     if not pod.is_large:
         return required_mask(table, pod.required_node_affinity, rows)

@@ -31,7 +31,7 @@ ANTI_AFFINITY: Final = 2
 AFFINITY: Final = 3
 
 # If a pod has more terms, the pods that they select are added up together. A cached column for each term would push out
-# the columns of all other pods, and the case "apart from all, known keys" of bench/hostile.py would exceed the bound.
+# the columns of all other pods, and the case "apart from all, known keys" of hack/bench/hostile.py would be too slow.
 MANY: Final = 64
 _NO_CARRIERS: Final = Counter[PodInfo]()
 

@@ -1,0 +1,223 @@
+"""The most pods per second of the whole process, against a server that answers at once. Takes four minutes.
+
+    python -m hack.bench ceiling --scale 0.1 --scene mixed-5000 --functions 30
+
+Berth runs as usual: it posts each binding and event over TLS and HTTP/2, and reads each confirmation from its watch.
+The clock runs from the first binding to the last event. The server needs a core of its own, and far less CPU than
+Berth, so the rate is Berth's limit on any control plane. A sampling profiler shows where the CPU goes.
+"""
+
+import argparse
+import asyncio
+import dataclasses
+import json
+import re
+import signal
+import ssl
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+import trustme
+from hack.bench import results as results_file
+from hack.bench import workload as workloads
+from hack.bench.drain import MeasurementError, Target, running
+from hack.bench.figures import SMALLEST_SCALE, hardware
+from hack.bench.instant_api import InstantApi
+from hack.bench.instant_http import Connection
+from hack.bench.realistic import realistic
+from hack.bench.results import Ceiling
+from hack.bench.workload import Workload
+from testkit.servers.usage import Usage, usage_of
+
+ROOT = Path(__file__).parents[2]
+TIMEOUT_S = 300.0  # of one scene, which takes about a minute on two idle cores
+ANY_TOKEN = "unchecked"  # noqa: S105 - the server accepts all
+SAMPLED = f"import sys; sys.path[0] = {str(ROOT)!r}; from hack.bench.sampled import run; sys.exit(run(sys.argv.pop(1)))"
+# A sample belongs to the first part whose pattern is found in its stack.
+PARTS = {
+    "garbage collection": r":collect_garbage",
+    "metrics": r"process/metrics/",
+    "search": r"scheduling/nodes/find_nodes\.py",
+    "cache, queue and cycle": r":Scheduler\.",
+    "decoding": r"kube/reflector\.py",
+    "requests": r"berth/kube/|runtime/api_writes\.py",
+    "libcurl and TLS": r"pycurl/",
+    "event loop": r"",
+}
+
+
+class _Mark(NamedTuple):
+    time_s: float
+    berth: Usage
+    server_cpu_s: float
+
+
+def scenes(scale: float) -> Iterator[tuple[str, str, Workload]]:
+    """The name, the title and the workload of each scene."""
+    for nodes in (5000, 50_000):
+        plain = workloads.load("basic", pods=10_000)
+        mixed = realistic(nodes=nodes, initial_pods=8 * nodes, pods=5000)
+        for name, title, each in (("equal", "Equal pods", plain), ("mixed", "Real mix", mixed)):
+            counts = {"nodes": nodes, "initial_pods": each.initial_pods, "pods": each.pods}
+            scaled = {field: round(count * scale) for field, count in counts.items()}
+            yield f"{name}-{nodes}", title, dataclasses.replace(each, **scaled)
+
+
+async def measure(title: str, workload: Workload, folder: Path) -> tuple[Ceiling, dict[str, float]]:
+    """Run Berth until each pod has its binding and its event. Returns the figures, and the seconds of CPU by stack.
+
+    Raises:
+        MeasurementError: Berth ended, or was not done in time.
+    """
+    api = InstantApi(workload)
+    samples = folder / "samples.json"
+    loop = asyncio.get_running_loop()
+    async with await loop.create_server(lambda: Connection(api), "127.0.0.1", 0, ssl=_tls(folder)) as server:
+        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        target = Target(server=url, token=ANY_TOKEN, ca_file=folder / "ca.pem", process_group=0, timeout_s=TIMEOUT_S)
+        flags = ("--config", str(_configuration(folder, target)), "--secure-port", "0")
+        command = (sys.executable, "-c", SAMPLED, str(samples), *flags)
+        began_s = time.monotonic()
+        async with running(command, target, folder / "berth.log") as process:
+            ended = asyncio.ensure_future(process.wait())
+
+            async def mark(moment: asyncio.Event, number: signal.Signals) -> _Mark:
+                """Wait for *moment*, take the readings, and signal the profiler."""
+                waiting = asyncio.ensure_future(moment.wait())
+                await asyncio.wait({waiting, ended}, timeout=TIMEOUT_S, return_when=asyncio.FIRST_COMPLETED)
+                if waiting.cancel():
+                    raise MeasurementError(f"only {api.bound} bindings and {api.events} events of {workload.pods}")
+                found = _Mark(time.monotonic(), usage_of(process.pid), time.process_time())
+                process.send_signal(number)
+                return found
+
+            first = await mark(api.has_begun, signal.SIGUSR1)
+            last = await mark(api.has_ended, signal.SIGUSR2)
+            await ended
+    stacks: dict[str, float] = json.loads(samples.read_bytes())
+    figures = Ceiling(
+        title=title,
+        hardware=hardware(),
+        nodes=workload.nodes,
+        running_pods=workload.initial_pods,
+        pods=workload.pods,
+        pods_per_s=round(workload.pods / (last.time_s - first.time_s)),
+        cpu_ms_per_pod=round((last.berth.cpu_s - first.berth.cpu_s) * 1000 / workload.pods, 3),
+        server_cpu_ms_per_pod=round((last.server_cpu_s - first.server_cpu_s) * 1000 / workload.pods, 3),
+        start_s=round(first.time_s - began_s, 1),
+        rss_mib=last.berth.rss_kib // 1024,
+        shares=shares(stacks),
+    )
+    return figures, stacks
+
+
+def _tls(folder: Path) -> ssl.SSLContext:
+    """Make the server's certificate, and write its authority to ``ca.pem``."""
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path(folder / "ca.pem")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.set_alpn_protocols(["h2", "http/1.1"])
+    authority.issue_cert("127.0.0.1").configure_cert(context)
+    return context
+
+
+def _configuration(folder: Path, target: Target) -> Path:
+    kubeconfig = {
+        "clusters": [{"name": "it", "cluster": {"server": target.server, "certificate-authority": "ca.pem"}}],
+        "users": [{"name": "it", "user": {"token": target.token}}],
+        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+        "current-context": "it",
+    }
+    config = {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "clientConnection": {"kubeconfig": str(folder / "kubeconfig"), "qps": 50_000, "burst": 50_000},
+        "leaderElection": {"leaderElect": False},
+    }
+    (folder / "kubeconfig").write_text(json.dumps(kubeconfig), encoding="utf-8")
+    (folder / "scheduler.yaml").write_text(json.dumps(config), encoding="utf-8")
+    return folder / "scheduler.yaml"
+
+
+def shares(stacks: Mapping[str, float]) -> dict[str, float]:
+    """The share of the CPU time that each of the `PARTS` took."""
+    cpu_s = dict.fromkeys(PARTS, 0.0)
+    for stack, took_s in stacks.items():
+        cpu_s[next(part for part, pattern in PARTS.items() if re.search(pattern, stack))] += took_s
+    return {part: round(took_s / (sum(stacks.values()) or 1), 3) for part, took_s in cpu_s.items()}
+
+
+def report(figures: Ceiling) -> str:
+    cpu_ms = figures.cpu_ms_per_pod
+    parts = (f"  {share:4.0%}{share * cpu_ms:7.3f} ms  {part}" for part, share in figures.shares.items())
+    head = (
+        f"{figures.title}, {figures.nodes} nodes: {figures.pods_per_s} pods/s, {cpu_ms:.2f} ms of CPU "
+        f"per pod (the server: {figures.server_cpu_ms_per_pod:.2f} ms); "
+        f"start {figures.start_s} s, {figures.rss_mib} MiB"
+    )
+    return "\n".join((head, *parts))
+
+
+def costliest(stacks: Mapping[str, float], pods: int, count: int) -> str:
+    """The *count* functions that took the most CPU themselves, in microseconds per pod: alone, and with their calls."""
+    own: Counter[str] = Counter()
+    whole: Counter[str] = Counter()
+    for stack, took_s in stacks.items():
+        functions = stack.split()
+        own[functions[0]] += round(took_s * 1e6)
+        whole.update(dict.fromkeys(functions, round(took_s * 1e6)))
+    rows = ((us / pods, whole[name] / pods, name.rpartition("/")[2]) for name, us in own.most_common(count))
+    return "\n".join(f"{own_us:8.1f}{whole_us:8.1f}  {name}" for own_us, whole_us, name in rows)
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="python -m hack.bench ceiling", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    names = [name for name, _, _ in scenes(1)]
+    parser.add_argument("--scale", type=float, default=1.0, help="multiplies all numbers of nodes and pods")
+    parser.add_argument("--scene", action="append", choices=names, help="may be repeated; all if absent")
+    parser.add_argument("--functions", type=int, default=0, metavar="N", help="also print the N costliest functions")
+    parser.add_argument(
+        "--results", type=Path, help="gets the figures; hack/bench/results.json for a run without flags"
+    )
+    options = parser.parse_args()
+    if not options.scale >= SMALLEST_SCALE:
+        parser.error(f"--scale: want at least {SMALLEST_SCALE}, got {options.scale}")
+    if options.results and not options.results.parent.is_dir():
+        parser.error(f"{options.results}: its folder does not exist")
+    if not sys.argv[1:]:
+        options.results = results_file.FILE
+    return options
+
+
+def main() -> int:
+    options = arguments()
+    found = {}
+    for name, title, workload in scenes(options.scale):
+        if options.scene and name not in options.scene:
+            continue
+        try:
+            with TemporaryDirectory() as folder:
+                found[name], stacks = asyncio.run(measure(title, workload, Path(folder)))
+        except MeasurementError as error:
+            print(f"bench: the scene {name} failed: {error}", file=sys.stderr)
+            return 1
+        print(report(found[name]), flush=True)
+        if options.functions:
+            print(costliest(stacks, workload.pods, options.functions))
+    if options.results:
+        results = results_file.read()
+        results.ceilings = found
+        results_file.write(results, options.results)
+        print(f"wrote {options.results}; `make reference` renews the manual")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

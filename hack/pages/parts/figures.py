@@ -1,0 +1,125 @@
+"""The parts that state measured figures. They are made from the results file of ``make bench``."""
+
+from hack.bench import results
+from hack.bench.results import BERTH, REQUESTS_PER_S, UPSTREAM, Scene
+from hack.pages.parts.markdown import table
+
+RATE = "pods_per_s_with_events"
+CPU = "cpu_ms_per_pod_with_events"
+# Each cost: its figure, and what it means if Berth's is higher.
+COSTS = {"start_s": "takes longer to start", "start_cpu_s": "needs more CPU to start", "rss_mib": "needs more memory"}
+
+
+def headline() -> str:
+    """The main results, for the README."""
+    run = results.read()
+    scenes = run.measured()
+    large = [scene for scene in scenes.values() if scene.nodes == max(each.nodes for each in scenes.values())]
+    small = min(scenes.values(), key=lambda scene: scene.nodes)
+    rates = sorted(scene.ratio(RATE) for scene in large)
+    costs = sorted(scene.ratio(CPU) for scene in large)
+    return (
+        f"On {_count(large[0].nodes)} nodes, Berth has {rates[0]:.1f} to {rates[-1]:.1f} times kube-scheduler's rate, "
+        f"and needs {costs[0]:.0%} to {costs[-1]:.0%} of its CPU time per pod. On {_count(small.nodes)} nodes, it has "
+        f"{small.ratio(RATE):.1f} times the rate, with {small.ratio(CPU):.0%} of the CPU time.\n"
+        f"Each scheduler had `qps: {REQUESTS_PER_S}`, and shared {run.hardware} with the API server and etcd, "
+        "which favours the one that needs less CPU."
+    )
+
+
+def bench_setup() -> str:
+    """The command, the hardware, and the sizes of the scenes."""
+    run = results.read()
+    rows = [
+        (scene.title, _count(scene.nodes), _count(scene.running_pods), _count(scene.pods), _rounds(scene))
+        for scene in run.scenes.values()
+    ]
+    sizes = table(("Scene", "Nodes", "Running pods", "Pods to schedule", "Rounds"), *rows)
+    return f"The run was `{run.command}` on {run.hardware}, with {run.versions}.\n\n{sizes}"
+
+
+def bench_rates() -> str:
+    return _comparison(
+        (RATE, "Pods/s, last event", 0),
+        (CPU, "CPU ms/pod, last event", 2),
+        ("pods_per_s", "Pods/s, last binding", 0),
+        ("cpu_ms_per_pod", "CPU ms/pod, last binding", 2),
+    )
+
+
+def bench_start() -> str:
+    return _comparison(("start_s", "Start, s", 1), ("start_cpu_s", "Its CPU, s", 2), ("rss_mib", "Memory, MiB", 0))
+
+
+def bench_losses() -> str:
+    """Each comparison of the run that kube-scheduler won, and Berth's weakest scene."""
+    scenes = list(results.read().measured().values())
+    lost = {
+        "has a lower rate": [it for it in scenes if min(it.ratio(RATE), it.ratio("pods_per_s")) < 1],
+        "needs more CPU per pod": [it for it in scenes if it.ratio(CPU) > 1],
+        **{meaning: [it for it in scenes if it.ratio(figure) > 1] for figure, meaning in COSTS.items()},
+    }
+    lines = [
+        f"- Berth {meaning} in {'every scene' if where == scenes else _titles(where)}."
+        for meaning, where in lost.items()
+        if where
+    ]
+    weakest = min(scenes, key=lambda it: it.ratio(RATE))
+    lines.append(f"- Its weakest scene is *{weakest.title}*, at {weakest.ratio(RATE):.1f} times the rate.")
+    return "\n".join(lines)
+
+
+def bench_variation() -> str:
+    """How far the rounds of one run differ."""
+    repeated = [scene for scene in results.read().measured().values() if len(scene.rounds) > 1]
+    if not repeated:
+        return "Each scene had one round, so this run does not show how much the figures vary."
+    spans = []
+    for scene in repeated:
+        ratios = [each[BERTH][RATE] / each[UPSTREAM][RATE] for each in scene.rounds]
+        spans.append(f"{min(ratios):.2f} to {max(ratios):.2f} in *{scene.title}*")
+    return f"Between rounds, the ratio of the rates until the last event ranged from {', '.join(spans)}."
+
+
+def bench_ceiling() -> str:
+    """The rates against a server that answers at once. A column for each scene."""
+    scenes = list(results.read().ceilings.values())
+    if not scenes:
+        return "`python -m hack.bench ceiling` has not been run."
+    return table(
+        ("", *(f"{scene.title}, {_count(scene.nodes)} nodes" for scene in scenes)),
+        ("Running pods", *(_count(scene.running_pods) for scene in scenes)),
+        ("**Pods/s, last event**", *(f"**{scene.pods_per_s}**" for scene in scenes)),
+        ("CPU ms/pod", *(f"{scene.cpu_ms_per_pod:.2f}" for scene in scenes)),
+        ("Start, s", *(f"{scene.start_s:.1f}" for scene in scenes)),
+        ("Memory, MiB", *(_count(scene.rss_mib) for scene in scenes)),
+    )
+
+
+def _comparison(*columns: tuple[str, str, int]) -> str:
+    """A row for each scene. A column is a figure, its title, and its number of decimals."""
+    rows = [
+        (scene.title, *(_cell(scene, figure, decimals) for figure, _, decimals in columns))
+        for scene in results.read().measured().values()
+    ]
+    return table(("Scene", *(title for _, title, _ in columns)), *rows)
+
+
+def _cell(scene: Scene, figure: str, decimals: int) -> str:
+    ours, theirs = (f"{scene.median(name, figure):.{decimals}f}" for name in (BERTH, UPSTREAM))
+    return f"**{ours}**/{theirs} ({scene.ratio(figure):.2f})"
+
+
+def _titles(scenes: list[Scene]) -> str:
+    return ", ".join(f"*{scene.title}*" for scene in scenes)
+
+
+def _rounds(scene: Scene) -> str:
+    return f"{len(scene.rounds)}, and {scene.failed_rounds} failed" if scene.failed_rounds else str(len(scene.rounds))
+
+
+def _count(number: int) -> str:
+    return f"{number:,}".replace(",", " ") if number >= 10_000 else str(number)
+
+
+PARTS = (headline, bench_setup, bench_rates, bench_start, bench_losses, bench_variation, bench_ceiling)

@@ -1,0 +1,27 @@
+"""The scenes with the devices of ResourceClaims, by their names."""
+
+from hack.suites.beside.stage import CASTS, TITLES, Faults, Stage, clear
+from testkit.live import shared_devices
+
+# Each scene has its number of rounds.
+SCENES = {
+    "device-appears": (shared_devices.appears, 25),
+    "device-released": (shared_devices.released, 25),
+    "device-jobs": (shared_devices.two_jobs, 10),
+    "device-streams": (shared_devices.streams, 10),
+    "device-no-rival": (shared_devices.no_rival, 10),
+    "device-forced": (shared_devices.forced, 2),
+}
+ONLY_FOR_PAIR = ("device-forced",)
+
+
+def play(stage: Stage, name: str, cast: str, rounds: int | None) -> Faults:
+    """Play a scene on a stage that has the controllers, and print its figures."""
+    play_rounds, usual_rounds = SCENES[name]
+    with stage.play(cast) as scene:
+        contest = shared_devices.Contest(scene, CASTS[cast])
+        remark = play_rounds(contest, rounds or usual_rounds)
+        faults = Faults(len(contest.used_twice), clear(scene))
+    figures = f"{len(contest.used_twice)} devices given to two bound pods, {len(contest.collided)} allocated twice"
+    print(f"{name}, {TITLES[cast]}: {figures}; {remark}")
+    return faults
