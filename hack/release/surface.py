@@ -247,7 +247,9 @@ def _json_paths(shape: shapes.Type, path: str) -> Iterator[str]:
     """Objects of Kubernetes, and documents within the document, are not opened."""
     if isinstance(shape, shapes.StructType):
         yield from [f"{path}: object"] if path else []
-        if not shape.cls.__module__.startswith("berth.api") and not (path and shape.cls is Explanation):
+        module = shape.cls.__module__
+        is_ours = not module.startswith("berth.api") or module == "berth.api.past_use"
+        if is_ours and not (path and shape.cls is Explanation):
             for field in shape.fields:
                 yield from _json_paths(field.type, f"{path}.{field.encode_name}")
     elif isinstance(shape, shapes.LiteralType):

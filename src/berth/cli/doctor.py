@@ -24,11 +24,12 @@ from berth.cli.label_check import label_warnings
 from berth.cli.other_binders import Leader, is_lease_of_kube_scheduler, other_binders
 from berth.cli.placeholder_check import LARGE, fault_of_placeholder
 from berth.cli.rights import Right, readers_by_kind, rights_to_hold, rights_to_schedule, rights_to_serve, roles
-from berth.core.cluster.group_forms import CUSTOM_FORMS, GANG_PLUGINS
+from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.config.faults import ConfigError
 from berth.core.config.options import RunOptions, ignored_flags
 from berth.core.config.redaction import redacted
 from berth.core.config.types import ClientConnection, Extender, KubeSchedulerConfiguration, LeaderElection
+from berth.core.plugins.gang_plugins import GANG_PLUGINS
 from berth.core.registry import IN_TREE
 from berth.core.scheduler import Scheduler
 from berth.kube.credentials import CredentialKeeper, InCluster, Kubeconfig, choose_source

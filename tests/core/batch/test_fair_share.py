@@ -13,7 +13,6 @@ from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_team_pod, in_namespace, quota_profile
 
 from berth.api.json_objects import merge_patch, rfc3339
-from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.scheduling.core_events import HistoryLoaded
 from berth.core.scheduling.instructions import BindPod
 
@@ -153,7 +152,7 @@ def test_a_team_that_comes_second_alternates_with_the_first(case, half_life_s):
 def test_without_a_half_life_the_oldest_gang_goes_first_and_nothing_is_kept(case):
     cluster = second_comer(*SECOND_COMERS[case], half_life_s=0)
     assert cluster.order() == "a" * 12 + "b" * 4
-    assert not quotas_of(cluster).history.save().teams
+    assert not cluster.quotas.history.save().teams
 
 
 def test_a_reload_switches_past_use_on_for_the_jobs_that_wait():
@@ -194,7 +193,7 @@ def test_a_new_leader_goes_on_from_the_saved_pasts():
     cluster.submit("a", 16, run_s=5 * RUN_S)
     for _ in range(5 * RUN_S // 2):
         cluster.step()
-    saved = quotas_of(cluster).history.save()
+    saved = cluster.quotas.history.save()
     cluster.restart()
     cluster.send(HistoryLoaded(saved))
     for namespace in "baabb":

@@ -4,7 +4,7 @@ import pytest
 from testkit.builders.groups import a_group, a_member
 from testkit.drivers.group_preemption import ALL, HIGH, GangAndVictims, loose, nodes_of
 
-from berth.core.cluster import cache
+from berth.core.cluster import preemptions
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.cluster.preemption_policy import PriorityPolicy, VictimRanks
 from berth.testing.builders import a_pod
@@ -31,7 +31,7 @@ class RankByLabel(PriorityPolicy):
 
 @pytest.fixture(autouse=True)
 def _policy(monkeypatch):
-    monkeypatch.setattr(cache, "QuotaPolicy", lambda _cluster: RankByLabel())
+    monkeypatch.setattr(preemptions, "PriorityPolicy", RankByLabel)
 
 
 def ranked(name, on, rank, priority):

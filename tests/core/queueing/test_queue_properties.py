@@ -53,7 +53,7 @@ class PlainQueue(SchedulingQueue):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        vars(self._waking)["_candidates"] = lambda *_: list(self._places.unschedulable)
+        vars(self.waking)["_candidates"] = lambda *_: list(self.places.unschedulable)
 
 
 class FickleHint:

@@ -91,9 +91,9 @@ def add_pod_without_its_quota(desk: Desk) -> None:
     cluster = desk.world.cluster
     quotas_of(cluster).switch(READERS["ElasticQuota"])
     cluster.objects.put(ELASTIC_QUOTA, ElasticQuota(metadata=ObjectMeta(name="quota", namespace="default")))
-    quotas_of(cluster).is_on = False
+    quotas = cluster.followers.pop()
     desk.hold(BOUND).tell(BOUND)
-    quotas_of(cluster).is_on = True
+    cluster.followers.append(quotas)
 
 
 # the lost event; the reported differences; a check that must pass afterwards

@@ -80,7 +80,7 @@ def test_each_scene_makes_as_many_objects_as_it_states():
 def test_the_entry_point_lists_benchmarks_and_no_helpers(capsys):
     assert entry.main([]) == 0
     listed = dict(line.split(maxsplit=1) for line in capsys.readouterr().out.splitlines()[2:])
-    assert {"figures", "hostile", "start"} <= listed.keys()
+    assert {"figures", "hostile", "racks"} <= listed.keys()
     assert not {"drain", "plot", "results"} & listed.keys()
     assert entry.main(["drain"]) == 2
     assert "no benchmark 'drain': want one of " + ", ".join(listed) in capsys.readouterr().err
@@ -89,5 +89,5 @@ def test_the_entry_point_lists_benchmarks_and_no_helpers(capsys):
 def test_the_entry_point_hands_the_flags_to_the_benchmark(capsys, monkeypatch):
     monkeypatch.setattr("sys.argv", ["bench"])
     with pytest.raises(SystemExit, match="2"):
-        entry.main(["group_stalls", "--seconds", "many"])
-    assert "python -m hack.bench group_stalls: error: argument --seconds" in capsys.readouterr().err
+        entry.main(["racks", "--seeds", "many"])
+    assert "python -m hack.bench racks: error: argument --seeds" in capsys.readouterr().err

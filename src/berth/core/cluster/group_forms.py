@@ -84,9 +84,6 @@ CUSTOM_FORMS: Final[Mapping[Form, CustomForm]] = {
 }
 """If a pod names groups of several forms, it joins the first that its profile has."""
 
-GANG_PLUGINS: Final = {Form.CUSTOM: "Coscheduling", Form.VOLCANO: "VolcanoGangs", Form.KUEUE: "KueueGangs"}
-"""The plugin to recommend for each custom form."""
-
 
 def custom_names(meta: ObjectMeta | SucceededMeta) -> list[tuple[Form, str]]:
     """Return the form and the name of each custom group that a pod names, whether or not that form is on."""

@@ -37,7 +37,7 @@ class DefaultPreemption:
     def __init__(self, args: DefaultPreemptionArgs | None, handle: Handle) -> None:
         self._preemptions = handle.cluster.preemptions
         self._assigned_pod = assigned_pod(handle.behaviours)
-        self.evaluator = Evaluator(self.name, args, handle, lambda: self._preemptions.policy)
+        self.evaluator = Evaluator(self.name, args, handle, lambda: handle.cluster.preemptions.policy)
 
     def kinds(self) -> Sequence[Kind[Any]]:
         return (POD_DISRUPTION_BUDGET,)

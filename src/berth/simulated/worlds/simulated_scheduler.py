@@ -13,10 +13,11 @@ from berth.api.past_use import SavedHistory
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.group_forms import CUSTOM_FORMS, GANG_PLUGINS
+from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.types import HeldRoomSettings
 from berth.core.extending.answers import SKIP
+from berth.core.plugins.gang_plugins import GANG_PLUGINS
 from berth.core.registry import IN_TREE
 from berth.core.scheduler import Scheduler, SchedulerSettings, request_rules
 from berth.core.scheduling.core_events import Answered, CoreEvent, HistoryLoaded

@@ -15,9 +15,9 @@ from berth.api.meta import ObjectMeta
 from berth.api.placeholders import FOR_POD
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.group_forms import GANG_PLUGINS
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.profile import Profile
+from berth.core.plugins.gang_plugins import GANG_PLUGINS
 from berth.core.questions import Questions
 from berth.core.registry import IN_TREE
 from berth.core.scheduling.verdicts import Verdicts

@@ -6,10 +6,11 @@ from typing import Final
 from berth.api.groups import GROUP_LABEL
 from berth.api.pod import Pod
 from berth.api.topology import READ_ANNOTATIONS
-from berth.core.cluster.group_forms import CUSTOM_FORMS, GANG_PLUGINS, custom_names
+from berth.core.cluster.group_forms import CUSTOM_FORMS, custom_names
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.unread_limits import unread_limits
 from berth.core.log_lines.schedule_one_podgroup import group_ignored
+from berth.core.plugins.gang_plugins import GANG_PLUGINS
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts

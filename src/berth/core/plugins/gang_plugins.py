@@ -1,0 +1,7 @@
+"""The names of the plugins for gangs, for messages that recommend one."""
+
+from typing import Final
+
+from berth.core.cluster.groups import Form
+
+GANG_PLUGINS: Final = {Form.CUSTOM: "Coscheduling", Form.VOLCANO: "VolcanoGangs", Form.KUEUE: "KueueGangs"}
