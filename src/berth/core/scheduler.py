@@ -170,6 +170,7 @@ class Scheduler:
         self._tasks.run()
         if self._parts.notices:
             self._user_plugins.take_notices()
+        self._evictions.end_void_nominations()
         wake_for_released(self._parts)
         self._parts.queue.settle()
         self._batch.settle()
@@ -300,6 +301,10 @@ class Scheduler:
         An equal object yields None, so that the caller can pause anywhere.
         """
         return self._audit.differences(kind, store)
+
+    def void_promises(self) -> list[str]:
+        """Describe each nomination, hold and turn that has outlived its reason. Between two events, there is none."""
+        return [*self._evictions.void_promises(), *self._batch.void_promises()]
 
     @property
     def recorded_kinds(self) -> dict[str, Kind[Any]]:

@@ -43,6 +43,7 @@ class Batch:
         self._parts = parts
         self._queue = parts.queue
         self._is_on = False
+        self._has_departures = False  # since the holds were checked
         self.quotas = quotas_of(parts.cluster)
         self.held_room = HeldRoom(parts.queue.rooms, parts.tasks.clock)
         self._fair_order = partial(FairOrder, self.quotas, needed_pods=parts.queue.needed_pods)
@@ -122,20 +123,35 @@ class Batch:
             self._status.follow_use()
 
     def _wake_for_quotas(self) -> None:
-        self._wake_sleepers()
+        self._follow_departures()
         if self._over_quota.settle():
             self._queue.settle()
-            self._wake_sleepers()
+            self._follow_departures()
 
-    def _wake_sleepers(self) -> None:
-        while self._backlog.woken:
-            self._queue.unpark(self._backlog.woken.pop())
+    def _follow_departures(self) -> None:
+        """End the holds of the entries that have left, and wake those that slept behind them."""
+        while self._has_departures or self._backlog.woken:
+            self._has_departures = False
+            for hold in self._room_holding.void_holds():
+                self.held_room.release(hold.owner)
+                self._queue.settle()
+            while self._backlog.woken:
+                self._queue.unpark(self._backlog.woken.pop())
+
+    def void_promises(self) -> list[str]:
+        order = self._queue.places.order
+        owners = {
+            "held room": [hold.owner_name for hold in self._room_holding.void_holds()],
+            "held quota": self._quota_holding.void_owners(),
+            "a turn": order.void_turns() if isinstance(order, FairOrder) else [],
+        }
+        return [f"{name} has {promise}, but does not wait" for promise, names in owners.items() for name in names]
 
     def steps_of_each_second(self) -> Sequence[Callable[[], None]]:
         if not self._is_on:
             return ()
         room = self._room_holding
-        return room.end_void_holds, self._over_quota.wake_due_pods, room.review, self._quota_holding.review
+        return self.held_room.review, self._over_quota.wake_due_pods, room.review, self._quota_holding.review
 
     @property
     def next_timer_s(self) -> float:
@@ -160,6 +176,7 @@ class Batch:
         if departure is not Departure.SET_ASIDE:
             self._budget.remove(uid)
         self._backlog.leave(uid)
+        self._has_departures = bool(self.held_room)
 
     def placed(self, entry: QueueEntry) -> None:
         if not self._is_on:

@@ -215,7 +215,7 @@ class Places:
                 self.active[entry.key] = entry
             else:
                 self.backoff.put(entry)
-            self._file(entry)
+            self._file(entry, is_woken=True)
         return eldest
 
     def remove(self, key: PodKey) -> QueueEntry | None:

@@ -325,13 +325,13 @@ class SchedulingQueue:
             self.moves.to_unschedulable(entry, _RECONFIGURED.label)
 
     def may_go_on(self, entry: QueueEntry) -> bool:
-        """Return True if a pod that has waited in flight may continue. New profiles may gate it, or lack its name."""
+        """Return True if a pod that has waited in flight may continue. Quotas or new profiles may stop it."""
+        entry.clear_rejection()  # the pop has taken its plugins out of the gauge
         if entry.uid not in self._popped_before_swap:
-            return True
+            return not self.moves.is_gated_by_quota(entry)
         self._popped_before_swap.remove(entry.uid)
         if entry.profile not in self.profiles:
             return False
-        entry.clear_rejection()  # the pop has taken its plugins out of the gauge
         if not self.moves.passes_pre_enqueue(entry):
             self.moves.to_unschedulable(entry, _RECONFIGURED.label)
         return not entry.gated

@@ -182,12 +182,10 @@ class HeldRoom:
             del self._by_queue[hold.quota_queue]
             self._rooms.shrink(hold, 0)
 
-    def review(self, is_waiting: Callable[[QueueEntry], bool]) -> None:
-        """End the holds of entries that wait for nodes no more, and count down the time for which the others lend."""
-        for hold in list(self):
-            if not is_waiting(hold.entry):
-                self.release(hold.owner)
-            elif hold.step_at_s <= self._clock() + _LEAST_STEP_S:
+    def review(self) -> None:
+        """Count down the time for which the holds lend."""
+        for hold in self:
+            if hold.step_at_s <= self._clock() + _LEAST_STEP_S:
                 self._nominate(hold)
 
     def _nominate(self, hold: Hold) -> None:

@@ -60,8 +60,14 @@ class RoomHolding:
                 wait.search_at_s = 0.0
                 self._queue.activate([hold.entry.pod])
 
-    def end_void_holds(self) -> None:
-        self._held.review(self._queue.waits_for_nodes)
+    def void_holds(self) -> list[Hold]:
+        """Return the holds of entries that wait for nodes no more."""
+        return [hold for hold in self._held if not self._is_waiting(hold.entry)]
+
+    def _is_waiting(self, entry: QueueEntry) -> bool:
+        if self._queue.is_in_flight(entry.uid):  # an attempt that waits for an extender outlasts its pods
+            return any(self._cluster.pending(member.pod) for member in entry.members)
+        return self._queue.waits_for_nodes(entry)
 
     # -- attempts -------------------------------------------------------------------------------------------------
 

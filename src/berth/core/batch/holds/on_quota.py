@@ -62,6 +62,11 @@ class QuotaHolding:
             if entry is not None and not any(self._held.is_for(pod.uid) for pod in pods):
                 self._advance(entry, pods)
 
+    def void_owners(self) -> list[str]:
+        """Return the pods for which quota is held although they are bound or gone."""
+        pods = (pod for held in self._held.by_queue.values() for pod in held.pods)
+        return [pod.key for pod in pods if self._cluster.pending(pod.pod) is None]
+
     def forget(self, entry: QueueEntry) -> None:
         self._waits.pop(entry, None)
 

@@ -78,13 +78,36 @@ class _Rank(NamedTuple):
     share: float
 
 
+class _Untried:
+    """The woken entries of a line whose spec has not failed in this round."""
+
+    def __init__(self) -> None:
+        self.by_spec: dict[Hashable, set[PodKey]] = {}
+        self.spec_of: dict[PodKey, Hashable] = {}
+
+    def add(self, entry: QueueEntry) -> None:
+        self.remove(entry.key)
+        self.spec_of[entry.key] = _spec_of(entry)
+        self.by_spec.setdefault(self.spec_of[entry.key], set()).add(entry.key)
+
+    def remove(self, key: PodKey) -> None:
+        if (spec := self.spec_of.pop(key, None)) is not None:
+            self.by_spec[spec].remove(key)
+            if not self.by_spec[spec]:
+                del self.by_spec[spec]
+
+    def remove_equals(self, entry: QueueEntry) -> None:
+        for key in self.by_spec.pop(_spec_of(entry), ()):
+            del self.spec_of[key]
+
+
 class _Line:
     """The entries of one queue that can be popped.
 
     Attributes:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
-        untried: the specs of woken entries that have not failed in this round. The queue stays in it for them.
-        is_mixed: one of these is not the spec of the first entry.
+        untried: the queue stays in the round for these entries.
+        is_mixed: one of these has another spec than the first entry.
         failures: the failed attempts in this round.
     """
 
@@ -98,7 +121,7 @@ class _Line:
         self.urgency = 0
         self.is_mixed = False
         self.tie_break = 0, 0.0
-        self.untried: set[Hashable] = set()
+        self.untried = _Untried()
         self.failures = 0
 
 
@@ -133,6 +156,7 @@ class FairOrder:
         line = self._line_of.pop(key, None)
         if line is not None:
             line.order.remove(key)
+            line.untried.remove(key)
             line.size -= 1
             self._stale[line] = None
 
@@ -204,17 +228,22 @@ class FairOrder:
         if line is None:
             return
         line.order.note_rejection(entry)
-        line.untried.discard(_spec_of(entry))
+        line.untried.remove_equals(entry)
         line.failures += 1
-        if not line.untried or line.failures >= FAILURES_PER_ROUND:
+        if not line.untried.by_spec or line.failures >= FAILURES_PER_ROUND:
             self._sit_out(line)
 
     def note_waking(self, entry: QueueEntry) -> None:
         line = self._line_of[entry.key]
-        line.untried.add(_spec_of(entry))
+        line.untried.add(entry)
         if line in self._sitting_out and self._comebacks[line.queue] < _COMEBACKS_PER_ROUND:
             self._comebacks[line.queue] += 1
             del self._sitting_out[line]
+
+    def void_turns(self) -> list[str]:
+        """Return the entries for which a queue stays in the round although they have left it."""
+        lines = self._lines.values()
+        return [key for line in lines for key in line.untried.spec_of if self._line_of.get(key) is not line]
 
     def play(self, waiting: Iterable[QueueEntry]) -> Iterator[Turn]:
         """Add entries to an empty order, and yield their queues in the order in which they would be tried."""
@@ -231,7 +260,7 @@ class FairOrder:
             self._sit_out(line)
 
     def _sit_out(self, line: _Line) -> None:
-        line.untried.clear()
+        line.untried = _Untried()
         line.failures = 0
         self._sitting_out[line] = None
         self._stale[line] = None
@@ -287,7 +316,7 @@ class FairOrder:
         else:
             line.unit = self._unit_of(head)
             line.urgency = _urgency(head, line.unit)
-            line.is_mixed = bool(line.untried) and any(spec != _spec_of(head) for spec in line.untried)
+            line.is_mixed = any(spec != _spec_of(head) for spec in line.untried.by_spec)
             line.tie_break = -head.sort_info.priority, head.initial_attempt_timestamp_s or head.timestamp_s
             self._children[parent].put(line, line, self._sort_key_at(line, line.queue))
         if not (line.size or line in self._sitting_out):

@@ -37,6 +37,7 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_events import Answered, WriteResult
 from berth.core.scheduling.evicting.inherited import finish_evictions
+from berth.core.scheduling.evicting.taken_room import TakenRoom
 from berth.core.scheduling.failures import Failure, failed_scheduling, requeue
 from berth.core.scheduling.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.resizes import waiting_version
@@ -84,6 +85,7 @@ class Evictions:
         self._backoffs_s: dict[PodUid, float] = {}
         self._terminating: dict[PodUid, _Terminating] = {}
         self._marked: set[PodUid] = set()  # victims that have their condition, and are still to be deleted
+        self._taken_room = TakenRoom(parts)
         self._has_led = False
         self.running = 0
 
@@ -325,6 +327,18 @@ class Evictions:
         for other in displaced:
             self._retry_elsewhere(other)
         return [other.pod for other in displaced]
+
+    def end_void_nominations(self) -> None:
+        """End the nominations whose room an event has given to other pods."""
+        if self._cluster.preemptions.policy.has_queues and self._nominations and self._has_led:
+            while void := list(self._taken_room.void_on(self._taken_room.changed_nodes())):
+                for info in void:
+                    self._tasks.emit(Write(0, _clear_nomination(self._cluster.pending(info.pod) or info.pod)))
+                    self._retry_elsewhere(info)
+
+    def void_promises(self) -> list[str]:
+        names = self._nominations.nodes() if self._cluster.preemptions.policy.has_queues else ()
+        return [f"{pod.key} is nominated for room that is taken" for pod in self._taken_room.void_on(names)]
 
     def node_deleted(self, name: str) -> None:
         for info in self._ours_on(name):
