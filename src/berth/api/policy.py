@@ -19,6 +19,7 @@ class PodDisruptionBudgetStatus(ApiStruct, frozen=True):
     """The status of a budget. ``disrupted_pods`` names the pods whose eviction the budget has already counted."""
 
     disruptions_allowed: int = 0
+    current_healthy: int = 0
     disrupted_pods: dict[str, str | None] = {}
 
 

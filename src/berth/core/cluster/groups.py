@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/backend/cache/podgroupstate.go.
 """
 
 import enum
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from itertools import count
@@ -44,12 +44,6 @@ class QuotaView(Protocol):
 
     def strain(self, members: Sequence[PodInfo]) -> tuple[float, ...]:
         """Return a key that is least for the members that their queue can start most easily."""
-
-    def helpers(self, gang: "Group") -> Collection[PodUid]:
-        """Return the further members of a gang that equal no other, such as a launcher. They replace no member."""
-
-    def loses_a_role(self, gang: "Group", going: Collection[PodUid]) -> bool:
-        """Say whether a member of the gang's minimum is *going*, and no member stays that could stand in for it."""
 
     def together(self, members: Sequence[PodInfo]) -> AbstractContextManager[None]:
         """Return a block in which the waiting *members* of a gang pass nominations only if the whole gang is due."""

@@ -5,8 +5,7 @@ answers of kube-scheduler. Another policy can spare some pods, or rank victims b
 """
 
 import math
-from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import AbstractContextManager
 from itertools import compress
 from typing import Final, NamedTuple, Protocol, Self
@@ -100,33 +99,52 @@ class PlacedPods(NamedTuple):
         return cls(priorities, columns, _ListedPods(pods))
 
 
-class Allowance(NamedTuple):
-    """Pools of interchangeable pods. Any pod of a pool may be evicted, but only ``most[pool]`` of them together."""
-
-    pool_of: Mapping[PodUid, int]
-    most: Sequence[int]
-
-    def covers(self, uids: Iterable[PodUid]) -> Iterator[bool]:
-        """Say for each pod whether it may still go after the earlier ones. A pod outside the pools always may."""
-        taken = Counter[int]()
-        for pool in map(self.pool_of.get, uids):
-            if pool is not None:
-                taken[pool] += 1
-            yield pool is None or taken[pool] <= self.most[pool]
+Pods = Sequence[PodInfo]
 
 
-class Shortfall(NamedTuple):
-    """The amounts that the victims must free together, on whatever nodes, to get the preemptor below its limits.
+class Shortfall(Protocol):
+    """The amounts that victims must still free, on whatever nodes, to get the preemptor below its limits."""
+
+    def __bool__(self) -> bool: ...
+
+    def concerns(self, pod: PodInfo) -> bool:
+        """Say whether a pod uses something of which too little is freed."""
+
+    def move(self, pods: Pods, sign: int) -> None:
+        """Evict (-1) pods, or put them back (1)."""
+
+
+class BrokenGang(NamedTuple):
+    """A gang that loses all its *members*. It would go on if the *needed* ones stayed."""
+
+    needed: Pods
+    members: Pods
+
+
+class VictimRules(Protocol):
+    """The rules that concern the victims of one preemptor together.
 
     Attributes:
-        amounts: by limit.
-        freed_by: returns what the eviction of one pod frees.
-        without_limits: opens a block in which a what-if passes the limits.
+        is_conditional: True for the cells whose eviction depends on the other victims. The rest go in any combination.
     """
 
-    amounts: Counter[Hashable]
-    freed_by: Callable[[PodInfo], Counter[Hashable]]
-    without_limits: Callable[[], AbstractContextManager[None]]
+    is_conditional: Mask
+
+    def unit_of(self, pod: PodInfo) -> tuple[Pods, int]:
+        """Return the pods that go only together with *pod*, and how many members its gang can spare beside it.
+
+        That number is 0 if the gang breaks without the pod. No pod is in two units.
+        """
+
+    def broken(self, victims: Pods) -> list[BrokenGang]: ...
+
+    def allows(self, victims: Pods) -> bool: ...
+
+    def shortfall(self, victims: Pods) -> Shortfall:
+        """Return a new shortfall, from which the *victims* are evicted."""
+
+    def without_limits(self) -> AbstractContextManager[None]:
+        """Open a block in which a what-if passes the limits."""
 
 
 class VictimRanks(NamedTuple):
@@ -135,23 +153,12 @@ class VictimRanks(NamedTuple):
     Attributes:
         may_evict: True for the pods that the preemptor may evict.
         ranks: preemption prefers victims of low rank. Ranks have the range of priorities, or `LEAVING_RANK`.
-        takes_gangs: True if a gang must go whole rather than fall below its minimum.
-        allowance: a bound on the victims of a group. For a single pod, ``may_evict`` keeps to it on each node.
-        shortfall: set if the preemptor needs victims also where a node has room.
-        last_resort: returns a judgement with more victims, if there is one. It is used if this one helps nowhere.
+        rules: None if any of these pods may go together, and a gang may fall below its minimum, as in kube-scheduler.
     """
 
     may_evict: Mask
     ranks: Amounts
-    takes_gangs: bool = False
-    allowance: Allowance | None = None
-    shortfall: Shortfall | None = None
-    last_resort: "Callable[[], VictimRanks | None] | None" = None
-
-    def and_last_resort(self) -> "Iterator[VictimRanks]":
-        yield self
-        if self.last_resort is not None and (wider := self.last_resort()) is not None:
-            yield from wider.and_last_resort()
+    rules: VictimRules | None = None
 
 
 class Obstacle(NamedTuple):

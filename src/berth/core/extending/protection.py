@@ -70,14 +70,10 @@ class ProtectingPolicy:
         answer = self._base.rank_victims(preemptor, pods._replace(facts=facts))
         if not np.array_equal(priorities, pods.priorities):
             by_own = self._base.rank_victims(preemptor, PlacedPods(priorities, facts, pods.cells))
-            answer = answer._replace(may_evict=answer.may_evict & by_own.may_evict, last_resort=by_own.last_resort)
+            answer = answer._replace(may_evict=answer.may_evict & by_own.may_evict)
         return self._sparing(preemptor, pods, answer)
 
     def _sparing(self, preemptor: Preemptor, pods: PlacedPods, answer: VictimRanks) -> VictimRanks:
-        def last_resort() -> VictimRanks | None:
-            wider = answer.last_resort and answer.last_resort()
-            return wider and self._sparing(preemptor, pods, wider)
-
         *_, codes, scheduled_s, _ = pods.facts
         may_evict = answer.may_evict
         counts = np.bincount(codes[may_evict].astype(np.intp), minlength=len(self._codes))
@@ -85,7 +81,7 @@ class ProtectingPolicy:
         now_s = self._clock()
         for name, seconds in self._ask(preemptor.pod, names).items():
             may_evict &= (codes != self._codes[name]) | (scheduled_s <= now_s - seconds)
-        return answer._replace(may_evict=may_evict, last_resort=last_resort)
+        return answer._replace(may_evict=may_evict)
 
     def victims_key(self, pod: PodInfo) -> None:
         """Forbid caching, because the answers depend on the time and on the user's code."""

@@ -17,19 +17,19 @@ from msgspec.structs import replace
 
 from berth.api.log_record import muted
 from berth.api.meta import PodUid
-from berth.api.policy import PodDisruptionBudget
 from berth.core.batch.holds.fillers import fillers
 from berth.core.batch.holds.life_cycle import Plan
 from berth.core.batch.quotas.quotas import quotas_of
-from berth.core.cluster.columns import Amounts, Indices
+from berth.core.cluster.columns import Amounts
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.preemption.dry_run import Budgets
-from berth.core.framework.preemption.group_victims import VictimPlan, VictimSearch
+from berth.core.framework.preemption.dry_run import Budgets, Coverage
+from berth.core.framework.preemption.group_victims import VictimSearch
 from berth.core.framework.preemption.pick_node import pick_candidate
 from berth.core.framework.preemption.ranking import Ranking
+from berth.core.framework.preemption.victim_plans import VictimPlan
 from berth.core.framework.preemption.victim_units import dry_run_by_node, victim_units
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -62,7 +62,7 @@ class _NoBudgets(Budgets):
     def __init__(self) -> None:
         pass
 
-    def covering(self, pods: MovablePods, ranks: Amounts) -> Iterator[tuple[PodDisruptionBudget, Indices]]:
+    def covering(self, pods: MovablePods, ranks: Amounts) -> Coverage:
         del pods, ranks
         return iter(())
 

@@ -131,6 +131,8 @@ class VolcanoGangs(CustomGangs):
             if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in unused.items()):
                 continue  # it could not have started with these
             members = list(group.scheduled_members())
+            if not any(map(self._is_on_its_node, members)):
+                continue  # a search for victims has taken it off
             for member in members:
                 unused.subtract(member.taken)
             queue = self._quotas.queue_of(members[0].pod)
@@ -142,6 +144,11 @@ class VolcanoGangs(CustomGangs):
             for key in (None, *path):
                 found.setdefault(key, Counter()).update(+unused)
         return found
+
+    def _is_on_its_node(self, member: PodInfo) -> bool:
+        table = self._cluster.table
+        row = table.row_of(member.pod.spec.node_name)
+        return row is None or member.uid in table.pods(row)
 
 
 def _described(

@@ -50,8 +50,8 @@ class Accounts:
         self._loads = Loads(cache.objects, cache.device_claims, cache.device_classes)
         self.history = UsageHistory(self._tree, total)
         self._ledger = Ledger(cache, self._tree, self._routes, self._loads, self.history)
-        self._ownership = Ownership(self._tree, self._ledger, cache.groups)
-        self._ledger.changed = self._ownership.charge_changed
+        self.ownership = Ownership(self._tree, self._ledger, cache.groups)
+        self._ledger.changed = self.ownership.charge_changed
         self._reserves = Reserves(self._tree)
         self._pending = PodIndex[Pod]()
         self._specs: dict[str, dict[tuple[str, str], QueueSpec]] = {}  # by queue, then by object
@@ -63,7 +63,7 @@ class Accounts:
 
     def switch(self, reader: Reader | None, *, strict: bool = False) -> None:
         """Take the queues from the objects of *reader*, or have none. Existing objects and pods count at once."""
-        self._ownership.forget()  # the profiles decide which pods form a group
+        self.ownership.forget()  # the profiles decide which pods form a group
         if reader is not self.reader:
             for feed, changed in self._followed():
                 feed.unfollow(changed)
@@ -125,7 +125,7 @@ class Accounts:
 
     def _count_all(self) -> None:
         self._ledger.clear()
-        self._ownership.forget()
+        self.ownership.forget()
         self._pending = PodIndex()
         if not self.is_on:
             self._routes.release_all()
@@ -202,7 +202,7 @@ class Accounts:
         elif old != new:
             self._tree.update(new)
         if old != new:
-            self._ownership.forget()
+            self.ownership.forget()
             self._reserves.queue_changed(name)
             self.history.touch(self._tree.by_name.get(name))
             self.spec_changes.publish(old, new)

@@ -7,21 +7,22 @@ Example: a parent is guaranteed 8 GPUs, and its child A 4. A runs units of 3, 2,
 units of 3 and 1 are owned. The parent has 4 left, and covers the unit of 2. So a sibling of A may ask back the units
 of 2 and 4, and a queue of another branch only that of 4.
 
-A job is one unit for its minimum, and one for each further member. A minimum that exceeds the guarantee makes the whole
-job borrow. A minimum that the guarantee does not concern, such as a head without a GPU, is owned as long as a further
-member is, because that member would end with it.
+A job is one unit for its minimum, and one for each further member or segment. A minimum that exceeds the guarantee
+makes the whole job borrow. A minimum that the guarantee does not concern, such as a head without a GPU, is owned as
+long as a further member is, because that member would end with it.
 """
 
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
 import msgspec
 
 from berth.api.meta import PodUid
-from berth.api.volcano import is_unpreemptable, task_of
+from berth.api.volcano import is_unpreemptable
 from berth.core.batch.quotas.demand import is_device
+from berth.core.batch.quotas.gang_units import divide_gang, last_to_go, role_of
 from berth.core.batch.quotas.ledger import Charge, Ledger
 from berth.core.batch.quotas.tally import Demand, Load, Stage, Tally, demand_of
 from berth.core.batch.quotas.tree import QueueTree, QuotaQueue
@@ -34,15 +35,14 @@ run longest."""
 
 
 class PlacedUnit(msgspec.Struct, eq=False):
-    """A pod, or the members that a gang needs for its minimum.
+    """A pod, a segment, or the members that a gang needs for its minimum.
 
     Attributes:
         minimum: for a further member of a gang, the unit of its minimum.
         is_minimum: True for the unit of a gang's minimum.
         further: for a minimum, the number of its gang's further members in each role.
-        irreplaceable: for such a minimum, the members without an equal. True is for the pods of the minimum that no
-            further member equals, like a driver: the job cannot lose them. False is for further members, like a
-            launcher, or a head that was created again.
+        last_to_go: for a minimum with further members, the members of its gang that are alone in their role.
+        idles: True for the members of a gang that lacks its minimum.
     """
 
     queue: QuotaQueue
@@ -53,7 +53,8 @@ class PlacedUnit(msgspec.Struct, eq=False):
     minimum: "PlacedUnit | None" = None
     is_minimum: bool = False
     further: Counter[Hashable] | None = None
-    irreplaceable: dict[PodUid, bool] = {}
+    last_to_go: Sequence[PodUid] = ()
+    idles: bool = False
 
     @property
     def priority(self) -> int:
@@ -63,12 +64,6 @@ class PlacedUnit(msgspec.Struct, eq=False):
     def is_unpreemptable(self) -> bool:
         return not self.importance[0]
 
-    @property
-    def last_to_go(self) -> list[PodUid]:
-        """The irreplaceable members. Those of the minimum are left out if no spare member could go before them."""
-        unique = [uid for uid, ends_job in self.irreplaceable.items() if not ends_job]
-        return list(self.irreplaceable) if self.further and self.further.total() > len(unique) else unique
-
 
 class _Division(NamedTuple):
     """The units in and below a queue.
@@ -77,15 +72,14 @@ class _Division(NamedTuple):
         epoch: that of the groups when it was made. None if no pod in it has a group.
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
-        irreplaceable, last_to_go: as in `PlacedUnit`, without the pods of the children.
+        minimums: the units of gangs that idle or have members that go last, without those of the children.
     """
 
     epoch: int | None
     units: dict[PodUid, PlacedUnit]
     owned: list[Load]
     borrowed: dict[PodUid, PlacedUnit]
-    irreplaceable: dict[PodUid, bool]
-    last_to_go: list[PodUid]
+    minimums: list[PlacedUnit]
 
 
 def fits(demand: Demand, guarantee: Demand, used: Demand, added: Demand) -> bool:
@@ -133,21 +127,22 @@ class Ownership:
     def units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         return sorted(dict.fromkeys(self._division(queue).units.values()), key=_order)
 
-    def last_to_go(self, queue: QuotaQueue) -> Sequence[PodUid]:
-        return self._division(queue).last_to_go
+    def units_below(self, queue: QuotaQueue) -> list[PlacedUnit]:
+        """Return the units in and below a queue, in no order."""
+        below = (unit for child in queue.children.values() for unit in self.units_below(child))
+        return [*dict.fromkeys(self._division(queue).units.values()), *below]
 
-    def helpers(self, queue: QuotaQueue, gang: Group) -> set[PodUid]:
-        irreplaceable = self._division(queue).irreplaceable
-        return {uid for uid in gang.placed if irreplaceable.get(uid) is False}
+    def unit_of(self, uid: PodUid) -> PlacedUnit | None:
+        """Return the unit of a pod. It has none unless it runs in a queue."""
+        charge = self._ledger.charges.get(uid)
+        return self._division(charge.queue).units.get(uid) if charge else None
 
-    def loses_a_role(self, queue: QuotaQueue, gang: Group, going: Collection[PodUid]) -> bool:
-        division = self._division(queue)
-        if any(division.irreplaceable.get(uid) for uid in gang.placed if uid in going):
-            return True
-        units = division.units
-        charges = [each for uid in gang.placed if uid in units and (each := self._ledger.charges.get(uid))]
-        staying = {_role(charge) for charge in charges if charge.info.uid not in going}
-        return any(units[charge.info.uid].is_minimum and _role(charge) not in staying for charge in charges)
+    def is_borrowed(self, uid: PodUid, at: QuotaQueue) -> bool:
+        return uid in self._division(at).borrowed
+
+    def special_minimums(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
+        """Return the minimums of a queue's gangs that idle, or have members that go last."""
+        return self._division(queue).minimums if self._groups.is_on else ()
 
     def has_excess_minimum(self, queue: QuotaQueue, group: Group) -> bool:
         """Say whether the running minimum of a group exceeds a queue's guarantee, so that all its members borrow."""
@@ -168,13 +163,13 @@ class Ownership:
             for queue in new.queue.path:
                 self._divisions.pop(queue, None)
 
-    def _unit_of(self, charge: Charge) -> PlacedUnit | None:
+    def _known_unit(self, charge: Charge) -> PlacedUnit | None:
         division = self._divisions.get(charge.queue)
         return None if division is None else division.units[charge.info.uid]
 
     def _update(self, old: Charge, new: Charge) -> bool:
         """Put a new version of a pod into its unit, if it differs only in its status. Returns True if so."""
-        unit = self._unit_of(old)
+        unit = self._known_unit(old)
         before = old.info.pod.metadata
         after = new.info.pod.metadata
         if unit is None or old[1:] != new[1:] or _importance(old) != _importance(new):
@@ -191,14 +186,20 @@ class Ownership:
         another unit may then become owned. Any other pod has used no guarantee, so the division stays valid without it.
         """
         uid = charge.info.uid
-        unit = self._unit_of(charge)
+        unit = self._known_unit(charge)
         if unit and unit.minimum and (roles := unit.minimum.further):
-            roles[role := _role(charge)] -= 1
-            if roles[role] <= 1:  # other members may be irreplaceable now
+            roles[role := role_of(charge)] -= 1
+            if roles[role] <= 1:  # another member may be alone in its role
                 unit = None
         for queue in charge.queue.path:
             division = self._divisions.get(queue)
-            if unit is None or unit.is_minimum or division is None or division.borrowed.pop(uid, None) is None:
+            if (
+                unit is None
+                or unit.is_minimum
+                or len(unit.pods) > 1
+                or division is None
+                or division.borrowed.pop(uid, None) is None
+            ):
                 self._divisions.pop(queue, None)
             else:
                 division.units.pop(uid, None)
@@ -236,9 +237,8 @@ class Ownership:
             else:
                 borrowed[unit] = None
         epoch = self._groups.epoch if grouped or any(child.epoch is not None for child in below) else None
-        irreplaceable = dict(item for unit in units for item in unit.irreplaceable.items())
-        last_to_go = [uid for unit in units if unit.further for uid in unit.last_to_go]
-        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), irreplaceable, last_to_go)
+        minimums = [unit for unit in units if unit.idles or unit.last_to_go]
+        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), minimums)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
         """Return a queue's running pods without a group, and the others by the root of their group and by group."""
@@ -271,43 +271,19 @@ class Ownership:
                 count = len(charges)
             else:
                 count = group.spec.min_count if group.spec.is_gang or group is not whole else 0
-            charges.sort(key=_importance)
-            ordered = _tasks_first(charges, group.spec.task_minimums) if group.spec.task_minimums else charges
-            needed += ordered[:count]
-            further += ordered[count:]
+            of_minimum, units = divide_gang(group, sorted(charges, key=_importance), count)
+            needed += of_minimum
+            further += units
         priority = whole.spec.order_priority if self._groups.has_classes else None
         minimum = _unit(sorted(needed, key=_importance), priority) if needed else None
         if minimum is not None:
             minimum.is_minimum = True
-            minimum.further = Counter(map(_role, further))
-            minimum.irreplaceable = _irreplaceable(needed, further, minimum.further) if further else {}
+            spare = [charge for unit in further for charge in unit]
+            minimum.further = Counter(map(role_of, spare))
+            minimum.last_to_go = last_to_go(needed, spare) if spare else ()
+            minimum.idles = not (spare or whole.children or whole.succeeded) and len(needed) < whole.spec.min_count
             yield minimum
-        yield from (_unit([charge], priority, minimum) for charge in further)
-
-
-def _tasks_first(charges: list[Charge], task_minimums: Mapping[str, int]) -> list[Charge]:
-    """Sort the members of a gang, so that those come first that the minimums of its tasks need."""
-    lacking = Counter(task_minimums)
-    is_spare = {}
-    for charge in charges:
-        task = task_of(charge.info.pod.metadata)
-        lacking[task] -= 1
-        is_spare[charge.info.uid] = lacking[task] < 0
-    return sorted(charges, key=lambda each: is_spare[each.info.uid])
-
-
-def _irreplaceable(needed: list[Charge], further: list[Charge], spare: Counter[Hashable]) -> dict[PodUid, bool]:
-    found = {charge.info.uid: True for charge in needed if _role(charge) not in spare}
-    counts = spare + Counter(map(_role, needed))
-    if max(counts.values()) > 1:  # otherwise the only executor would count as a head
-        found.update((charge.info.uid, False) for charge in further if counts[_role(charge)] == 1)
-    return found
-
-
-def _role(charge: Charge) -> Hashable:
-    """Return a key that is equal for the members of a job that can stand in for each other."""
-    meta = charge.info.pod.metadata
-    return task_of(meta), meta.controller_uid, frozenset(charge.load.own.items())
+        yield from (_unit(sorted(unit, key=_importance), priority, minimum) for unit in further)
 
 
 def _order(unit: PlacedUnit) -> tuple[Any, ...]:

@@ -10,7 +10,7 @@ A terminating pod counts for limits until it is gone or overdue, since it takes 
 import enum
 import math
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -33,7 +33,6 @@ from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.batch.quotas.usage_history import PAST_FACTOR, Team
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
-from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 
@@ -299,7 +298,7 @@ class Quotas(Accounts):
         priority = self.priority_of(unit.pods[0].pod)
         if min(unit.queue.priorities, default=priority) >= priority and not self._cache.groups.has_classes:
             return []
-        return [placed for placed in self._ownership.units(unit.queue) if placed.priority < priority]
+        return [placed for placed in self.ownership.units(unit.queue) if placed.priority < priority]
 
     def may_evict(self, unit: Unit) -> bool:
         return bool(self.due_levels(unit) or self.less_important(unit))
@@ -385,28 +384,21 @@ class Quotas(Accounts):
 
     def borrowed(self, at: QuotaQueue) -> Sequence[PlacedUnit]:
         """Return the running units in and below a queue that no guarantee up to it covers, the most important first."""
-        return self._ownership.borrowed(at)
+        return self.ownership.borrowed(at)
 
     def is_running(self, uid: PodUid) -> bool:
         """Say whether a pod is placed, and not terminating."""
         placed = self._cache.placed(uid)
         return placed is not None and placed.info.pod.metadata.deletion_timestamp is None
 
+    def charge_of(self, uid: PodUid) -> Charge | None:
+        """Return the charge of a pod that runs in a queue, and is not terminating."""
+        charge = self._ledger.charges.get(uid)
+        return charge if charge and charge.stage is Stage.RUNNING else None
+
     def placed_units(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
         """Return the running units of a queue, owned or borrowed, without those of its children."""
-        return self._ownership.units(queue)
-
-    def loses_a_role(self, gang: Group, going: Collection[PodUid]) -> bool:
-        queue = next((self.queue_of(member.pod) for member in gang.scheduled_members() if member.uid in going), None)
-        return queue is not None and self._ownership.loses_a_role(queue, gang, going)
-
-    def helpers(self, gang: Group) -> Collection[PodUid]:
-        queue = next((self.queue_of(member.pod) for member in gang.scheduled_members()), None)
-        return self._ownership.helpers(queue, gang) if queue else ()
-
-    def last_to_go(self, queue: QuotaQueue) -> Sequence[PodUid]:
-        """Return the pods of a queue that go only after the spare members of their jobs, such as a driver."""
-        return self._ownership.last_to_go(queue) if self._cache.groups.is_on else ()
+        return self.ownership.units(queue)
 
     def reclaimable(
         self, unit: Unit, levels: Iterable[QuotaQueue]
@@ -416,7 +408,7 @@ class Quotas(Accounts):
         for own in levels:
             if own.parent is None:
                 continue
-            if group and group.scheduled and self._ownership.has_excess_minimum(own, group):
+            if group and group.scheduled and self.ownership.has_excess_minimum(own, group):
                 continue  # it would borrow, and be reclaimed in turn
             for _, branch in sorted(own.parent.children.items()):
                 if branch is not own and branch.use.amounts and branch.spec.is_reclaimable:

@@ -4,90 +4,62 @@ Example: a pod asks back 1 GPU. Queue A borrows a gang of 32 GPUs that has run f
 Queue B borrows one of 32 GPUs that has run for 15 minutes, which makes 8. So B's gang goes.
 
 Example: a queue is guaranteed 8 GPUs. It owns a notebook of 1, and borrows a younger gang of 8. Without the gang it
-would keep 1 GPU, and without the notebook all 8. So the notebook is offered in place of the gang.
+would keep 1 GPU, and without the notebook all 8. So the notebook goes first.
 
 These criteria rank a unit. Each decides only if the earlier ones tie.
 
 1. Its branch borrows what the preemptor is guaranteed, and not only something else.
-2. Its queue keeps its guarantee without it.
-3. The least work: size times run time.
-4. The highest standing of its queue.
+2. It is a gang that idles below its minimum.
+3. Its queue keeps its guarantee without it.
+4. It is borrowed. An owned unit can go in its place within the `Allowance`.
+5. The least work: size times run time.
+6. The highest standing of its queue.
 
 But no unit goes before a less important one of its own queue.
 """
 
 import math
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
 
-from berth.core.batch.quotas.quotas import Demand, PlacedUnit, QuotaQueue, Unit, quotas_of
-from berth.core.batch.reclaim.loans import Loans, priority_as_victim
+from berth.core.batch.quotas.ledger import Charge
+from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.reclaim.allowance import exceeded
+from berth.core.batch.reclaim.loans import Loans
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Amounts, Mask
-from berth.core.cluster.kinds import POD_DISRUPTION_BUDGET
 from berth.core.cluster.preemption_policy import Preemptor
 
 _START_S: Final = 60.0  # each start costs about this much, so the size decides between units that have just started
 _STEPS_PER_DOUBLING: Final = 8  # work within 9 % counts as equal, so that the number of victims and gangs decides
 _STEPS_WORTH_A_RACK: Final = 5  # work within 54 % counts as equal for a gang that is placed close, so that racks decide
-_WORK: Final = 2  # the row of the criteria
+_NO_PRIORITY: Final = -(2**32)  # below all others
+_WORK: Final = 4  # the row of the criteria
 
 
 class Lender(NamedTuple):
-    """Units of one branch that a preemptor may ask back. The arrays are by unit.
+    """The units of one branch from which a preemptor may ask back room. The arrays are by unit.
 
     Attributes:
-        is_offered: False for the units that the queue needs for its guarantee by now.
+        is_offered: True for the borrowed units, and for the owned ones that may be able to go in their place.
         goes_below: True if the unit's queue would fall below its guarantee without it.
-        is_replaced: True if owned units are offered in its place.
-        is_owned: the units are such owned ones.
         ranks: from -1 down. The lowest goes first.
     """
 
     branch: QuotaQueue
     loans: Loans
+    is_borrowed: Mask
     is_offered: Mask
     goes_below: Mask
-    is_replaced: Mask
-    is_owned: bool = False
     ranks: Amounts = np.zeros(0, dtype=np.int64)
 
-
-class _Surplus:
-    """The amounts by which a queue and its ancestors up to a *branch* exceed their guarantees."""
-
-    def __init__(self, queue: QuotaQueue, branch: QuotaQueue) -> None:
-        self._amounts = {
-            (at, name): at.use.amounts.get(name, 0) - guaranteed
-            for at in queue.path[: queue.path.index(branch) + 1]
-            for name, guaranteed in at.guarantee.items()
-            if at.use.amounts.get(name, 0) > guaranteed
-        }
-        self._levels = {at for at, _ in self._amounts}
-
-    @property
-    def is_used_up(self) -> bool:
-        """True if one level that borrowed does so no longer."""
-        return self._levels != {at for (at, _), amount in self._amounts.items() if amount > 0}
-
-    def take(self, demand: Demand, queue: QuotaQueue) -> None:
-        for at, name in self._amounts:
-            self._amounts[at, name] -= demand.get(name, 0) if at in queue.path else 0
-
-    def is_exceeded_by(self, loans: Loans) -> Mask:
-        is_exceeded: Mask = np.zeros(len(loans.units), dtype=np.bool_)
-        for (_, name), amount in self._amounts.items():
-            is_exceeded |= loans.amounts(name) > amount
-        return is_exceeded
-
-    def covers(self, demand: Demand) -> bool:
-        """Say whether a unit can go without being due afterwards, and without taking a level below its guarantee."""
-        counted = {key: amount for key, amount in self._amounts.items() if key[1] in demand}
-        has_all_levels = bool(counted) and {at for at, _ in counted} == self._levels
-        return has_all_levels and all(demand[name] <= amount for (_, name), amount in counted.items())
+    def next_old_enough_s(self, lacks: Mapping[str, Mask], now_s: float) -> float:
+        """Return the next end of a minimum run time that may free something on the nodes that *lack* it."""
+        helps = self.loans.helping(lacks)
+        may_be_replaced = self.is_borrowed & bool(helps.any() and exceeded(self.branch))
+        return self.loans.next_old_enough_s((helps & self.is_offered) | may_be_replaced, now_s)
 
 
 class Lenders:
@@ -101,81 +73,36 @@ class Lenders:
     def of(self, unit: Unit, levels: Sequence[QuotaQueue], preemptor: Preemptor) -> list[Lender]:
         """Return the ranked lenders for a unit that may reclaim at these *levels* of the tree."""
         lenders: list[Lender] = []
-        for branch, units in self._quotas.reclaimable(unit, levels):
+        leaving = list(filter(None, map(self._quotas.charge_of, self._cluster.preemptions.leaving)))
+        for branch, borrowed in self._quotas.reclaimable(unit, levels):
+            units = self._quotas.ownership.units_below(branch)
             loans = self.loans.get(branch)
             if loans is None or not loans.update(units):
                 loans = self.loans[branch] = Loans(units, self._cluster.table)
-            lenders += self._of_branch(unit, branch, loans, preemptor.now_s)
+            lenders.append(self._lender(branch, loans, loans.mask_of(borrowed), leaving, preemptor.now_s))
         return self._ranked(unit, lenders, preemptor) if lenders else []
 
-    def _of_branch(self, unit: Unit, branch: QuotaQueue, loans: Loans, now_s: float) -> Iterator[Lender]:
-        lender = Lender(branch, loans, loans.is_current.copy(), _none_of(loans), _none_of(loans))
-        owned: list[PlacedUnit] = []
-        leaving = list(self._leaving())
+    def _lender(
+        self, branch: QuotaQueue, loans: Loans, is_borrowed: Mask, leaving: Sequence[Charge], now_s: float
+    ) -> Lender:
+        """Offer each owned unit that is neither larger nor more important than what the branch borrows."""
+        may_stay = is_borrowed & loans.old_enough(now_s)
+        is_offered = loans.is_current & (loans.priorities <= loans.priorities.max(where=may_stay, initial=_NO_PRIORITY))
+        goes_below = _none_of(loans)
         for number, queue in enumerate(loans.queues):
-            is_in_queue = loans.is_current & (loans.queue_of == number)
-            surplus = _Surplus(queue, branch)
-            for placed in leaving:
-                surplus.take(placed.demand, placed.queue)
-            if surplus.is_used_up:
-                lender.is_offered[is_in_queue] = False
-                continue
-            goes_below = is_in_queue & surplus.is_exceeded_by(loans)
-            lender.goes_below[goes_below] = True
-            if (goes_below & loans.old_enough(now_s)).any():
-                others = [loans.units[index] for index in np.flatnonzero(is_in_queue & ~goes_below).tolist()]
-                lowest = loans.priorities[goes_below].min().item()
-                instead = self._in_place(unit, queue, branch, surplus, others, lowest)
-                lender.is_replaced[goes_below] = bool(instead)
-                owned += instead
-        yield lender
-        if owned:
-            loans = Loans(owned, self._cluster.table)
-            yield Lender(branch, loans, loans.is_current, _none_of(loans), _none_of(loans), is_owned=True)
-
-    def _leaving(self) -> Iterator[Unit]:
-        """Yield the victims that still count in the use of their queues."""
-        for placed in filter(None, map(self._cluster.placed, self._cluster.preemptions.leaving)):
-            if self._quotas.is_running(placed.info.uid) and (unit := self._quotas.unit_of([placed.info])):
-                yield unit
-
-    def _in_place(
-        self,
-        unit: Unit,
-        queue: QuotaQueue,
-        branch: QuotaQueue,
-        surplus: _Surplus,
-        borrowed: Sequence[PlacedUnit],
-        priority: int,
-    ) -> list[PlacedUnit]:
-        """Return owned units up to a *priority* that a queue can lose beside the *borrowed* ones.
-
-        There are none if all of these together are smaller than the preemptor.
-        """
-        total = Counter[str]()
-        leaving = self._cluster.preemptions.leaving
-        for placed in borrowed:
-            total.update(placed.demand)
-            surplus.take({} if placed.pods[0].uid in leaving else placed.demand, queue)
-        is_borrowed = set(self._quotas.borrowed(branch))
-        found = []
-        for other in reversed(self._quotas.placed_units(queue)):
-            if other in is_borrowed or other.further or other.pods[0].uid in leaving:
-                continue
-            if priority_as_victim(other) <= priority and surplus.covers(other.demand) and not self._has_budget(other):
-                surplus.take(other.demand, queue)
-                total.update(other.demand)
-                found.append(other)
-        wanted = self._quotas.contested(unit.demand)
-        return found if all(total[name] >= unit.demand[name] for name in wanted) else []
-
-    def _has_budget(self, unit: PlacedUnit) -> bool:
-        metas = [pod.pod.metadata for pod in unit.pods]
-        return any(
-            budget.metadata.namespace == meta.namespace and budget.selector.matches(meta.labels)
-            for budget in self._cluster.objects.list(POD_DISRUPTION_BUDGET)
-            for meta in metas
-        )
+            is_in_queue = loans.queue_of == number
+            is_offered &= ~is_in_queue | queue.spec.is_reclaimable
+            for level in queue.path[: queue.path.index(branch) + 1]:
+                used = level.use.without([charge.load for charge in leaving if level in charge.queue.path]).amounts
+                is_over = _none_of(loans) | (not level.guarantee)
+                for name in exceeded(level):
+                    amounts = loans.amounts(name)
+                    goes_below |= is_in_queue & (amounts > max(0, used.get(name, 0) - level.guarantee[name]))
+                    is_over |= (amounts > 0) & (level is not branch or amounts <= amounts[may_stay].sum())
+                is_offered &= ~is_in_queue | is_over
+        is_offered |= is_borrowed
+        is_offered[loans.minimum_of[is_offered]] = True  # its members can go in place of equal further ones
+        return Lender(branch, loans, is_borrowed, is_offered, goes_below)
 
     # -- ranks ------------------------------------------------------------------------------------------------------
 
@@ -205,7 +132,9 @@ class Lenders:
         return np.array(
             [
                 np.full(len(loans.units), not is_direct),
+                ~loans.idles,
                 lender.goes_below,
+                ~lender.is_borrowed,
                 np.floor(_STEPS_PER_DOUBLING * np.log2(self._work(unit, loans, now_s))),
                 np.full(len(loans.units), -quotas.standing_for_reclaim(branch)),
                 -standings[loans.queue_of],

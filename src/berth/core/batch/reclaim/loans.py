@@ -1,26 +1,17 @@
-"""`Loans`: the borrowed units of one branch of the tree, as arrays from which reclaim chooses its victims.
-
-Ownership goes by priority and then by age, whatever the nodes. Say that a queue is guaranteed 8 GPUs, and runs 16 equal
-pods on two nodes. The 8 youngest borrow, 4 on each node. Their eviction frees no node for a pod that needs 8 GPUs. But
-the queue keeps just as much if any 8 of the equal pods go. So `substitutes` offers owned pods in their place.
-"""
+"""`Loans`: the running units of a branch that borrows, as arrays from which reclaim chooses its victims."""
 
 import math
 from collections import Counter
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
-from itertools import compress
-from operator import attrgetter
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.api.meta import PodUid
-from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.ownership import PlacedUnit
 from berth.core.batch.quotas.quotas import Quotas, Unit
 from berth.core.batch.quotas.tree import QuotaQueue
-from berth.core.cluster.columns import Amounts, Mask
+from berth.core.cluster.columns import Amounts, Indices, Mask
 from berth.core.cluster.nodes import NodeTable
 
 _ALL_PRIORITIES: Final = 2**32  # the width of their range
@@ -35,16 +26,17 @@ class Loans:
         queue_numbers: by unit, the number of its queue in the tree.
         started_s: by unit, the time at which its first pod was scheduled.
         priorities: by unit. Those that ask not to be evicted stand above all others.
-        is_current: by unit, False once it is no longer among the borrowed units.
+        is_current: by unit, False once it has ended.
+        idles: by unit, as in `PlacedUnit`.
+        minimum_of: by unit, the index of its gang's minimum, or else its own.
         uids, unit_of: by pod, the uid and the index of its unit.
     """
 
     def __init__(self, units: Sequence[PlacedUnit], table: NodeTable) -> None:
-        self._source = units
         self._table = table
         self._membership = table.membership
         self.units = list(units)
-        self._given = frozenset(units)
+        self._indices = {unit: index for index, unit in enumerate(units)}
         self.is_current: Mask = np.ones(len(self.units), dtype=np.bool_)
         numbers: dict[QuotaQueue, int] = {}
         self.queue_of = np.array([numbers.setdefault(unit.queue, len(numbers)) for unit in self.units], dtype=np.intp)
@@ -52,6 +44,8 @@ class Loans:
         self.queue_numbers = np.array([queue.number for queue in self.queues], dtype=np.int64)[self.queue_of]
         self.started_s = np.array([min(pod.scheduled_at_s for pod in unit.pods) for unit in self.units])
         self.priorities: Amounts = np.array(list(map(priority_as_victim, self.units)), dtype=np.int64)
+        self.idles: Mask = np.array([unit.idles for unit in self.units], dtype=np.bool_)
+        self.minimum_of = self.indices_of(unit.minimum or unit for unit in self.units)
         pods = [pod for unit in self.units for pod in unit.pods]
         self.uids = [pod.uid for pod in pods]
         self.unit_of = np.repeat(np.arange(len(self.units)), [len(unit.pods) for unit in self.units])
@@ -64,15 +58,18 @@ class Loans:
 
     def update(self, units: Sequence[PlacedUnit]) -> bool:
         """Follow the end of some units, as after each reclaim. Returns False if new arrays are needed for *units*."""
-        if self._membership != self._table.membership:
+        if self._membership != self._table.membership or not all(map(self._indices.__contains__, units)):
             return False
-        if units is not self._source:
-            current = set(units)
-            if not current <= self._given:
-                return False
-            self._source = units
-            self.is_current = np.fromiter(map(current.__contains__, self.units), np.bool_, len(self.units))
+        self.is_current = self.mask_of(units)
         return True
+
+    def indices_of(self, units: Iterable[PlacedUnit]) -> Indices:
+        return np.fromiter(map(self._indices.__getitem__, units), np.intp)
+
+    def mask_of(self, units: Iterable[PlacedUnit]) -> Mask:
+        mask: Mask = np.zeros(len(self.units), dtype=np.bool_)
+        mask[self.indices_of(units)] = True
+        return mask
 
     def amounts(self, resource: str) -> NDArray[np.float64]:
         """Return how much of a resource each unit frees. The minimum of a job takes its further members with it."""
@@ -109,7 +106,7 @@ def priority_as_victim(unit: PlacedUnit) -> int:
     return unit.priority + unit.is_unpreemptable * _ALL_PRIORITIES
 
 
-def _protected_until_s(unit: PlacedUnit) -> float:
+def protected_until_s(unit: PlacedUnit) -> float:
     """Return the end of a unit's minimum run time. A gang's begins with its first member, so it ends some day."""
     min_run_s = unit.queue.spec.min_run_s
     return min(pod.scheduled_at_s for pod in unit.pods) + min_run_s if min_run_s else -math.inf
@@ -119,7 +116,7 @@ def reclaimable_now(quotas: Quotas, table: NodeTable, unit: Unit, now_s: float) 
     """Add up the requests of the pods that a unit may reclaim. Those that a what-if has taken off are left out."""
     total = Counter[str]()
     units = (placed for _, borrowed in quotas.reclaimable(unit, quotas.due_levels(unit)) for placed in borrowed)
-    for pod in (pod for unit in units if _protected_until_s(unit) <= now_s for pod in unit.pods):
+    for pod in (pod for unit in units if protected_until_s(unit) <= now_s for pod in unit.pods):
         if (row := table.row_of(pod.pod.spec.node_name)) is not None and pod.uid in table.pods(row):
             total.update(pod.taken)
     return total
@@ -130,41 +127,3 @@ def exceeded_by(unit: Unit, queue: QuotaQueue) -> set[str]:
     guarantee = queue.guarantee
     used = queue.use.amounts
     return {name for name, asked in unit.demand.items() if used.get(name, 0) + asked > guarantee.get(name, math.inf)}
-
-
-def substitutes(
-    quotas: Quotas, loans: Loans, now_s: float, leaving: Collection[PodUid]
-) -> Iterator[tuple[list[PlacedUnit], int]]:
-    """Yield lists of equal units of which some are owned, each with the number of them that may go.
-
-    The least important unit comes first. A unit that is *leaving* has used up one place already.
-    """
-    borrowed = dict(compress(zip(loans.units, loans.old_enough(now_s).tolist(), strict=True), loans.is_current))
-    for queue in loans.queues:
-        named = {resource for level in queue.path for resource in level.guarantee}
-        pools: dict[Hashable, list[PlacedUnit]] = {}
-        demands: dict[int, Hashable] = {}  # by identity, since equal pods mostly share one object
-        if not named:
-            continue
-        for unit in quotas.placed_units(queue):
-            if not unit.further:  # these would end with it
-                if (demand := demands.get(id(unit.demand))) is None:
-                    counted = (item for item in unit.demand.items() if item[0] in named or is_device(item[0]))
-                    demand = demands[id(unit.demand)] = frozenset(counted)
-                pools.setdefault((priority_as_victim(unit), demand), []).append(unit)
-        for units in pools.values():
-            staying = [unit for unit in units if unit.pods[0].uid not in leaving]
-            most = sum(borrowed.get(unit, False) for unit in units) - (len(units) - len(staying))
-            if units[0].minimum not in borrowed:  # else all its members may go
-                staying += _stand_ins(units, leaving)
-            if most > 0 and any(unit not in borrowed for unit in staying):
-                yield sorted(staying, key=attrgetter("importance"), reverse=True), most
-
-
-def _stand_ins(units: Sequence[PlacedUnit], leaving: Collection[PodUid]) -> Iterator[PlacedUnit]:
-    """Yield the members of a gang's minimum that can go in place of its equal further members, the *units*."""
-    minimum = units[0].minimum
-    if minimum and len(minimum.further or ()) == 1 and all(unit.minimum is minimum for unit in units):
-        for pod, load in zip(minimum.pods, minimum.loads, strict=True):
-            if pod.uid not in minimum.irreplaceable and pod.uid not in leaving:
-                yield PlacedUnit(minimum.queue, (pod,), [load], units[0].demand, minimum.importance, minimum)

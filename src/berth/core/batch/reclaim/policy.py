@@ -4,14 +4,11 @@ A unit may evict less important pods of its own queue. If it is due, it may also
 queues run on borrowed room, whatever their priority. It prefers victims in this order:
 
 1. Pods that are leaving anyway.
-2. Borrowed units that use a resource which it lacks on their node, in the order of `lenders`.
+2. Units of other queues that use a resource which it lacks on their node, in the order of `lenders`.
 3. The pods of its own queue, by priority.
-4. As a last resort, owned units in place of equal borrowed ones (see `loans`), and then the pods that their jobs cannot
-   lose, such as a driver.
-5. If it would be due without the less important pods of its queue, enough of these together with borrowed units.
 
-A gang that would fall below its minimum or lose such a pod goes whole, since its rest would use the quota for nothing.
-
+A member that is alone in its role, such as a driver, goes after the others of its gang. `QuotaRules` says which victims
+go together.
 Pods without a queue evict only each other, and are not reclaimed. If they are system-critical, they go by priority.
 
 A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
@@ -24,10 +21,10 @@ count once the unit has reclaimed, or it would lose the room to a new borrower, 
 import math
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from functools import partial
-from itertools import compress, islice
-from typing import Final, NamedTuple
+from itertools import islice
+from typing import Final
 
 import numpy as np
 
@@ -35,21 +32,20 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.gang_minimum import Rights
-from berth.core.batch.quotas.ownership import PlacedUnit
 from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim import reclaim_texts
-from berth.core.batch.reclaim.lenders import Lender, Lenders
-from berth.core.batch.reclaim.loans import Loans, exceeded_by, substitutes
+from berth.core.batch.reclaim.lenders import Lenders
+from berth.core.batch.reclaim.loans import exceeded_by
 from berth.core.batch.reclaim.shortfall import shortfall_of
+from berth.core.batch.reclaim.victim_rules import QuotaRules
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
-from berth.core.cluster.columns import Amounts, Indices, Mask
+from berth.core.cluster.columns import Amounts, Indices, Mask, distinct
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
     LEAVING_RANK,
     WITHOUT_VICTIMS,
-    Allowance,
     Obstacle,
     PlacedPods,
     Preemptor,
@@ -60,13 +56,13 @@ from berth.core.cluster.preemption_policy import (
 from berth.core.cluster.slots import free_amounts
 from berth.core.cluster.stand_ins import is_held, is_held_for_borrower
 
-# Borrowed units have the ranks below this one, and the pods of the own queue those from it on. It is far above the
-# least rank, so that the sum of ranks still prefers fewer victims.
-_LEAST_OWN_RANK: Final = -(2**30)
+# The units of other queues have the ranks below this one, and the pods of the own queue those from 0 on. It is far
+# above the least rank, so that the sum of ranks still prefers fewer victims.
+_LOAN_RANK: Final = -(2**30)
+_RANK_STEP: Final = 3  # leaves room to shift a rank either way
 _ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
 _MOST_SERVED_SPECS: Final = 16  # each reads all members; the others get an attempt once these run
 _OTHER, _OWN, _TERMINATING = range(3)
-_Levels = Sequence[QuotaQueue]
 
 
 class QuotaPolicy(PriorityPolicy):
@@ -112,13 +108,8 @@ class QuotaPolicy(PriorityPolicy):
             may_evict = by_priority.may_evict
             may_evict[may_evict] = pods.cells.ask_families(partial(self._is_in, None), may_evict) != 0
             return by_priority
-        return self._answer(preemptor, pods, unit, self._quotas.due_levels(unit))
-
-    def _answer(
-        self, preemptor: Preemptor, pods: PlacedPods, unit: Unit, levels: _Levels, *, must_become_due: bool = False
-    ) -> VictimRanks:
-        """Return the victims of a unit that reclaims at these *levels* of the tree."""
-        uses_freed_room = bool(levels) or _is_nominated(unit)
+        rules = QuotaRules(self._cluster, unit, np.zeros_like(by_priority.may_evict), preemptor.now_s)
+        uses_freed_room = bool(rules.due_levels) or _is_nominated(unit)
         priority, priorities = self._priorities_in_queues(preemptor, pods)
         may_evict = priorities < priority
         is_asked = pods.priorities < _ABOVE_PRIORITIES if uses_freed_room else may_evict
@@ -126,43 +117,43 @@ class QuotaPolicy(PriorityPolicy):
         kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
         may_evict &= kinds == _OWN
         self._spare_owned(unit, pods, may_evict)
-        shortfall = shortfall_of(self._cluster, unit, levels if must_become_due else ())
-        answer = VictimRanks(may_evict, np.maximum(priorities, _LEAST_OWN_RANK), takes_gangs=True, shortfall=shortfall)
-        lacks: Mapping[str, Mask] = {}
-        if uses_freed_room:
-            lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
-        self._follow_changes()
-        offers = _Offers(preemptor, pods, lacks, self._lenders.of(unit, levels, preemptor))
-        later = [pods.cells.cells_of(self._quotas.last_to_go(unit.queue))]
-        if (
-            any(lender.is_owned for lender in offers.lenders) and not must_become_due
-        ):  # borrowers go before its own pods
-            later.append(np.flatnonzero(may_evict))
-        for lender in offers.lenders:
-            offers.offer(answer, lender, ~lender.is_replaced)
-            later += [pods.cells.cells_of(self._quotas.last_to_go(queue)) for queue in lender.loans.queues]
-        withheld = np.concatenate(later)
-        withheld = withheld[withheld >= 0]
-        withheld = withheld[may_evict.take(withheld)]
-        _withdraw(may_evict, withheld)
-        _offer(answer, np.flatnonzero(kinds == _TERMINATING), LEAVING_RANK)
-        if uses_freed_room:
-            _offer(answer, pods.cells.cells_of(list(self._cluster.preemptions.leaving)), LEAVING_RANK)
-        then = None if must_become_due else partial(self._with_less_important, preemptor, pods, unit, levels)
-        return answer._replace(
-            last_resort=partial(self._last_resort, offers, answer._replace(last_resort=then), withheld)
+        answer = VictimRanks(
+            may_evict, _RANK_STEP * np.searchsorted(distinct(priorities[may_evict]), priorities), rules
         )
+        if may_evict.any():
+            self._shift_ranks(answer, pods, unit.queue)
+        self._offer_loans(answer, rules, preemptor, pods, unit)
+        _offer_leaving(answer, rules, np.flatnonzero(kinds == _TERMINATING))
+        if uses_freed_room:
+            _offer_leaving(answer, rules, _known(pods.cells.cells_of(list(self._cluster.preemptions.leaving))))
+        return answer
 
-    def _with_less_important(
-        self, preemptor: Preemptor, pods: PlacedPods, unit: Unit, due_at: _Levels
-    ) -> VictimRanks | None:
-        levels = self._quotas.reclaim_levels(unit)
-        awaits_victims = self._quotas.over_limit(unit) and shortfall_of(self._cluster, unit) is None
-        return (
-            None
-            if levels == due_at or awaits_victims
-            else self._answer(preemptor, pods, unit, levels, must_become_due=True)
-        )
+    def _offer_loans(
+        self, answer: VictimRanks, rules: QuotaRules, preemptor: Preemptor, pods: PlacedPods, unit: Unit
+    ) -> None:
+        self._follow_changes()
+        lenders = self._lenders.of(unit, rules.levels, preemptor)
+        lacks = self._lacks(unit) if lenders else {}
+        for lender in lenders:
+            loans = lender.loans
+            cells = pods.cells.cells_of(loans.uids)
+            is_known = (cells >= 0) & loans.is_current[loans.unit_of]
+            units = loans.unit_of[is_known]
+            cells = cells[is_known]
+            helps = loans.helping(lacks)
+            answer.may_evict.put(cells, (helps & lender.is_offered & loans.old_enough(preemptor.now_s))[units])
+            answer.ranks.put(cells, _LOAN_RANK + _RANK_STEP * lender.ranks[units])
+            rules.is_conditional.put(cells, ~(lender.is_borrowed[units] & rules.lends_freely(lender.branch)))
+            for queue in loans.queues:
+                self._shift_ranks(answer, pods, queue)
+
+    def _shift_ranks(self, answer: VictimRanks, pods: PlacedPods, queue: QuotaQueue) -> None:
+        """Let an idle gang go before its equals, and a driver after the minimum of its gang."""
+        for minimum in self._quotas.ownership.special_minimums(queue):
+            needed = _known(pods.cells.cells_of([pod.uid for pod in minimum.pods]))
+            shifted = needed if minimum.idles else _known(pods.cells.cells_of(minimum.last_to_go))
+            highest = answer.ranks.take(np.append(needed, shifted)).max(initial=LEAVING_RANK)
+            answer.ranks.put(shifted, highest + (-1 if minimum.idles else 1))
 
     def _priorities_in_queues(self, preemptor: Preemptor, pods: PlacedPods) -> tuple[int, Amounts]:
         """Return the priorities of a preemptor and of the *pods*, in which the classes of their PodGroups count."""
@@ -230,12 +221,14 @@ class QuotaPolicy(PriorityPolicy):
         if not (levels := self._quotas.reclaim_levels(unit)):
             is_behind = any(self._quotas.is_due(unit, level) for level in unit.queue.path)
             return Obstacle(reclaim_texts.behind_older_job(unit) if is_behind else reclaim_texts.not_due(unit))
-        lacks = self._lacks(unit, is_over_limit=shortfall_of(self._cluster, unit) is not None)
+        lacks = self._lacks(unit)
         self._follow_changes()
-        borrowed = (lender.loans for lender in self._lenders.of(unit, levels, preemptor) if not lender.is_owned)
-        helping = [(loans, mask) for loans in borrowed if (mask := loans.helping(lacks)).any()]
-        until_s = min((loans.next_old_enough_s(mask, preemptor.now_s) for loans, mask in helping), default=math.inf)
-        return Obstacle(reclaim_texts.due(unit, has_lenders=bool(helping), until_s=until_s), until_s)
+        lenders = self._lenders.of(unit, levels, preemptor)
+        helping = [lender for lender in lenders if (lender.loans.helping(lacks) & lender.is_offered).any()]
+        until_s = min((lender.next_old_enough_s(lacks, preemptor.now_s) for lender in lenders), default=math.inf)
+        return Obstacle(
+            reclaim_texts.due(unit, has_lenders=bool(helping) or math.isfinite(until_s), until_s=until_s), until_s
+        )
 
     def _spare_owned(self, unit: Unit, pods: PlacedPods, may_evict: Mask) -> None:
         """Take out of *may_evict* the owned units of the own queue that would be due again once *unit* has their room.
@@ -253,7 +246,7 @@ class QuotaPolicy(PriorityPolicy):
             units = quotas.placed_units(unit.queue)
             if spared := {unit for unit in units if not (exceeded and exceeded <= unit.demand.keys())}:
                 owned = spared.difference(quotas.borrowed(level))
-                _withdraw(may_evict, pods.cells.cells_of([pod.uid for unit in owned for pod in unit.pods]))
+                may_evict.put(_known(pods.cells.cells_of([pod.uid for unit in owned for pod in unit.pods])), False)
 
     def _is_in(self, queue: QuotaQueue | None, pod: PodInfo) -> bool:
         return self._quotas.queue_of(pod.pod) is queue
@@ -264,13 +257,14 @@ class QuotaPolicy(PriorityPolicy):
             return _TERMINATING
         return _OWN if is_own else _OTHER
 
-    def _lacks(self, unit: Unit, *, is_over_limit: bool) -> dict[str, Mask]:
+    def _lacks(self, unit: Unit) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it. Held room counts as free."""
         table = self._cluster.table
         nominations = self._cluster.nominations
         promised = (
             at for at in nominations.nodes() if not all(is_held(nominated.pod) for nominated in nominations.pods_on(at))
         )
+        is_over_limit = bool(shortfall_of(self._cluster, unit))
         is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
         is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
@@ -278,35 +272,6 @@ class QuotaPolicy(PriorityPolicy):
         if group := self._cluster.group_of(unit.pods[0].pod):  # an ElasticQuota does not count `minResources`
             demand.update(rest_of_min_resources(group, unit.pods, lambda: unit.demand))
         return {name: is_unsure | (free_amounts(table, name, rows) < float(amount)) for name, amount in demand.items()}
-
-    def _last_resort(self, offers: "_Offers", first: VictimRanks, withheld: Indices) -> VictimRanks | None:
-        """Widen the *first* answer by the cells *withheld*, by all borrowed units, and by substitutes for these."""
-        cluster = self._cluster
-        cells_of = offers.pods.cells.cells_of
-        answer = first._replace(may_evict=first.may_evict.copy(), ranks=first.ranks.copy())
-        _offer(answer, withheld, np.maximum(answer.ranks.take(withheld), _LEAST_OWN_RANK - 1))
-        now_s = offers.preemptor.now_s
-        pool_of: dict[PodUid, int] = {}
-        most: list[int] = []
-        for lender in (lender for lender in offers.lenders if lender.is_owned):
-            _withdraw(answer.may_evict, cells_of(lender.loans.uids))
-        for lender in (lender for lender in offers.lenders if not lender.is_owned):
-            offers.offer(answer, lender, lender.is_replaced)
-            rank_of = dict(zip(lender.loans.units, (_LEAST_OWN_RANK + lender.ranks).tolist(), strict=True))
-            for units, count in substitutes(self._quotas, lender.loans, now_s, cluster.preemptions.leaving):
-                pool = Loans(units, cluster.table)
-                offered = list(compress(pool.units, pool.helping(offers.lacks) & pool.old_enough(now_s)))
-                is_group = cluster.group_of(offers.preemptor.pod.pod) is not None
-                uids = [
-                    pod.uid for unit in (offered if is_group else _on_each_node(offered, count)) for pod in unit.pods
-                ]
-                _withdraw(answer.may_evict, cells_of(pool.uids))
-                _offer(answer, cells_of(uids), next(rank_of[unit] for unit in units if unit in rank_of))
-                pool_of.update(dict.fromkeys(uids, len(most)))
-                most.append(count)
-        if most or not np.array_equal(answer.may_evict, first.may_evict):
-            return answer._replace(allowance=Allowance(pool_of, most))
-        return first.last_resort() if first.last_resort else None
 
     # -- nominations ------------------------------------------------------------------------------------------------
 
@@ -390,44 +355,16 @@ class QuotaPolicy(PriorityPolicy):
                 self._exceeded[queue] = exceeded
 
 
-class _Offers(NamedTuple):
-    """The lenders of one preemptor, and the rows that lack each of its resources."""
-
-    preemptor: Preemptor
-    pods: PlacedPods
-    lacks: Mapping[str, Mask]
-    lenders: Sequence[Lender]
-
-    def offer(self, answer: VictimRanks, lender: Lender, among: Mask) -> None:
-        """Let those of a lender's units go that are in the mask *among*, and that can help now."""
-        loans = lender.loans
-        helps = among & lender.is_offered & loans.helping(self.lacks) & loans.old_enough(self.preemptor.now_s)
-        chosen = np.flatnonzero(helps[loans.unit_of])
-        ranks = _LEAST_OWN_RANK + lender.ranks[loans.unit_of[chosen]]
-        _offer(answer, self.pods.cells.cells_of(loans.uids)[chosen], ranks)
-
-
 def _is_nominated(unit: Unit) -> bool:
     """Say whether a unit waits for its victims. It goes on doing so, even if it is due no longer."""
     return any(pod.pod.status.nominated_node_name for pod in unit.pods)
 
 
-def _offer(answer: VictimRanks, cells: Indices, ranks: Amounts | int) -> None:
-    """Let the pods in *cells* go, with these ranks. The cell -1 is skipped."""
-    is_known = cells >= 0
-    answer.may_evict.put(cells[is_known], True)
-    answer.ranks.put(cells[is_known], np.broadcast_to(ranks, cells.shape)[is_known])
+def _offer_leaving(answer: VictimRanks, rules: QuotaRules, cells: Indices) -> None:
+    answer.may_evict.put(cells, True)
+    answer.ranks.put(cells, LEAVING_RANK)
+    rules.is_conditional.put(cells, False)
 
 
-def _withdraw(may_evict: Mask, cells: Indices) -> None:
-    may_evict.put(cells[cells >= 0], False)
-
-
-def _on_each_node(units: Iterable[PlacedUnit], count: int) -> Iterator[PlacedUnit]:
-    """Yield the first of the *units*, so that no node has pods of more than *count* of them."""
-    taken = Counter[str]()
-    for unit in units:
-        names = {pod.pod.spec.node_name for pod in unit.pods}
-        if all(taken[name] < count for name in names):
-            taken.update(names)
-            yield unit
+def _known(cells: Indices) -> Indices:
+    return cells[cells >= 0]

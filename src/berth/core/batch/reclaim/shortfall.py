@@ -7,15 +7,56 @@ Example: a queue may use 16 GPUs. Its pods have 16, of which 1 is terminating, a
 for 2 must free 2. The terminating pod counts as gone, or each further preemptor would evict another pod for it.
 """
 
-from collections import Counter
-from collections.abc import Hashable, Sequence
-from functools import partial
+from collections.abc import Iterator, Mapping, Sequence
 
+from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.limits import Refusal
-from berth.core.batch.quotas.quotas import QuotaQueue, Quotas, Rule, Unit, quotas_of
+from berth.core.batch.quotas.quotas import QuotaQueue, Rule, Unit, quotas_of
+from berth.core.batch.quotas.tally import Tally, demand_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import Shortfall
+from berth.core.cluster.preemption_policy import Pods
+
+
+class QuotaShortfall:
+    """Implements `Shortfall`. The victims must bring the *uses* of some queues down to the *most* of each resource."""
+
+    def __init__(
+        self, cluster: Cluster, uses: Mapping[QuotaQueue, Tally], most: Mapping[tuple[QuotaQueue, str], int]
+    ) -> None:
+        self._cluster = cluster
+        self._uses = uses
+        self._most = most
+
+    def __bool__(self) -> bool:
+        return any(self._exceeded())
+
+    def _exceeded(self) -> Iterator[tuple[QuotaQueue, str]]:
+        return ((at, name) for (at, name), most in self._most.items() if self._uses[at].amounts.get(name, 0) > most)
+
+    def concerns(self, pod: PodInfo) -> bool:
+        charges = self._charges((pod,))
+        return any(
+            _counts_at(at, charge) and name in demand_of([charge.load])
+            for charge in charges
+            for at, name in self._exceeded()
+        )
+
+    def move(self, pods: Pods, sign: int) -> None:
+        for at, use in self._uses.items():
+            for charge in self._charges(pods):
+                if _counts_at(at, charge):
+                    use.count(charge.load, sign)
+
+    def without(self, pods: Pods) -> "QuotaShortfall":
+        other = QuotaShortfall(self._cluster, {at: use.copy() for at, use in self._uses.items()}, self._most)
+        other.move(pods, -1)
+        return other
+
+    def _charges(self, pods: Pods) -> Iterator[Charge]:
+        """The room of a chosen victim is spoken for, so it frees nothing."""
+        uids = (pod.uid for pod in pods if pod.uid not in self._cluster.preemptions.leaving)
+        return filter(None, map(quotas_of(self._cluster).charge_of, uids))
 
 
 def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
@@ -30,17 +71,17 @@ def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
     path = unit.queue.path
     has_victims = bool(quotas.less_important(unit))
     has_victims = has_victims or any(quotas.is_due(unit, level) for level in path[: len(path) - len(excess.queue.path)])
-    return has_victims and shortfall_of(cluster, unit) is not None
+    return has_victims and bool(shortfall_of(cluster, unit))
 
 
 def awaits_only_victims(cluster: Cluster, refusal: Refusal) -> bool:
     """Say whether a unit will be within its limits once the leaving and the terminating pods are gone."""
     unit = quotas_of(cluster).unit_of(refusal.pods) if _is_over_limit(refusal) else None
-    return unit is not None and shortfall_of(cluster, unit) is None
+    return unit is not None and not shortfall_of(cluster, unit)
 
 
-def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()) -> Shortfall | None:
-    """Return the amounts by which a unit exceeds its limits, without the pods that leave anyway. None if it fits.
+def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()) -> QuotaShortfall:
+    """Return the amounts by which a unit exceeds its limits, without the pods that leave anyway.
 
     The guarantees of the levels *due_at* count as limits too. Above the lowest, only their own numbers do.
     """
@@ -50,18 +91,15 @@ def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()
     for at in due_at:
         guarantee = at.guarantee if at is due_at[0] else at.spec.guarantee
         bounds += [(at, name, amount, 0) for name, amount in guarantee.items()]
-    if not bounds:
-        return None
-    asked = quotas.demand_of(pod for pod in unit.pods if cluster.nominations.info_of(pod.uid) is None)
-    amounts = Counter[Hashable]()
+    asked = quotas.demand_of(pod for pod in unit.pods if cluster.nominations.info_of(pod.uid) is None) if bounds else {}
+    most: dict[tuple[QuotaQueue, str], int] = {}
     for at, name, limit, of_others in bounds:
-        if name in unit.demand:
-            amounts |= Counter({(at, name): at.use.amounts.get(name, 0) + of_others + asked.get(name, 0) - limit})
-    if amounts:
-        leaving = filter(None, map(cluster.placed, cluster.preemptions.leaving))
-        for info in (*(placed.info for placed in leaving), *(charge.info for charge in quotas.outranked(unit))):
-            amounts.subtract(_counted(quotas, info))
-    return Shortfall(+amounts, partial(_freed_by, cluster), quotas.without_limits) if +amounts else None
+        left = limit - of_others - asked.get(name, 0)
+        if name in unit.demand and left < most.get((at, name), at.use.amounts.get(name, 0)):
+            most[at, name] = left
+    gone = [*filter(None, map(quotas.charge_of, cluster.preemptions.leaving)), *quotas.outranked(unit)] if most else []
+    uses = {at: at.use.without([charge.load for charge in gone if _counts_at(at, charge)]).copy() for at, _ in most}
+    return QuotaShortfall(cluster, uses, most)
 
 
 def _is_over_limit(refusal: Refusal) -> bool:
@@ -69,14 +107,5 @@ def _is_over_limit(refusal: Refusal) -> bool:
     return excess is not None and excess.rule is not Rule.TOTAL and excess.asked <= excess.limit and not refusal.held
 
 
-def _freed_by(cluster: Cluster, pod: PodInfo) -> Counter[Hashable]:
-    """Return what the eviction of a pod frees. The room of a chosen victim is spoken for, so it frees nothing."""
-    return Counter() if pod.uid in cluster.preemptions.leaving else _counted(quotas_of(cluster), pod)
-
-
-def _counted(quotas: Quotas, pod: PodInfo) -> Counter[Hashable]:
-    """Return the amounts with which a placed pod counts in the use of its queues, by queue and resource."""
-    queue = None if pod.pod.metadata.deletion_timestamp else quotas.queue_of(pod.pod)
-    demand = quotas.demand_of((pod,))
-    levels = (*queue.path, quotas.root) if queue else ()
-    return Counter({(at, name): amount for at in levels for name, amount in demand.items()})
+def _counts_at(level: QuotaQueue, charge: Charge) -> bool:
+    return not level.path or level in charge.queue.path

@@ -105,6 +105,14 @@ def with_whole_segments(group: Group, members: Sequence[PodInfo], chosen: Sequen
     return tuple(found.values())
 
 
+def running_segments(group: Group) -> list[Segment]:
+    """Return the segments of the scheduled members, in the order of their ranks. Faulty rules give none."""
+    if group.spec.topology.segment_rules or any(map(_has_own_rule, group.scheduled_members())):
+        with suppress(TopologyError):  # the group's next attempt reports it
+            return _divide(group, (), Segment("", None))
+    return []
+
+
 def _valid_segments(group: Group, members: Sequence[PodInfo]) -> list[Segment]:
     with suppress(TopologyError):  # the group's attempt reports it
         return segments_of(group, members)

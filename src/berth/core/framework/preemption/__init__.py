@@ -5,7 +5,7 @@ does a dry run on all nodes and picks the node with the smallest loss. `berth.co
 
     evaluator        a single pod: eligibility, dry_run, pick_node
     group_evaluator  a group of pods: eligibility, group_victims, group_reprieve
-    budgets          the pods that disruption budgets cover
+    victim_choice    makes the plans of both keep the rules of quotas; pod_victims proposes those of a pod
     ranking          the pods of each node as arrays, which the policy judges
     victim_units     victims that belong to groups
 

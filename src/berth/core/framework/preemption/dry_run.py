@@ -9,7 +9,7 @@ In general, all pods that the policy lets go are removed first. If the preemptor
 Source: k8s pkg/scheduler/framework/plugins/defaultpreemption/default_preemption.go, ``SelectVictimsOnDomain``.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from functools import partial
 from typing import Final
 
@@ -20,6 +20,7 @@ from berth.api.policy import PodDisruptionBudget
 from berth.core.cluster.columns import Amounts, Indices, Mask, distinct
 from berth.core.cluster.kinds import POD_DISRUPTION_BUDGET
 from berth.core.cluster.node_view import MovablePods
+from berth.core.cluster.pod_counts import PodSelection
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import LEAVING_RANK
 from berth.core.framework.handle import Handle
@@ -28,8 +29,8 @@ from berth.core.framework.preemption.ranking import RankedPods
 from berth.core.framework.status import Status, unresolvable
 
 NO_VICTIMS: Final = unresolvable("No preemption victims found for incoming pod")
-Coverage = Iterable[tuple[PodDisruptionBudget, Indices]]
-"""Budgets, each with the indices of the pods that it covers."""
+Coverage = Iterable[tuple[int, Indices]]
+"""For each budget, the disruptions that it allows, and the indices of the pods that it covers."""
 
 
 class Budgets:
@@ -40,11 +41,12 @@ class Budgets:
     """
 
     def __init__(self, handle: Handle) -> None:
+        self._cluster = handle.cluster
         self._objects = handle.cluster.objects
         self._needs_labels = not handle.behaviours.budgets_cover_without_labels
 
-    def covering(self, pods: MovablePods, ranks: Amounts) -> Iterator[tuple[PodDisruptionBudget, Indices]]:
-        """Yield each budget that covers some of the *pods*, together with the indices of the covered pods."""
+    def covering(self, pods: MovablePods, ranks: Amounts) -> Coverage:
+        """Yield the budgets that cover some of the *pods*."""
         namespaces = {sample.pod.metadata.namespace for sample in pods.by_family().samples}
         for budget in self._objects.list(POD_DISRUPTION_BUDGET):
             if budget.metadata.namespace not in namespaces or (self._needs_labels and budget.selector.empty):
@@ -54,7 +56,26 @@ class Budgets:
             if disrupted := budget.status.disrupted_pods:  # the budget has counted these already
                 covered = covered[[pods.pod(index).pod.metadata.name not in disrupted for index in covered.tolist()]]
             if len(covered):
-                yield budget, covered
+                yield self.allowed(budget), covered
+
+    def is_spent_by(self, budget: PodDisruptionBudget, victim: PodInfo) -> bool:
+        if self._needs_labels and budget.selector.empty:
+            return False
+        return self._covers(budget, victim) and victim.pod.metadata.name not in budget.status.disrupted_pods
+
+    def allowed(self, budget: PodDisruptionBudget) -> int:
+        """Return the disruptions that a budget allows.
+
+        With quotas, many pods reclaim before its status changes. So the victims that it has not counted are subtracted.
+        """
+        cluster = self._cluster
+        allowed = budget.status.disruptions_allowed
+        if allowed <= 0 or not cluster.preemptions.policy.has_queues:
+            return allowed
+        selection = PodSelection(frozenset((budget.metadata.namespace,)), budget.selector, terminating=False)
+        gone = max(0, budget.status.current_healthy - cluster.table.pod_counts.column(selection).total)
+        leaving = filter(None, map(cluster.placed, cluster.preemptions.leaving))
+        return max(0, allowed - gone - sum(self.is_spent_by(budget, placed.info) for placed in leaving))
 
     def _covers(self, budget: PodDisruptionBudget, pod: PodInfo) -> bool:
         meta = pod.pod.metadata
@@ -154,9 +175,9 @@ def _violations(coverage: Coverage, pods: MovablePods) -> Mask:
     Source: k8s pkg/scheduler/framework/preemption/util.go, ``FilterPodsWithPDBViolation``.
     """
     violates: Mask = np.zeros(len(pods), dtype=np.bool_)
-    for budget, covered in coverage:
+    for allowed, covered in coverage:
         nodes = pods.nodes[covered]
         per_node = np.bincount(nodes)
         earlier_on_node = np.arange(len(nodes)) - (np.cumsum(per_node) - per_node)[nodes]
-        violates[covered[earlier_on_node >= budget.status.disruptions_allowed]] = True
+        violates[covered[earlier_on_node >= allowed]] = True
     return violates

@@ -10,7 +10,7 @@ Source: k8s pkg/scheduler/framework/preemption/preemption.go, ``Evaluator.Preemp
 """
 
 import zlib
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import partial
 from typing import Final
 
@@ -18,7 +18,6 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.api.resize import RESIZE_PREEMPTION, is_resize_deferred
-from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Indices, Rows
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
@@ -26,7 +25,6 @@ from berth.core.cluster.preemption_policy import (
     PlacedPods,
     PreemptionPolicy,
     Preemptor,
-    Shortfall,
     VictimRanks,
 )
 from berth.core.config.plugin_args import DefaultPreemptionArgs
@@ -40,13 +38,11 @@ from berth.core.framework.interface import (
     PostFilterResult,
     Victims,
 )
-from berth.core.framework.preemption.below_limits import LimitVictims
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
     NEVER,
     awaits_devices,
-    needs_devices_of_victims,
     obstacle_text,
     terminating_victims,
 )
@@ -56,10 +52,12 @@ from berth.core.framework.preemption.pick_node import (
     num_level,
     pick_candidate,
     pick_reviewed,
-    promising_first,
     sample_candidates,
 )
+from berth.core.framework.preemption.pod_victims import PodVictims
 from berth.core.framework.preemption.ranking import Ranking
+from berth.core.framework.preemption.victim_choice import OVER_LIMIT, VictimChoice
+from berth.core.framework.preemption.victim_plans import VictimPlan, best_of, pods_of
 from berth.core.framework.preemption.victim_units import (
     dry_run_by_node,
     group_priorities,
@@ -81,11 +79,9 @@ _NOT_HELPFUL: Final = unresolvable("Preemption is not helpful for scheduling")
 _NOT_HELPFUL_FOR_RESIZE: Final = unresolvable("Preemption is not helpful for pod resize")
 _NO_VICTIMS_FOR_RESIZE: Final = unresolvable("No preemption victims found for pod resize")
 _WAITING: Final = unresolvable("waiting for the preemption for this pod to be finished")
+_NO_CANDIDATE: Final = unschedulable("no candidate node for preemption")
 _DEFAULT_ARGS: Final = DefaultPreemptionArgs()
 _FAILED_POLICIES: Final = StateKey[tuple[PreemptionPolicy, ...]]("FailedPreemptionPolicies")
-
-_Completion = Callable[[Sequence[PodInfo]], tuple[PodInfo, ...]]
-"""Returns the victims on one node together with those that must go elsewhere."""
 
 
 class Evaluator:
@@ -146,44 +142,51 @@ class Evaluator:
             return self._no_candidate(pod, self._reasons(pod, statuses, [(NO_VICTIMS, rows)]), explains=len(rows) > 0)
         if policy_key is None:
             ranks = self.rank_victims(state, pod)
-            policy_key = np.packbits(ranks.may_evict).tobytes()
+            masks = [ranks.may_evict, ranks.rules.is_conditional] if ranks.rules else [ranks.may_evict]
+            policy_key = np.packbits(masks).tobytes()
         key = self._failure_key(pod, policy_key)
         message = statuses.cached_message(key)
         if message is None:
-            for each in (ranks or self.rank_victims(state, pod)).and_last_resort():
-                if each.shortfall is not None:
-                    return self._below_limits(state, pod, statuses, each)
-                found = self._dry_run_for(pod, each, statuses, rows)
-                if len(found.without_victims) and not self._needless_is_error:
-                    found = _settled(found, is_reviewed=state.get(REVIEW_VICTIMS) is not None)
-                if len(found.candidates):
-                    return self._choose(state, pod, found, partial(_whole, self._cluster, each))
+            found = self._try(state, pod, statuses, ranks or self.rank_victims(state, pod))
+            if isinstance(found, PostFilterResult):
+                return found
             if errors := self._errors(found):
                 preemption.no_candidate(pod)
                 return _failed(error(errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
-            message = self._reasons(pod, statuses, found.rejected)
+            message = self._reasons(pod, statuses, [*found.rejected, (NO_VICTIMS, found.candidates)])
             statuses.cache_message(key, message)
         return self._no_candidate(pod, message, explains=len(rows) > 0)
 
-    def _below_limits(
-        self, state: CycleState, pod: PodInfo, statuses: NodeStatuses, first: VictimRanks
-    ) -> PostFilterResult:
-        """Choose the victims that get a pod below its limits, and those that make room on a node if none has it."""
-        rows = statuses.unschedulable_rows()
-        message = "too few pods can be evicted to get below the limit."
-        for each in first.and_last_resort():
-            limits = LimitVictims(self._cluster, self._ranking, each, self._budgets)
-            if (shortfall := each.shortfall) is None or (ranks := limits.preferring(shortfall)) is None:
-                continue
-            complete = partial(_completed, self._cluster, ranks, limits, shortfall)
-            results = statuses.what_if(rows, self._ranking.evictable(ranks, rows).pods).run(np.arange(len(rows)))
-            if len(free := rows[results == 0]):
-                return self._nominate(pod, self._table.name(free.item(0)), complete(()), 0)
-            found = self._dry_run_for(pod, ranks, statuses, rows)
-            if len(found.candidates):
-                return self._choose(state, pod, found, complete)
-            message = self._reasons(pod, statuses, found.rejected)
-        return self._no_candidate(pod, message, explains=True)
+    def _try(
+        self, state: CycleState, pod: PodInfo, statuses: NodeStatuses, ranks: VictimRanks
+    ) -> PostFilterResult | DryRun:
+        """Return the result, or else the dry run that says why no node helps."""
+        review = state.get(REVIEW_VICTIMS)
+
+        def dry_run(offered: VictimRanks, rows: Rows) -> DryRun:
+            found = self.dry_run(offered, statuses, rows)
+            is_settled = self._needless_is_error or not len(found.without_victims)
+            return found if is_settled else _settled(found, is_reviewed=review is not None)
+
+        if ranks.rules is None:
+            found = dry_run(ranks, statuses.unschedulable_rows())
+            return self._choose(state, pod, found) if len(found.candidates) else found
+        choice = VictimChoice(self._cluster, self._ranking, ranks, ranks.rules, self._budgets)
+        sample = partial(self._sampled, pod) if review else None
+        search = PodVictims(self._cluster, self._ranking, choice, pod, statuses, dry_run, sample)
+        if (plan := choice.best(search.search)) is None:
+            return search.found or self._no_candidate(pod, f"{OVER_LIMIT}.", explains=True)
+        if review and search.plans:
+            left = _reviewed(review, {name: _victims_on(name, own) for name, own in search.plans.items()})
+            if isinstance(left, PostFilterResult):
+                return left
+            if (plan := best_of(search.plan_with(name, victims.pods) for name, victims in left.items())) is None:
+                return _failed(_NO_CANDIDATE)
+        name = plan.members[0].pod.spec.node_name
+        if self._cluster.in_question and search.found and not review:
+            nodes = np.flatnonzero(search.found.ranked.rows == self._table.row_of(name))
+            state.write(LEVEL_NODES, max(0, num_level(search.found, nodes.item())) if len(nodes) else 0)
+        return self._nominate(pod, name, pods_of(plan.units), plan.loss.violations)
 
     def _reasons(self, pod: PodInfo, statuses: NodeStatuses, rejected: Sequence[tuple[Status, Indices]]) -> str:
         """Say why no node is a candidate."""
@@ -209,15 +212,6 @@ class Evaluator:
     def dry_run(self, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
         """For each of *rows*, find the victims or the reason why evictions do not help. Changes and logs nothing."""
         return dry_run_by_node(self._cluster, self._ranking, ranks, statuses, self._budgets, rows)
-
-    def _dry_run_for(self, pod: PodInfo, ranks: VictimRanks, statuses: NodeStatuses, rows: Rows) -> DryRun:
-        """Do the dry run. Devices are searched node by node, so a pod that needs some settles for fewer nodes."""
-        if needs_devices_of_victims(self._cluster, pod):
-            for fewer in promising_first(ranks, rows):
-                found = self.dry_run(ranks, statuses, fewer)
-                if not found.violations()[found.candidates].all():
-                    return found
-        return self.dry_run(ranks, statuses, rows)
 
     def _is_resize(self, pod: PodInfo) -> bool:
         return self._judges_resizes and is_resize_deferred(pod.pod)
@@ -255,7 +249,8 @@ class Evaluator:
             return None
         return Eviction(preemptor=pod, node_name=name, victims=victims, plugin=self._plugin_name)
 
-    def _choose(self, state: CycleState, pod: PodInfo, found: DryRun, whole: _Completion) -> PostFilterResult:
+    def _choose(self, state: CycleState, pod: PodInfo, found: DryRun) -> PostFilterResult:
+        whole = partial(whole_units, self._cluster)
         review = state.get(REVIEW_VICTIMS)
         rows = found.ranked.rows
         violations = found.violations()
@@ -269,12 +264,8 @@ class Evaluator:
             self._table.name(rows.item(node)): Victims(found.victims(node), violations.item(node))
             for node in self._sampled(pod, found).tolist()
         }
-        try:
-            left = {name: victims for name, victims in review(offered).items() if victims.pods}
-        except PluginError as fault:
-            return _failed(error(str(fault)))
-        if not left:
-            return _failed(unschedulable("no candidate node for preemption"))
+        if isinstance(left := _reviewed(review, offered), PostFilterResult):
+            return left
         wholes = {name: Victims(whole(each.pods), each.violations) for name, each in left.items()}
         victims = [victim for each in wholes.values() for victim in each.pods]
         ranks = self._policy().rank_victims(Preemptor.of(pod), PlacedPods.of(victims, self._policy().facts)).ranks
@@ -311,15 +302,20 @@ class Evaluator:
         return errors
 
 
-def _whole(cluster: Cluster, ranks: VictimRanks, victims: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
-    return whole_units(cluster, victims, takes_gangs=ranks.takes_gangs)
+def _victims_on(node_name: str, plan: VictimPlan) -> Victims:
+    return Victims(
+        tuple(pod for pod in pods_of(plan.units) if pod.pod.spec.node_name == node_name), plan.loss.violations
+    )
 
 
-def _completed(
-    cluster: Cluster, ranks: VictimRanks, limits: LimitVictims, shortfall: Shortfall, victims: Sequence[PodInfo]
-) -> tuple[PodInfo, ...]:
-    victims = _whole(cluster, ranks, victims)
-    return limits.added_to(victims, shortfall) or victims
+def _reviewed(
+    review: Callable[[dict[str, Victims]], Mapping[str, Victims]], offered: dict[str, Victims]
+) -> dict[str, Victims] | PostFilterResult:
+    """Return the nodes and the victims that the extenders accept, or else the failure."""
+    try:
+        return {name: victims for name, victims in review(offered).items() if victims.pods} or _failed(_NO_CANDIDATE)
+    except PluginError as fault:
+        return _failed(error(str(fault)))
 
 
 def _settled(found: DryRun, *, is_reviewed: bool) -> DryRun:

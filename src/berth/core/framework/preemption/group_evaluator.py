@@ -7,13 +7,13 @@ Source: k8s pkg/scheduler/framework/preemption/podgrouppreemption.go.
 """
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from typing import Final
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, Shortfall, VictimRanks
+from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor, VictimRanks
 from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGroup, as_one_reason
 from berth.core.framework.handle import Handle
-from berth.core.framework.preemption.below_limits import LimitVictims
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
     FUTILE,
@@ -22,8 +22,10 @@ from berth.core.framework.preemption.eligibility import (
     obstacle_text,
     terminating_victims,
 )
-from berth.core.framework.preemption.group_victims import VictimSearch
+from berth.core.framework.preemption.group_victims import VictimSearch, plan_for
 from berth.core.framework.preemption.ranking import Ranking
+from berth.core.framework.preemption.victim_choice import OVER_LIMIT, VictimChoice
+from berth.core.framework.preemption.victim_plans import VictimPlan, pods_of
 from berth.core.framework.preemption.victim_units import group_priorities, victim_units, whole_units
 from berth.core.framework.status import Code, Status, unresolvable, unschedulable
 
@@ -107,50 +109,51 @@ class GroupEvaluator:
         preemptor = Preemptor.of_group(group.members, group.priority, self._clock())
         preemptor = preemptor._replace(is_placed_close=group.is_placed_close)
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
-        for ranks in self._policy().rank_victims(preemptor, pods).and_last_resort():
-            if ranks.shortfall is None:
-                result = self._plan_with(group, ranks, awaited)
-            else:
-                result = self._below_limits(group, ranks, ranks.shortfall, awaited)
-            if result.status.ok:
-                return result
+        plan = self._best(group, self._policy().rank_victims(preemptor, pods), awaited)
+        if isinstance(plan, VictimPlan):
+            return _found(plan, whole_units(self._cluster, pods_of(plan.units)))
         if text := obstacle_text(self._cluster, self._policy(), preemptor):
-            return result._replace(status=Status(result.status.code, (*result.status.reasons, text)), remark=text)
-        return result
+            return GroupPostFilterResult(Status(plan.code, (*plan.reasons, text)), remark=text)
+        return GroupPostFilterResult(plan)
 
-    def _below_limits(
-        self, group: UnfitGroup, offered: VictimRanks, shortfall: Shortfall, awaited: Sequence[PodInfo]
-    ) -> GroupPostFilterResult:
-        """Choose the victims that get a group below its limits, and those that make room on nodes if these lack it."""
-        cluster = self._cluster
+    def _best(self, group: UnfitGroup, ranks: VictimRanks, awaited: Sequence[PodInfo]) -> VictimPlan | Status:
+        if (rules := ranks.rules) is None:
+            return self._search(group, ranks, awaited, None)
         budgets = Budgets(self._handle)
-        limits = LimitVictims(cluster, self._ranking, offered, budgets, frozenset(group.leaves), group.protected)
-        if (ranks := limits.preferring(shortfall)) is None:
-            return GroupPostFilterResult(unschedulable("too few pods can be evicted to get below the limit"))
-        with shortfall.without_limits():
-            fit = group.place(cluster.table.live_rows())
-            result = _found(fit.members, ()) if fit.status.ok else self._plan_with(group, ranks, awaited)
-        if not result.status.ok:
-            return result
-        victims = limits.added_to(result.victims, shortfall) or result.victims
-        return result._replace(status=_found((), victims).status, victims=victims)
+        choice = VictimChoice(
+            self._cluster, self._ranking, ranks, rules, budgets, frozenset(group.leaves), group.protected
+        )
+        failures = []
 
-    def _plan_with(self, group: UnfitGroup, ranks: VictimRanks, awaited: Sequence[PodInfo]) -> GroupPostFilterResult:
+        def search(offered: VictimRanks) -> VictimPlan | None:
+            if choice.is_over_limit and (fit := group.place(self._cluster.table.live_rows())).status.ok:
+                return choice.completed(plan_for(group, choice.allowed, fit.members, ()))
+            if isinstance(found := self._search(group, offered, awaited, choice), VictimPlan):
+                return found
+            failures.append(found)
+            return None
+
+        with rules.without_limits() if choice.is_over_limit else nullcontext():
+            return choice.best(search) or next(iter(failures), unschedulable(OVER_LIMIT))
+
+    def _search(
+        self, group: UnfitGroup, ranks: VictimRanks, awaited: Sequence[PodInfo], choice: VictimChoice | None
+    ) -> VictimPlan | Status:
         cluster = self._cluster
         units = victim_units(cluster, self._ranking, ranks, frozenset(group.leaves), protected=group.protected)
         if not len(units.ranked.pods):
             rejection = unresolvable if self._handle.behaviours.group_without_victims_is_unresolvable else unschedulable
-            return GroupPostFilterResult(rejection(_NO_VICTIMS))
+            return rejection(_NO_VICTIMS)
         rows = map(cluster.table.row_of, (*group.nominated.values(), *(pod.pod.spec.node_name for pod in awaited)))
         preferred = (row for row in rows if row is not None)
-        plan = VictimSearch(cluster, group, units, Budgets(self._handle), preferred, ranks.allowance).search()
-        if isinstance(plan, Status):
-            return GroupPostFilterResult(plan)
-        victims = whole_units(cluster, [pod for unit in plan.units for pod in unit.pods], takes_gangs=ranks.takes_gangs)
-        disruptions = sum(unit.membership.level > 0 for unit in plan.units)
-        return _found(plan.members, victims)._replace(violations=plan.loss.violations, disruptions=disruptions)
+        return VictimSearch(cluster, group, units, Budgets(self._handle), preferred, choice).search()
 
 
-def _found(members: Sequence[PodInfo], victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:
-    status = Status(Code.SUCCESS, (f"found a placement for podgroup, preempting {len(victims)} victims",))
-    return GroupPostFilterResult(status, {member.uid: member.pod.spec.node_name for member in members}, victims)
+def _found(plan: VictimPlan, victims: tuple[PodInfo, ...]) -> GroupPostFilterResult:
+    return GroupPostFilterResult(
+        Status(Code.SUCCESS, (f"found a placement for podgroup, preempting {len(victims)} victims",)),
+        {member.uid: member.pod.spec.node_name for member in plan.members},
+        victims,
+        violations=plan.loss.violations,
+        disruptions=sum(unit.membership.level > 0 for unit in plan.units),
+    )

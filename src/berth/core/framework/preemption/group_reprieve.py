@@ -10,36 +10,13 @@ from collections.abc import Hashable, Iterable, Sequence
 from contextlib import ExitStack
 from typing import Final, Self
 
-import msgspec
-
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GroupFit, UnfitGroup
-from berth.core.framework.preemption.victim_units import Membership
+from berth.core.framework.preemption.victim_plans import VictimUnit
 
 _MOVES_PER_STEP: Final = 32  # a step is the work of an ordinary cycle; moving one pod costs far less
 _MOST_STEPS: Final = 3000  # bounds the wait of other pods; each member adds three, for its own checks
-
-
-class VictimUnit(msgspec.Struct, eq=False):
-    """Pods that are evicted together.
-
-    Attributes:
-        rank: the rank that the policy gave.
-        node_position: the position of its node in the order of losses.
-        is_likely: True if a dry run for one member has chosen it.
-        running: the number of pods that are not terminating.
-        budgets: the numbers of the disruption budgets, once for each running pod that they cover.
-    """
-
-    membership: Membership
-    rank: int
-    start_us: int
-    node_position: int
-    pods: list[PodInfo] = []
-    is_likely: bool = False
-    running: int = 0
-    budgets: list[int] = []
 
 
 class Removal:

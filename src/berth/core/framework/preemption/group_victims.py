@@ -18,22 +18,27 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache, partial
-from itertools import compress
-from typing import Final, NamedTuple
+from typing import Final
 
-import msgspec
 import numpy as np
 
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, distinct
-from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import Allowance
 from berth.core.cluster.topology.tree import by_domain, rows_of
 from berth.core.framework.group_interface import Domains, GroupFit, UnfitGroup
 from berth.core.framework.preemption.dry_run import Budgets
-from berth.core.framework.preemption.group_reprieve import Removal, VictimUnit, reprieve
-from berth.core.framework.preemption.pick_node import RANK_OFFSET, losses_of
+from berth.core.framework.preemption.group_reprieve import Removal, reprieve
+from berth.core.framework.preemption.pick_node import losses_of
+from berth.core.framework.preemption.victim_choice import Placement, Propose, VictimChoice
+from berth.core.framework.preemption.victim_plans import (
+    VictimPlan,
+    VictimUnit,
+    best_of,
+    breaking,
+    loss_of,
+    violations_of,
+)
 from berth.core.framework.preemption.victim_units import VictimUnits, select_units
 from berth.core.framework.status import Status, unschedulable
 
@@ -44,27 +49,6 @@ _MOST_DOMAINS: Final = 8  # topology domains to try, the best first; each costs 
 _ENOUGH_STEPS: Final = 600  # once a plan exists, a better one is worth only a short wait
 _MOST_STEPS: Final = 3000  # without a plan the group stays pending, so the search may take longer
 _DRY_RUN_PODS_PER_STEP: Final = 1000  # a dry run handles its pods as arrays, so each pod costs little
-
-
-class Loss(NamedTuple):
-    """The harm that a plan does. The smaller tuple is better. Victims that are terminating anyway do not count."""
-
-    unplaced: int
-    violations: int
-    highest_rank: int
-    broken_gangs: int
-    sum_of_ranks: int
-    num_pods: int
-    domains: tuple[int, ...]
-    negated_start_us: int
-
-
-class VictimPlan(msgspec.Struct, frozen=True, eq=False):
-    """One way to make room: if the *units* are evicted, the *members* pass all filters on the nodes that they name."""
-
-    members: tuple[PodInfo, ...]
-    units: Sequence[VictimUnit]
-    loss: Loss
 
 
 class VictimSearch:
@@ -81,10 +65,11 @@ class VictimSearch:
         units: VictimUnits,
         budgets: Budgets,
         preferred: Iterable[int],
-        allowance: Allowance | None = None,
+        choice: VictimChoice | None = None,
     ) -> None:
-        self._allowance = allowance
+        self._choice = choice
         self._table = cluster.table
+        self._first_step = group.steps if choice else 0
         self._group = group
         self._units = units
         self._removal = Removal(cluster, group)
@@ -100,7 +85,9 @@ class VictimSearch:
         self._node_positions = np.zeros_like(self._slots)
         self._node_harms = np.zeros_like(self._slots)  # the same without regard to the victims' start times
         self._is_likely: Mask = np.zeros(len(self._pods), dtype=np.bool_)  # the victims of the dry runs
+        self._likely_sizes = np.zeros(len(self._rows), dtype=np.int64)  # their number, by node
         self._covering: list[tuple[int, Indices]] = []  # by budget: the allowed disruptions, and the pods
+        self._allowed = choice.allowed if choice else []
         self._best: VictimPlan | None = None
         self._failure = unschedulable("no set of victims was found within the limits of the search")
 
@@ -112,8 +99,9 @@ class VictimSearch:
         is_small = len(self._pods) <= _FEW_PODS
         if most < needed and not is_small:
             return unschedulable(f"at most {most} of {needed} members fit without the pods of lower priority")
-        covering = self._budgets.covering(self._pods, self._units.ranked.ranks)
-        self._covering = [(budget.status.disruptions_allowed, pods) for budget, pods in covering]
+        if self._choice is None:
+            self._covering = list(self._budgets.covering(self._pods, self._units.ranked.ranks))
+            self._allowed = [allowed for allowed, _ in self._covering]
         with self._removal:
             if most >= needed:
                 self._order_nodes()
@@ -124,11 +112,13 @@ class VictimSearch:
                     self._try_fewer_racks(self._best)
             if is_small and not (self._best and (self.must_stop() or not like_upstream)):
                 self._try_like_upstream(everywhere)
+            if self._best and self._choice:  # the reprieve keeps each member on its node, and this does not
+                self._best = self._choice.trimmed(self._best, self._placement(self._rows), self._best.units)
         return self._best or self._failure
 
     def must_stop(self) -> bool:
         """Say whether the search has used up its steps."""
-        return self._group.steps > (_ENOUGH_STEPS if self._best else _MOST_STEPS)
+        return self._group.steps - self._first_step > (_ENOUGH_STEPS if self._best else _MOST_STEPS)
 
     # -- nodes ----------------------------------------------------------------------------------------------------
 
@@ -153,6 +143,7 @@ class VictimSearch:
             positions[:] = harms[:] = len(positions) + 1
             if len(found.candidates):
                 losses = np.array(losses_of(found))[:, found.candidates]
+                self._likely_sizes[found.candidates] = losses[-2]
                 order = np.lexsort(losses[::-1])
                 steps = np.diff(losses[:, order], prepend=-1)
                 positions[found.candidates[order]] = steps.any(axis=0).cumsum()
@@ -188,8 +179,10 @@ class VictimSearch:
         if len(self._group.members) > 1 or not self._group.root.form.is_custom or not self._is_likely.any():
             return None
         best = self._node_positions[0].argmin(keepdims=True)
-        units = self._allowed([unit for unit in self._units_on(best) if unit.is_likely])
-        return self._plan(units, self._fit_without(units, self._rows[best]))
+        units = [unit for unit in self._units_on(best) if unit.is_likely]
+        plan = self._settle(units, self._rows[best], partial(self._plan_without, self._rows[best]))
+        is_as_expected = plan and sum(len(unit.pods) for unit in plan.units) <= self._likely_sizes[best]
+        return plan if is_as_expected or not self._choice else None
 
     def _try_areas(self, everywhere: Indices, most: int) -> None:
         if limit := self._group.domains:
@@ -284,11 +277,13 @@ class VictimSearch:
         is_in |= (units.wholes >= 0) & np.isin(units.wholes, units.wholes[is_in], kind="table")
         indices = np.flatnonzero(is_in)
         indices = indices[np.lexsort((ranked.starts_us[indices], units.importance[indices]))[::-1]]
+        node_positions = self._node_positions.min(axis=0).argsort(kind="stable").argsort()[pods.nodes]
+        if self._choice:
+            return self._choice.units_at(pods, indices, node_positions, self._is_likely)
         budgets: dict[int, list[int]] = {}
         for number, (_, covered) in enumerate(self._covering):
             for index in covered[is_in[covered]].tolist():
                 budgets.setdefault(index, []).append(number)
-        node_positions = self._node_positions.min(axis=0).argsort(kind="stable").argsort()[pods.nodes]
         found: dict[object, VictimUnit] = {}
         for index in indices.tolist():
             pod = pods.pod(index)
@@ -304,37 +299,19 @@ class VictimSearch:
                 unit.budgets += budgets.get(index, ())
         return list(found.values())
 
-    def _violations(self, units: Iterable[VictimUnit]) -> dict[VictimUnit, int]:
-        """Count the pods of each unit that exceed a budget, if the units are evicted in this order."""
-        left = [allowed for allowed, _ in self._covering]
-        found = {}
-        for unit in units:
-            excess = 0
-            for budget in unit.budgets:
-                left[budget] -= 1
-                excess += left[budget] < 0
-            found[unit] = min(excess, unit.running)
-        return found
-
     def _ordered(self, units: Sequence[VictimUnit], ceiling: int, *, packs: bool) -> list[VictimUnit]:
         """Sort the units by their loss, smallest first. With *packs*, prefer to empty few nodes and break few gangs."""
         units = sorted(units, key=lambda it: (not (packs or it.is_likely), it.rank, it.node_position))
-        violations = self._violations(units)
-        breaking = _breaking(units)
-        gang_sizes = Counter(unit.membership.gang for unit in breaking for _ in unit.pods)
+        violations = violations_of(units, self._allowed)
+        breakers = breaking(units)
+        gang_sizes = Counter(unit.membership.gang for unit in breakers for _ in unit.pods)
 
         def loss(unit: VictimUnit) -> tuple[bool, bool, int, tuple[int | str, ...]]:
-            gang = unit.membership.gang if unit in breaking else None
+            gang = unit.membership.gang if unit in breakers else None
             harm = () if gang is None else (-gang_sizes[gang], gang.key) if packs else (unit.rank, len(unit.pods))
             return unit.running > 0, violations[unit] > 0, max(unit.rank, ceiling), harm
 
         return sorted(units, key=loss)
-
-    def _allowed(self, units: list[VictimUnit]) -> list[VictimUnit]:
-        """Return the units that the policy's allowance covers, if they are evicted in this order."""
-        if self._allowance is None:
-            return units
-        return list(compress(units, self._allowance.covers(unit.pods[0].uid for unit in units)))
 
     # -- plans ----------------------------------------------------------------------------------------------------
 
@@ -354,11 +331,13 @@ class VictimSearch:
                 self._try_order(packed, rows, len(plan.members))
 
     def _try_order(self, order: list[VictimUnit], rows: Rows, wanted: int) -> VictimPlan | None:
+        return self._settle(order, rows, partial(self._plan_of_first, rows, wanted))
+
+    def _plan_of_first(self, rows: Rows, wanted: int, order: list[VictimUnit]) -> VictimPlan | None:
         """Make a plan that takes off as few of the first units in *order* as needed.
 
         Cheap bounds give the least number of units. Only if that number is too small are real placements bisected.
         """
-        order = self._allowed(order)
         most = cache(partial(self._most_without, order, rows))
         high = 1
         while high < len(order) and most(high) < wanted:
@@ -393,43 +372,49 @@ class VictimSearch:
         return self._group.place(rows)
 
     def _try_like_upstream(self, everywhere: Indices) -> None:
-        units = self._allowed(self._units_on(everywhere))
-        violations = self._violations(reversed(units))
+        units = self._units_on(everywhere)
+        violations = violations_of(reversed(units), self._allowed)
         units.sort(key=lambda unit: violations[unit] > 0)
-        fit = self._fit_without(units, self._rows)
-        if not fit.status.ok:
+        self._settle(units, self._rows, partial(self._plan_without, self._rows))
+
+    def _plan_without(self, rows: Rows, units: list[VictimUnit]) -> VictimPlan | None:
+        fit = self._fit_without(units, rows)
+        if not fit.status.ok and rows is self._rows:
             self._failure = fit.status
-        self._plan(units, fit)
+        return self._plan(units, fit)
 
     def _plan(self, units: list[VictimUnit], fit: GroupFit) -> VictimPlan | None:
         if not fit.status.ok or (victims := reprieve(self._removal, self._group, units[::-1], fit)) is None:
             return None
-        plan = VictimPlan(fit.members, victims, self._loss(fit, [unit for unit in victims if unit.running]))
-        if self._best is None or plan.loss < self._best.loss:
-            self._best = plan
+        return plan_for(self._group, self._allowed, fit.members, victims)
+
+    def _settle(self, order: list[VictimUnit], rows: Rows, propose: Propose) -> VictimPlan | None:
+        """Make a plan from the units in *order* that keeps the policy's rules, and note it if it is the best."""
+        if self._choice:
+            plan = self._choice.settle(order, propose, self._placement(rows), self.must_stop)
+        else:
+            plan = propose(order)
+        self._best = best_of((self._best, plan))
         return plan
 
-    def _loss(self, fit: GroupFit, units: Sequence[VictimUnit]) -> Loss:
-        highest = max((unit.rank for unit in units), default=-RANK_OFFSET)
-        return Loss(
-            len(self._group.members) - len(fit.members),
-            sum(self._violations(units).values()),
-            highest,
-            len({unit.membership.gang for unit in _breaking(units)}),
-            sum((unit.rank + RANK_OFFSET) * unit.running for unit in units),
-            sum(unit.running for unit in units),
-            self._group.count_domains(fit.members),
-            -min((unit.start_us for unit in units if unit.rank == highest), default=0),
-        )
+    def _placement(self, rows: Rows) -> Placement:
+        left = _ENOUGH_STEPS
+
+        def place(units: list[VictimUnit], count: int) -> VictimPlan | None:
+            nonlocal left
+            before = self._group.steps
+            may_fit = left > 0 and self._most_without(units, rows, len(units)) >= count
+            fit = self._group.place(rows) if may_fit else None
+            left -= self._group.steps - before
+            if fit and fit.status.ok and len(fit.members) >= count:
+                return plan_for(self._group, self._allowed, fit.members, units)
+            return None
+
+        return place
 
 
-def _breaking(units: Iterable[VictimUnit]) -> set[VictimUnit]:
-    """Return the units that leave a gang below its minimum, if all *units* are evicted in this order."""
-    lost = Counter[Group]()
-    found = set()
-    for unit in units:
-        if gang := unit.membership.gang:
-            lost[gang] += unit.running
-            if lost[gang] > unit.membership.spare:
-                found.add(unit)
-    return found
+def plan_for(
+    group: UnfitGroup, allowed: Sequence[int], members: tuple[PodInfo, ...], units: Sequence[VictimUnit]
+) -> VictimPlan:
+    loss = loss_of(units, allowed, len(group.members) - len(members), group.count_domains(members))
+    return VictimPlan(members, units, loss)

@@ -9,7 +9,6 @@ On Kubernetes 1.36, a member in the disruption mode ``Pod`` keeps its own priori
 Source: k8s pkg/scheduler/framework/preemption/types.go and util.go.
 """
 
-from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from functools import cache, partial
 from itertools import compress
@@ -19,7 +18,6 @@ import msgspec
 import numpy as np
 
 from berth.api.meta import PodUid
-from berth.api.volcano import task_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Amounts, Indices, Mask, Rows, distinct
 from berth.core.cluster.group_kinds import POD_GROUP_V1ALPHA2
@@ -67,7 +65,7 @@ def _membership(groups: Groups, group: Group | None, own_priority: int) -> Membe
     return Membership(priority, 1)
 
 
-def _falling_with(groups: Groups, gang: Group) -> Group:
+def falling_with(groups: Groups, gang: Group) -> Group:
     """Return the highest group that falls below its minimum when *gang* does."""
     for parent in groups.ancestry(gang)[1:]:
         if not parent.spec.is_gang or len(parent.children) > parent.spec.min_count:
@@ -76,15 +74,11 @@ def _falling_with(groups: Groups, gang: Group) -> Group:
     return gang
 
 
-def _as_whole(
-    groups: Groups, member: Membership, pod: PodInfo, helpers: Callable[[Group], Collection[PodUid]]
-) -> Membership:
+def _as_whole(groups: Groups, member: Membership, pod: PodInfo) -> Membership:
     """Return the membership under a policy that takes gangs whole. A terminating member takes no other with it."""
-    if member.whole or member.gang is None or pod.pod.metadata.deletion_timestamp:
+    if member.whole or member.gang is None or member.spare > 0 or pod.pod.metadata.deletion_timestamp:
         return member
-    if member.spare > 0:
-        return member._replace(spare=member.spare - len(helpers(member.gang)))
-    return member._replace(whole=_falling_with(groups, member.gang))
+    return member._replace(whole=falling_with(groups, member.gang))
 
 
 def members_of(groups: Groups, whole: Group) -> list[PodInfo]:
@@ -115,48 +109,17 @@ def evictable(cluster: Cluster, preemptor: Preemptor, pods: Sequence[PodInfo]) -
     return tuple(compress(pods, policy.rank_victims(preemptor, placed).may_evict.tolist()))
 
 
-def whole_units(cluster: Cluster, victims: Sequence[PodInfo], *, takes_gangs: bool = False) -> tuple[PodInfo, ...]:
-    """Return the victims, and the members of groups that must be evicted with them. See `VictimRanks.takes_gangs`."""
+def whole_units(cluster: Cluster, victims: Sequence[PodInfo]) -> tuple[PodInfo, ...]:
+    """Return the victims, and the other members of their groups with the disruption mode ``all``."""
     groups = cluster.groups
     if not groups.is_on:
         return tuple(victims)
     found: dict[PodUid, PodInfo] = {}
-    leaving = cluster.preemptions.leaving
-    going = {victim.uid for victim in victims}.union(leaving)
-
-    @cache
-    def breaks(gang: Group, spare: int) -> bool:
-        lost = [pod for pod in gang.scheduled_members() if pod.uid in going]
-        if len(lost) > spare - sum(uid not in going for uid in _helpers(gang)):
-            return True
-        if gang.quotas and gang.quotas.loses_a_role(gang, going):
-            return True
-        staying = Counter(_task_of(pod) for pod in gang.scheduled_members() if pod.uid not in going)
-        return any(staying[task] < gang.spec.task_minimums.get(task, 0) for task in map(_task_of, lost))
-
     for victim in victims:
         if victim.uid not in found:
-            _, _, whole, gang, spare = membership(groups, victim)
-            is_new = victim.uid not in leaving and victim.pod.metadata.deletion_timestamp is None
-            gang = gang or (_broken_gang(groups, victim) if takes_gangs else None)
-            if takes_gangs and is_new and gang and not whole and breaks(gang, spare):
-                whole = _falling_with(groups, gang)
+            whole = membership(groups, victim).whole
             found.update((pod.uid, pod) for pod in (members_of(groups, whole) if whole else (victim,)))
     return tuple(found.values())
-
-
-def _broken_gang(groups: Groups, pod: PodInfo) -> Group | None:
-    """Return the gang of a pod if it has run, and waits for a lost member. A gang that is finishing waits for none."""
-    group = groups.of(pod.pod)
-    return group if group and group.spec.is_gang and group.runs and group.missing and not group.succeeded else None
-
-
-def _helpers(gang: Group) -> Collection[PodUid]:
-    return gang.quotas.helpers(gang) if gang.quotas else ()
-
-
-def _task_of(pod: PodInfo) -> str:
-    return task_of(pod.pod.metadata)
 
 
 class VictimUnits(msgspec.Struct, frozen=True, eq=False):
@@ -201,9 +164,8 @@ def victim_units(
     of_group = cache(partial(_membership, groups))
     owners = [groups.of(sample.pod) for sample in pods.samples]
     found = [of_group(owner, sample.priority) for owner, sample in zip(owners, pods.samples, strict=True)]
-    if answer.takes_gangs:
-        helpers = cache(_helpers)
-        found = [_as_whole(groups, each, sample, helpers) for each, sample in zip(found, pods.samples, strict=True)]
+    if answer.rules:
+        found = [_as_whole(groups, member, sample) for member, sample in zip(found, pods.samples, strict=True)]
 
     # A group that goes whole has the highest rank and the earliest start of its members. Index 0 is for all other pods.
     numbers = _numbered([each.whole for each in found])
@@ -331,10 +293,10 @@ def _violating(units: VictimUnits, budgets: Budgets) -> Amounts:
     """
     pods = units.ranked.pods
     violating = np.zeros(len(pods), dtype=np.int64)
-    for budget, covered in budgets.covering(pods, units.ranked.ranks):
+    for allowed, covered in budgets.covering(pods, units.ranked.ranks):
         counts = units.count_in_unit(covered)
         heads = np.flatnonzero(counts)
-        excess = _sums_by_node(pods.nodes[heads], counts[heads]) - budget.status.disruptions_allowed
+        excess = _sums_by_node(pods.nodes[heads], counts[heads]) - allowed
         violating[heads] = np.maximum(violating[heads], np.minimum(excess, counts[heads]))
     return violating
 

@@ -185,8 +185,7 @@ class Evictions:
             newest = self._cluster.newest(last.pod)
             if newest is None or newest.metadata.deletion_timestamp is not None:
                 self._cluster.preemptions.pod_terminates(last.uid)
-            has_queue = self._cluster.preemptions.policy.has_queue(pod)
-            ends_unit = has_begun and len(whole_units(self._cluster, (last,), takes_gangs=has_queue)) > 1
+            ends_unit = has_begun and len(whole_units(self._cluster, (last,))) > 1
             fault = await self._evict(eviction, last, anyway=ends_unit)
         ok &= fault is None
         preemption.ended(pod, eviction.node_name, ok=ok)

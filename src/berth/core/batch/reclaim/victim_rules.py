@@ -1,0 +1,115 @@
+"""`QuotaRules`: the rules that concern the victims of one preemptor in a queue together."""
+
+from collections.abc import Collection
+from contextlib import AbstractContextManager
+
+from berth.core.batch.quotas.ledger import Charge
+from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.reclaim.allowance import Allowance
+from berth.core.batch.reclaim.running_gang import RunningGang
+from berth.core.batch.reclaim.shortfall import QuotaShortfall, shortfall_of
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.columns import Mask
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import BrokenGang, Pods
+from berth.core.framework.preemption.victim_units import falling_with, members_of, membership
+
+
+class QuotaRules:
+    """Implements `VictimRules` for a waiting *unit*.
+
+    Attributes:
+        due_levels: the levels of the tree at which it is due.
+        levels: the same once the less important pods of its queue are gone.
+    """
+
+    def __init__(self, cluster: Cluster, unit: Unit, is_conditional: Mask, now_s: float) -> None:
+        self._cluster = cluster
+        self._quotas = quotas_of(cluster)
+        self._queue = unit.queue
+        self._now_s = now_s
+        self.is_conditional = is_conditional
+        self.due_levels = self._quotas.due_levels(unit)
+        self._for_limits = shortfall_of(cluster, unit)
+        self.levels = self._quotas.reclaim_levels(unit)
+        if self.levels != self.due_levels and self._quotas.over_limit(unit) and not self._for_limits:
+            self.levels = self.due_levels  # it awaits the victims for its limits
+        self._to_become_due = None if self.levels == self.due_levels else shortfall_of(cluster, unit, self.levels)
+        self._leaving = list(filter(None, map(self._quotas.charge_of, cluster.preemptions.leaving)))
+        self._gangs: dict[Group, RunningGang] = {}
+        self._allowances: dict[QuotaQueue, Allowance] = {}
+
+    def lends_freely(self, branch: QuotaQueue) -> bool:
+        """Say whether all borrowed units of a branch may go, whatever the other victims."""
+        leaving = [charge for charge in self._leaving if branch in charge.queue.path]
+        return self._is_due_beside(branch) and self._are_borrowed(leaving, branch)
+
+    def _is_due_beside(self, queue: QuotaQueue) -> bool:
+        return self._quotas.branches(self._queue, queue)[0] in self.due_levels
+
+    def _are_borrowed(self, charges: Collection[Charge], level: QuotaQueue) -> bool:
+        return all(self._quotas.ownership.is_borrowed(charge.info.uid, level) for charge in charges)
+
+    def _gang(self, group: Group) -> RunningGang:
+        if group not in self._gangs:
+            self._gangs[group] = RunningGang(self._cluster, group)
+        return self._gangs[group]
+
+    def _new(self, victims: Pods) -> list[Charge]:
+        uids = (pod.uid for pod in victims if pod.uid not in self._cluster.preemptions.leaving)
+        return list(filter(None, map(self._quotas.charge_of, uids)))
+
+    # -- `VictimRules` --------------------------------------------------------------------------------------------
+
+    def unit_of(self, pod: PodInfo) -> tuple[Pods, int]:
+        groups = self._cluster.groups
+        if (group := groups.of(pod.pod)) is None:
+            return (pod,), 0
+        if whole := membership(groups, pod).whole:
+            return members_of(groups, whole), 0
+        return self._gang(group).units.get(pod.uid, ((pod,), len(group.placed)))
+
+    def broken(self, victims: Pods) -> list[BrokenGang]:
+        groups = self._cluster.groups
+        lost: dict[Group, list[PodInfo]] = {}
+        for pod in victims:
+            if (group := groups.of(pod.pod)) and pod.uid in self._gang(group).units:
+                lost.setdefault(group, []).append(pod)
+        falling = (
+            falling_with(groups, group) for group, pods in lost.items() if self._gang(group).breaks_without(pods)
+        )
+        return [
+            BrokenGang(
+                [pod for leaf in groups.leaves(whole) for pod in self._gang(leaf).needed], members_of(groups, whole)
+            )
+            for whole in dict.fromkeys(falling)
+        ]
+
+    def allows(self, victims: Pods) -> bool:
+        lost: dict[QuotaQueue, list[Charge]] = {}
+        for charge in self._new(victims):
+            for level in charge.queue.path:
+                if level not in self._queue.path:
+                    lost.setdefault(level, []).append(charge)
+        for level, charges in lost.items():
+            charges.extend(charge for charge in self._leaving if level in charge.queue.path)
+            if not (self._are_borrowed(charges, level) or self._allowance(level).covers(charges)):
+                return False
+        return True
+
+    def _allowance(self, level: QuotaQueue) -> Allowance:
+        if level not in self._allowances:
+            self._allowances[level] = Allowance(self._quotas, level, self._now_s)
+        return self._allowances[level]
+
+    def shortfall(self, victims: Pods) -> QuotaShortfall:
+        """The guarantee counts as a limit too, if the unit reclaims at a level where it is not due yet."""
+        if self._to_become_due:
+            givers = {charge.queue for charge in self._new(victims)} - {self._queue}
+            if not all(map(self._is_due_beside, givers)):
+                return self._to_become_due.without(victims)
+        return self._for_limits.without(victims)
+
+    def without_limits(self) -> AbstractContextManager[None]:
+        return self._quotas.without_limits()

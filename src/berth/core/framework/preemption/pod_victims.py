@@ -1,0 +1,139 @@
+"""`PodVictims`: finds the best plan for a single pod, under a policy with `VictimRules`.
+
+The dry run says that n1 costs one pod, and n2 two. But the pod on n1 is a driver, whose five executors end with it. So
+n2 is looked at too, and wins. No other node is, because their dry runs cost two pods or more.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.columns import Indices, Rows
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import Pods, VictimRanks
+from berth.core.framework.interface import NodeStatuses
+from berth.core.framework.preemption.dry_run import DryRun
+from berth.core.framework.preemption.eligibility import needs_devices_of_victims
+from berth.core.framework.preemption.pick_node import losses_of, promising_first
+from berth.core.framework.preemption.ranking import Ranking
+from berth.core.framework.preemption.victim_choice import VictimChoice
+from berth.core.framework.preemption.victim_plans import (
+    VictimPlan,
+    VictimUnit,
+    best_of,
+    breaking,
+    loss_of,
+    pods_of,
+    violations_of,
+)
+
+_MOST_NODES: Final = 16  # get a search of their own, which costs a few milliseconds
+_ONE_NODE: Final = np.zeros(1, dtype=np.intp)
+
+
+class PodVictims:
+    """The search for one pod. If extenders review the victims, *sample* chooses the nodes that all need a plan.
+
+    Attributes:
+        plans: the best plan for each node that was looked at, by its name.
+        found: the last dry run.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        ranking: Ranking,
+        choice: VictimChoice,
+        pod: PodInfo,
+        statuses: NodeStatuses,
+        dry_run: Callable[[VictimRanks, Rows], DryRun],
+        sample: Callable[[DryRun], Indices] | None,
+    ) -> None:
+        self._cluster = cluster
+        self._ranking = ranking
+        self._choice = choice
+        self._pod = pod
+        self._statuses = statuses
+        self._dry_run = dry_run
+        self._sample = sample
+        self.plans: dict[str, VictimPlan] = {}
+        self.found: DryRun | None = None
+
+    def search(self, ranks: VictimRanks) -> VictimPlan | None:
+        rows = self._statuses.unschedulable_rows()
+        if self._choice.is_over_limit:
+            what_if = self._statuses.what_if(rows, self._ranking.evictable(ranks, rows).pods)
+            if len(free := rows[what_if.run(np.arange(len(rows))) == 0]):
+                return self.plan_with(self._cluster.table.name(free.item(0)), ())
+        if needs_devices_of_victims(self._cluster, self._pod):  # these are searched node by node, which is slow
+            for fewer in promising_first(ranks, rows):
+                if (plan := self._best_on(ranks, fewer)) and not plan.loss.violations:
+                    return plan
+        return self._best_on(ranks, rows)
+
+    def plan_with(self, node_name: str, victims: Pods) -> VictimPlan | None:
+        return self._choice.completed(self._proposal(node_name, self._choice.units_of(victims)))
+
+    def _proposal(self, node_name: str, units: list[VictimUnit]) -> VictimPlan:
+        return VictimPlan((self._pod.on(node_name),), units, loss_of(units, self._choice.allowed))
+
+    def _best_on(self, ranks: VictimRanks, rows: Rows) -> VictimPlan | None:
+        found = self.found = self._dry_run(ranks, rows)
+        if not len(found.candidates):
+            return None
+        nodes = self._sample(found) if self._sample else found.candidates
+        losses = np.array(losses_of(found))
+        best = None
+        for count, node in enumerate(nodes[np.lexsort(losses[::-1, nodes])].tolist()):
+            if best and not self._sample and (count >= _MOST_NODES or _cannot_beat(losses[:, node].tolist(), best)):
+                break
+            row = found.ranked.rows.item(node)
+            name = self._cluster.table.name(row)
+            victims = found.victims(node)
+            plan = self.plan_with(name, victims)
+            is_as_expected = plan and len(pods_of(plan.units)) <= losses[-2, node]
+            if count < _MOST_NODES and not (plan and is_as_expected and not any(unit.budgets for unit in plan.units)):
+                plan = best_of((self._search_node(found, node), plan))
+            if plan := best_of((self.plans.get(name), plan)):
+                self.plans[name] = plan
+            best = best_of((best, plan))
+        return best
+
+    def _search_node(self, found: DryRun, node: int) -> VictimPlan | None:
+        """Repeat the dry run of one node with the exact units."""
+        rows = found.ranked.rows[[node]]
+        name = self._cluster.table.name(rows.item())
+        there = self._ranking.all_on(rows).pods
+        uids = [there.pod(index).uid for index in range(len(there))]
+        what_if = self._statuses.what_if(rows, there)
+        is_off = np.zeros(len(uids), dtype=np.bool_)
+
+        def place(units: list[VictimUnit], _count: int = 1) -> VictimPlan | None:
+            going = {pod.uid for pod in pods_of(units)}
+            goes = np.array([uid in going for uid in uids], dtype=np.bool_)
+            what_if.move(np.flatnonzero(goes & ~is_off), -1)
+            what_if.move(np.flatnonzero(is_off & ~goes), 1)
+            is_off[:] = goes
+            return None if what_if.run(_ONE_NODE).item() else self._proposal(name, units)
+
+        def propose(order: list[VictimUnit]) -> VictimPlan | None:
+            if plan := place(order[::-1]):
+                for unit in reversed(order):
+                    plan = place([other for other in plan.units if other is not unit]) or plan
+            return plan
+
+        offered = np.flatnonzero(found.ranked.pods.nodes == node)[::-1]
+        units = self._choice.units_of(map(found.ranked.pods.pod, offered.tolist()))
+        violations = violations_of(units, self._choice.allowed)
+        breakers = breaking(units)
+        units.sort(key=lambda unit: (violations[unit] > 0, unit.rank, unit in breakers))
+        return self._choice.settle(units, propose, place)
+
+
+def _cannot_beat(of_dry_run: list[int], best: VictimPlan) -> bool:
+    """The dry run may count too many violations, but never too much of the other losses."""
+    loss = best.loss
+    bound = [0, loss.highest_rank, loss.broken_gangs, loss.sum_of_ranks - of_dry_run[-2]]  # a leaving pod counts -1
+    return not loss.num_pods or (not loss.violations and of_dry_run[: len(bound)] >= bound)

@@ -1,0 +1,104 @@
+"""`VictimPlan`: one way to make room, and the loss by which plans are compared."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.preemption.pick_node import RANK_OFFSET
+from berth.core.framework.preemption.victim_units import Membership
+
+
+class VictimUnit(msgspec.Struct, eq=False):
+    """Pods that are evicted together.
+
+    Attributes:
+        rank: the rank that the policy gave.
+        node_position: the position of its node in the order of losses.
+        is_likely: True if a dry run for one member has chosen it.
+        running: the number of pods that are not terminating.
+        budgets: the numbers of the disruption budgets, once for each running pod that they cover.
+    """
+
+    membership: Membership
+    rank: int
+    start_us: int
+    node_position: int
+    pods: list[PodInfo] = []
+    is_likely: bool = False
+    running: int = 0
+    budgets: list[int] = []
+
+
+class Loss(NamedTuple):
+    """The harm that a plan does. The smaller tuple is better. Victims that are terminating anyway do not count."""
+
+    unplaced: int
+    violations: int
+    highest_rank: int
+    broken_gangs: int
+    sum_of_ranks: int
+    num_pods: int
+    domains: tuple[int, ...]
+    negated_start_us: int
+
+
+class VictimPlan(msgspec.Struct, frozen=True, eq=False):
+    """One way to make room: if the *units* are evicted, the *members* pass all filters on the nodes that they name."""
+
+    members: tuple[PodInfo, ...]
+    units: Sequence[VictimUnit]
+    loss: Loss
+
+
+def pods_of(units: Iterable[VictimUnit]) -> tuple[PodInfo, ...]:
+    return tuple(pod for unit in units for pod in unit.pods)
+
+
+def best_of(plans: Iterable[VictimPlan | None]) -> VictimPlan | None:
+    return min(filter(None, plans), key=lambda plan: plan.loss, default=None)
+
+
+def loss_of(
+    victims: Sequence[VictimUnit], allowed: Sequence[int], unplaced: int = 0, domains: tuple[int, ...] = ()
+) -> Loss:
+    units = [unit for unit in victims if unit.running]
+    highest = max((unit.rank for unit in units), default=-RANK_OFFSET)
+    return Loss(
+        unplaced,
+        sum(violations_of(units, allowed).values()),
+        highest,
+        len({unit.membership.gang for unit in breaking(units)}),
+        sum((unit.rank + RANK_OFFSET) * unit.running for unit in units),
+        sum(unit.running for unit in units),
+        domains,
+        -min((unit.start_us for unit in units if unit.rank == highest), default=0),
+    )
+
+
+def violations_of(units: Iterable[VictimUnit], allowed: Sequence[int]) -> dict[VictimUnit, int]:
+    """Count the pods of each unit that exceed what a budget has *allowed*, if the units are evicted in this order."""
+    left = list(allowed)
+    found = {}
+    for unit in units:
+        excess = 0
+        for budget in unit.budgets:
+            left[budget] -= 1
+            excess += left[budget] < 0
+        found[unit] = min(excess, unit.running)
+    return found
+
+
+def breaking(units: Iterable[VictimUnit]) -> set[VictimUnit]:
+    """Return the units that leave a gang below its minimum, if all *units* are evicted in this order."""
+    lost = Counter[Group]()
+    found = set()
+    for unit in units:
+        if gang := unit.membership.gang:
+            lost[gang] += unit.running
+            if lost[gang] > unit.membership.spare:
+                found.add(unit)
+    return found
