@@ -6,8 +6,9 @@ It runs the real PostFilter while `Cluster.in_question` is set. A second path wi
 preemption and of claims, and its texts could drift.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 import msgspec
@@ -202,11 +203,18 @@ class Questions:
                 if attempt := self._try_group(info, preempt):
                     return attempt
                 with self._with_own_room(pod):
-                    return self._try_alone(info, preempt)
+                    return self._passing_holds(self.queue.get(pod.key), partial(self._try_alone, info, preempt))
             except CycleError as fault:
                 return Attempt(error(str(fault)))
             except QuantityError as fault:
                 return Attempt(error(f"pod {pod.key}: {fault}"))
+
+    def _passing_holds(self, entry: QueueEntry | None, cycle: Callable[[], Attempt]) -> Attempt:
+        """Run a cycle, and run it again if its failure lets the entry pass held room."""
+        attempt = cycle()
+        holds = self._batch.holds_to_pass(entry, attempt.victims) if entry and attempt.status.rejected else ()
+        self.queue.rooms.let_pass(holds)
+        return cycle() if holds else attempt
 
     def _try_alone(self, pod: PodInfo, preempt: bool) -> Attempt:
         finder = self.finder(pod.pod)
@@ -246,7 +254,7 @@ class Questions:
             new = {pod.uid: pod}
             entry.members = tuple(new.get(it.uid, it) for it in entry.members)
             entry.by_leaf = {key: tuple(new.get(it.uid, it) for it in pods) for key, pods in entry.by_leaf.items()}
-            return _attempt_of_member(pod, *self._decide(entry, preempt))
+            return self._passing_holds(entry, lambda: _attempt_of_member(pod, *self._decide(entry, preempt)))
 
     def _decide(self, entry: GroupEntry, preempt: bool) -> tuple[RootDecision, GroupPostFilterResult | None]:
         leaves = leaves_of(self._parts, entry)

@@ -16,6 +16,7 @@ from berth.core.batch.holds.held_room import HeldRoom
 from berth.core.batch.holds.life_cycle import LifeCycle
 from berth.core.batch.holds.on_nodes import RoomHolding
 from berth.core.batch.holds.on_quota import QuotaHolding
+from berth.core.batch.holds.passed_holds import passed_holds
 from berth.core.batch.order.fair_order import FairOrder, Turn
 from berth.core.batch.quotas.quota_status import QuotaReport, QuotaStatus
 from berth.core.batch.quotas.quotas import quotas_of
@@ -29,6 +30,7 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.queue_rules import Departure
 from berth.core.queueing.reports import Senders
+from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
@@ -177,6 +179,9 @@ class Batch:
             self._budget.remove(uid)
         self._backlog.leave(uid)
         self._has_departures = bool(self.held_room)
+
+    def holds_to_pass(self, entry: QueueEntry, victims: Sequence[PodInfo]) -> Sequence[Room]:
+        return passed_holds(self._parts, self.held_room, entry, victims) if self.quotas.is_on else ()
 
     def placed(self, entry: QueueEntry) -> None:
         if not self._is_on:

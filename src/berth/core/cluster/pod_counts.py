@@ -165,6 +165,11 @@ class PodCounts:
             self._drop_oldest()
         return column
 
+    def total(self, selection: PodSelection) -> int:
+        """Count the selected pods of all rows, without a column."""
+        groups = self._by_labels.candidates(selection.namespaces, selection.selector)
+        return sum(sum(group.tally.rows.values()) for group in groups if group.is_selected_by(selection))
+
     def matches(self, weighted: Iterable[tuple[int, PodSelection]]) -> Matches:
         """Return for each label group the sum of the weights of the selections that match its pods.
 

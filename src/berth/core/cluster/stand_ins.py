@@ -4,6 +4,7 @@ All that a cycle needs to know of such room is in its stand-ins. So a recording,
 """
 
 import enum
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ class Purpose(enum.Enum):
     KEPT = "kept-"  # for the replacement of a lost member
     HELD = "held-"  # for a gang or a pod that has waited long
     OWED = "owed-"  # the same, and the guarantee of its queue covers all of it
+    YIELDED = "yielded-"  # either of these two, during a cycle whose pods may pass it within their guarantee
 
 
 class StandIn(Pod, frozen=True):
@@ -48,6 +50,17 @@ def lends_to(nominated: Pod, pod: Pod) -> bool:
 def is_held(nominated: Pod) -> bool:
     """Return True if *nominated* is a stand-in in held room. A hold is no promise, and yields to some pods."""
     return isinstance(nominated, StandIn) and nominated.purpose is not Purpose.KEPT
+
+
+def yielded(stand_in: PodInfo) -> PodInfo:
+    """Return a stand-in in held room as one that lets the pods within a guarantee pass."""
+    pod = cast("StandIn", stand_in.pod)
+    meta = replace(pod.metadata, uid=Purpose.YIELDED.value + pod.uid.removeprefix(pod.purpose.value))
+    return PodInfo(replace(pod, metadata=meta, purpose=Purpose.YIELDED), stand_in.rules)
+
+
+def is_yielded(nominated: Pod) -> bool:
+    return isinstance(nominated, StandIn) and nominated.purpose is Purpose.YIELDED
 
 
 def is_held_for_borrower(nominated: Pod) -> bool:

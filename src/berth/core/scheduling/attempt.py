@@ -7,6 +7,7 @@ import msgspec
 from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.groups.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
@@ -20,6 +21,7 @@ class Attempt(msgspec.Struct, eq=False):
         run_start_s: the stopwatch at the start of the present run.
         has_slice: True if the present run uses a slice of its namespace; see `WaitingAttempts`.
         rest: if some members of its group have their nodes, the others for which they wait.
+        passed_holds: the held room that its first cycle has earned it the right to use.
         line: the key of the line in which it has waited last.
         consultation: the questions to extenders so far, and their answers.
         consulted_with: the profile and the extenders for which these answers hold.
@@ -32,6 +34,7 @@ class Attempt(msgspec.Struct, eq=False):
     has_waited: bool = False
     has_slice: bool = False
     rest: Rest | None = None
+    passed_holds: tuple[Room, ...] = ()
     line: Hashable = None
     consultation: Consultation | None = None
     consulted_with: tuple[NodeFinder, tuple[Extender, ...]] | None = None

@@ -10,6 +10,7 @@ from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.queue_rules import QueueRules
+from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
 from berth.core.scheduling.reasons import Reason, Rejected
@@ -17,6 +18,9 @@ from berth.core.scheduling.reasons import Reason, Rejected
 
 class BatchRules(QueueRules, Protocol):
     """Hears how each attempt ends. A failure comes back with the remarks that explain it."""
+
+    def holds_to_pass(self, entry: QueueEntry, victims: Sequence[PodInfo]) -> Sequence[Room]:
+        """Return the held room that a failed cycle must pass in a second run, in place of evicting its *victims*."""
 
     def placed(self, entry: QueueEntry) -> None: ...
 

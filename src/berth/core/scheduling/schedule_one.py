@@ -11,9 +11,11 @@ Source: k8s pkg/scheduler/schedule_one.go, ``ScheduleOne``; schedule_one_podgrou
 """
 
 import logging
+from collections.abc import Sequence
 from typing import cast
 
 from berth.api.quantity import QuantityError
+from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import error
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.log_lines import schedule_one as log_lines
@@ -78,6 +80,8 @@ class Attempts:
             if not self._is_wanted(attempt):
                 self.group_commits.end_parts(attempt.entry, "too few members are left")
                 return
+            if attempt.passed_holds:
+                self._queue.rooms.let_pass(attempt.passed_holds)
             if self._needs_slices(attempt):
                 self._waiting.add(attempt, NeedsSlice())
             elif attempt.entry.is_group:
@@ -154,11 +158,25 @@ class Attempts:
                 return True
         return attempt.entry.is_group and self._budgets.is_used_up(attempt.namespace)
 
+    def _passes_holds(self, attempt: Attempt, victims: Sequence[PodInfo]) -> bool:
+        """Let a failed attempt pass held room, if the rules for teams say so. It must then run its cycle again."""
+        if holds := self._rules.holds_to_pass(attempt.entry, victims):
+            self._queue.rooms.let_pass(holds)
+            attempt.passed_holds += tuple(holds)
+            attempt.consultation = None  # the extenders have not seen these nodes
+        return bool(holds)
+
     # -- a pod: cycle, then bind or fail --------------------------------------------------------------------------
 
     def _schedule_pod(self, attempt: Attempt) -> None:
         entry = attempt.entry
         outcome = self._pod_cycle(attempt)
+        if isinstance(outcome, Failure) and self._passes_holds(
+            attempt, outcome.eviction.victims if outcome.eviction else ()
+        ):
+            outcome = self._pod_cycle(attempt)
+        if attempt.passed_holds:
+            self._queue.rooms.close()
         if isinstance(outcome, AssumedPod):
             self._rules.placed(entry)
             self._observer.algorithm_finished(self._observer.stopwatch() - attempt.start_s)
@@ -220,6 +238,10 @@ class Attempts:
     def _schedule_group(self, attempt: Attempt) -> None:
         entry = cast("GroupEntry", attempt.entry)
         decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
+        if decision.status.rejected and self._passes_holds(attempt, preemption.victims if preemption else ()):
+            decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
+        if attempt.passed_holds:
+            self._queue.rooms.close()
         if decision.rest is not None:
             self.group_commits.add_part(entry, decision, attempt.start_s)
             attempt.rest = decision.rest

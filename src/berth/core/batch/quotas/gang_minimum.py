@@ -20,11 +20,13 @@ class Rights(NamedTuple):
 
     Attributes:
         due_levels: the levels of the tree at which it is due.
-        may_reclaim: another queue borrows what it could ask back, or it has asked back room already.
+        may_reclaim: it is due, or would be without the less important pods of its queue.
+        has_reclaimed: it is due, and waits for its victims.
     """
 
     due_levels: tuple[QuotaQueue, ...]
     may_reclaim: bool
+    has_reclaimed: bool
 
 
 class _Quotas(Protocol):

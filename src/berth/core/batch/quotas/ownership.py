@@ -12,6 +12,7 @@ makes the whole job borrow. A minimum that the guarantee does not concern, such 
 long as a further member is, because that member would end with it.
 """
 
+import math
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
@@ -63,6 +64,12 @@ class PlacedUnit(msgspec.Struct, eq=False):
     @property
     def is_unpreemptable(self) -> bool:
         return not self.importance[0]
+
+    @property
+    def protected_until_s(self) -> float:
+        """The end of its minimum run time. A gang's begins with its first member, so it ends some day."""
+        min_run_s = self.queue.spec.min_run_s
+        return min(pod.scheduled_at_s for pod in self.pods) + min_run_s if min_run_s else -math.inf
 
 
 class _Division(NamedTuple):

@@ -262,6 +262,7 @@ class Quotas(Accounts):
         The loads of an *older* job that waits count too, in each guarantee that can ever cover that job.
         """
         loads = self._uncounted(unit)
+        rest = self._rest_beyond_loads(unit) if loads else {}
         is_due = False
         for queue in unit.queue.path:
             use = queue.use.without(without)
@@ -269,11 +270,18 @@ class Quotas(Accounts):
             added = use.growth(loads)
             if older and self._can_become_due(older, queue):
                 added = use.growth([*loads, *older])
+            if rest:
+                added = Counter(added) + Counter(rest)
             is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
             is_due = is_due or is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
             if at is None or queue is at:
                 break
         return is_due
+
+    def _rest_beyond_loads(self, unit: Unit) -> Demand:
+        """Return the `minResources` that an ElasticQuota does not count. If they borrow, the whole gang does."""
+        group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
+        return rest_of_min_resources(group, unit.pods, lambda: unit.demand) if group else {}
 
     def _can_become_due(self, loads: Sequence[Load], at: QuotaQueue) -> bool:
         """Say whether a guarantee covers some loads beside the queue's pods that do not end by themselves."""

@@ -16,7 +16,7 @@ from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.ownership import is_covered
 from berth.core.batch.quotas.quotas import Demand, PlacedUnit, QuotaQueue, Quotas
 from berth.core.batch.quotas.tally import Load, Tally, demand_of
-from berth.core.batch.reclaim.loans import priority_as_victim, protected_until_s
+from berth.core.batch.reclaim.loans import priority_as_victim
 
 
 def exceeded(queue: QuotaQueue) -> list[str]:
@@ -37,7 +37,7 @@ class Allowance:
         self._owned = set(units).difference(borrowed)
         # No pod goes in place of one that could not go itself.
         self._usable = self._owned.union(
-            unit for unit in borrowed if unit.queue.spec.is_reclaimable and protected_until_s(unit) <= now_s
+            unit for unit in borrowed if unit.queue.spec.is_reclaimable and unit.protected_until_s <= now_s
         )
         self._by_priority: dict[int, tuple[Tally, Demand]] = {}
 

@@ -106,17 +106,11 @@ def priority_as_victim(unit: PlacedUnit) -> int:
     return unit.priority + unit.is_unpreemptable * _ALL_PRIORITIES
 
 
-def protected_until_s(unit: PlacedUnit) -> float:
-    """Return the end of a unit's minimum run time. A gang's begins with its first member, so it ends some day."""
-    min_run_s = unit.queue.spec.min_run_s
-    return min(pod.scheduled_at_s for pod in unit.pods) + min_run_s if min_run_s else -math.inf
-
-
 def reclaimable_now(quotas: Quotas, table: NodeTable, unit: Unit, now_s: float) -> Counter[str]:
     """Add up the requests of the pods that a unit may reclaim. Those that a what-if has taken off are left out."""
     total = Counter[str]()
     units = (placed for _, borrowed in quotas.reclaimable(unit, quotas.due_levels(unit)) for placed in borrowed)
-    for pod in (pod for unit in units if protected_until_s(unit) <= now_s for pod in unit.pods):
+    for pod in (pod for unit in units if unit.protected_until_s <= now_s for pod in unit.pods):
         if (row := table.row_of(pod.pod.spec.node_name)) is not None and pod.uid in table.pods(row):
             total.update(pod.taken)
     return total

@@ -14,8 +14,8 @@ Pods without a queue evict only each other, and are not reclaimed. If they are s
 A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
 the victims would take it first. This follows from the objects alone, so a new leader keeps the promise.
 
-Held room never counts against a unit that could reclaim. That unit would else evict pods beside idle room. Nor does it
-count once the unit has reclaimed, or it would lose the room to a new borrower, and evict that one too.
+Held room does not count against a unit that has reclaimed, or it would lose the room to a new borrower, and evict that
+one too. `passed_holds` has the rule for a unit that is about to reclaim.
 """
 
 import math
@@ -54,7 +54,7 @@ from berth.core.cluster.preemption_policy import (
     VictimRanks,
 )
 from berth.core.cluster.slots import free_amounts
-from berth.core.cluster.stand_ins import is_held, is_held_for_borrower
+from berth.core.cluster.stand_ins import is_held, is_held_for_borrower, is_yielded
 
 # The units of other queues have the ranks below this one, and the pods of the own queue those from 0 on. It is far
 # above the least rank, so that the sum of ranks still prefers fewer victims.
@@ -282,7 +282,7 @@ class QuotaPolicy(PriorityPolicy):
         own = quotas.queue_of(nominated)
         other = quotas.queue_of(against)
         rights = self._rights(against)
-        if is_held(nominated) and rights.may_reclaim:
+        if (is_held(nominated) and rights.has_reclaimed) or (is_yielded(nominated) and rights.may_reclaim):
             return False
         if own is other:
             owner = self._cluster.unscheduled.get(nominated.key, nominated)  # a stand-in has no group
@@ -321,13 +321,9 @@ class QuotaPolicy(PriorityPolicy):
         return last[2]
 
     def _rights_of(self, unit: Unit | None) -> Rights:
-        levels = self._quotas.reclaim_levels(unit) if self._exceeded else ()
-        wanted = self._quotas.contested(unit.demand) if unit and levels else ()
-        borrowers = (queue for queue, names in self._exceeded.items() if not names.isdisjoint(wanted))
-        siblings = (queue for queue in borrowers for at in levels if queue.parent is at.parent and queue is not at)
-        may_reclaim = bool(wanted) and any(sibling.spec.is_reclaimable for sibling in siblings)
         due_levels = self._quotas.due_levels(unit)
-        return Rights(due_levels, may_reclaim or bool(unit and due_levels and _is_nominated(unit)))
+        may_reclaim = bool(due_levels or self._quotas.reclaim_levels(unit))
+        return Rights(due_levels, may_reclaim, bool(unit and due_levels and _is_nominated(unit)))
 
     def _unit_of(self, pod: Pod) -> Unit | None:
         return self._quotas.unit_of([self._cluster.info(pod)])

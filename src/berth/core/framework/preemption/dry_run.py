@@ -73,7 +73,7 @@ class Budgets:
         if allowed <= 0 or not cluster.preemptions.policy.has_queues:
             return allowed
         selection = PodSelection(frozenset((budget.metadata.namespace,)), budget.selector, terminating=False)
-        gone = max(0, budget.status.current_healthy - cluster.table.pod_counts.column(selection).total)
+        gone = max(0, budget.status.current_healthy - cluster.table.pod_counts.total(selection))
         leaving = filter(None, map(cluster.placed, cluster.preemptions.leaving))
         return max(0, allowed - gone - sum(self.is_spent_by(budget, placed.info) for placed in leaving))
 

@@ -5,7 +5,7 @@ lost node returns. During the attempt of its owner, it is *open*: the nomination
 """
 
 from abc import abstractmethod
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import msgspec
 
@@ -13,7 +13,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemptions import Preemptions
-from berth.core.cluster.stand_ins import lends_to
+from berth.core.cluster.stand_ins import lends_to, yielded
 
 Precedence = tuple[float, ...]
 """Decides between two gangs or pods that want the same room or quota. The lesser one goes first."""
@@ -71,6 +71,7 @@ class Rooms:
         self._nominations = nominations
         self._preemptions = preemptions
         self._rooms: dict[Room, None] = {}
+        self._yielded: list[PodInfo] = []
         self.version = 0
         self.opened: list[Room] = []
         self.freed: list[Pod] = []
@@ -123,7 +124,18 @@ class Rooms:
             if room.owner in owners or (is_later and all(self.counts(pod, against=it.pod) for it in room.stand_ins)):
                 self.open(room)
 
+    def let_pass(self, holds: Iterable[Room]) -> None:
+        """Open held room only for the pods within a guarantee. They still take other room first."""
+        for hold in holds:
+            if hold not in self.opened:
+                self.open(hold)
+                for stand_in in map(yielded, hold.stand_ins):
+                    self._yielded.append(stand_in)
+                    self._nominations.add(stand_in)
+
     def close(self) -> None:
+        while self._yielded:
+            self._nominations.delete(self._yielded.pop().uid)
         while self.opened:
             for each in self.opened.pop().stand_ins:
                 self._nominations.add(each)
