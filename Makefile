@@ -213,8 +213,7 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m hack.release.check
-	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak compat
-	@$(MAKE) --no-print-directory stories || echo "The stories above break a rule. Read them before you publish."
+	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak stories compat
 	@$(MAKE) --no-print-directory release
 
 released: ## install the last release in build/released, and print its command; `make released COMMIT=3f2e8f1` for another

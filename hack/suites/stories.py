@@ -6,8 +6,9 @@ import logging
 import sys
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Final
 
 from testkit.drivers.core_driver import name_in
 from testkit.stories.judge.excuses import Excuses
@@ -18,6 +19,8 @@ from testkit.stories.story import Story, read_story, text_of
 from testkit.stories.tellings import stories_of
 
 from berth.core.scheduling.instructions import RecordEvent
+
+_SEEDS_PER_FLAW: Final = 25  # one in so many may break a rule of quality; chance alone must not stop a release
 
 
 def _first_violations(player: Player) -> dict[str, Violation]:
@@ -34,24 +37,36 @@ def _write_shrunk(story: Story, rule: str, path: Path) -> None:
     print(f"  python -m hack.suites.stories {path}", flush=True)
 
 
+def _plays(seed: int, options: argparse.Namespace) -> Iterator[tuple[str, Story, Player]]:
+    players: dict[str, Player] = {}
+    for name, story in stories_of(seed, racks_only=options.racks_only, all_in_parts=options.in_parts):
+        players[name] = played(story, whole=players.get(name.removesuffix("-parts")))
+        yield name, story, players[name]
+
+
 def _play_seeds(options: argparse.Namespace) -> int:
     end_s = time.monotonic() + options.minutes * 60
     broken = Counter[str]()
+    unsafe = set[int]()
+    flawed = set[int]()
     excuses = Excuses()
-    for seed in itertools.count(options.seed):
-        for name, story in stories_of(seed, racks_only=options.racks_only, all_in_parts=options.in_parts):
-            player = played(story)
+    for count, seed in enumerate(itertools.count(options.seed), 1):
+        for name, story, player in _plays(seed, options):
             excuses += player.judge.excuses
             for rule, violation in _first_violations(player).items():
-                print(f"seed {name}: {violation}", flush=True)
+                print(f"seed {name}, {'safety' if violation.is_unsafe else 'quality'}: {violation}", flush=True)
+                (unsafe if violation.is_unsafe else flawed).add(seed)
                 broken[rule] += 1
                 if broken[rule] <= options.shrink:
                     _write_shrunk(story, rule, options.out / f"{name}-{rule.replace(' ', '-')}.yaml")
-        if time.monotonic() >= end_s:
+        if count >= options.seeds if options.seeds else time.monotonic() >= end_s:
             break
+    allowed = count // _SEEDS_PER_FLAW
     print(excuses)
     print(f"stories: the seeds {options.seed} to {seed} broke", dict(broken) or "no rule")
-    return 1 if broken else 0
+    print(f"safety: {len(unsafe)} of {count} seeds failed, and none may")
+    print(f"quality: {len(flawed)} of {count} seeds had a better order or plan, and {allowed} may")
+    return 1 if unsafe or len(flawed) > allowed else 0
 
 
 def _play_file(path: Path) -> int:
@@ -71,6 +86,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("file", nargs="?", type=Path, help="play this story instead of seeds, and print its events")
     parser.add_argument("--seed", type=int, default=1, help="of the first story")
     parser.add_argument("--minutes", type=float, default=10, help="with 0, only the first story is played")
+    parser.add_argument("--seeds", type=int, metavar="COUNT", help="play so many seeds, however long that takes")
     parser.add_argument("--racks-only", action="store_true", help="play each story on racks, and none without")
     parser.add_argument("--in-parts", action="store_true", help="play each story with gangs in parts, too")
     parser.add_argument("--shrink", type=int, default=2, metavar="COUNT", help="how many failures of a rule get a file")

@@ -1,6 +1,7 @@
 """`JobController`: creates and replaces the pods of one job, and plays their kubelets."""
 
 import math
+import random
 from collections import Counter
 from typing import Final
 
@@ -10,7 +11,7 @@ from testkit.stories.shapes import Plan, Role, plan_of
 from testkit.stories.story import CPU, GPU, EditGroups, Job
 
 from berth.api import volcano
-from berth.api.json_objects import JsonObject, merge_patch
+from berth.api.json_objects import JsonObject, items, merge_patch, section
 
 _INFLATED: Final = {CPU: "1000", GPU: "1000"}
 
@@ -33,14 +34,18 @@ class JobController:
         self._owned: dict[str, list[JsonObject]] = {}  # the objects that go with a pod; with the job under ""
         self._gone_at_s: dict[str, float] = {}  # of the terminating pods
         self._end_s = math.inf
+        self._done_at_s: dict[str, float] = {}  # of the running pods of a stream
+        self._replace_at_s = math.inf  # no pod is created while it is finite
+        self._allowed = 0  # by the status of the budget
         self._group = job.name if self._plan.min_member and job.scheduler == "first" else ""
         groups = [api.manifests.group(job, self._group, self._plan)] if self._group else []
-        self._create("", *groups, *([api.manifests.budget(job)] if job.has_budget else []))
+        claims = api.manifests.claims(job, self._plan.roles[0], job.name)
+        self._create("", *groups, *claims, *([api.manifests.budget(job)] if job.has_budget else []))
         self._add_pods()
 
     @property
     def wake_at_s(self) -> float:
-        return min([self._end_s, *self._gone_at_s.values()])
+        return min([self._end_s, self._replace_at_s, *self._gone_at_s.values(), *self._done_at_s.values()])
 
     def pods(self) -> list[JsonObject]:
         return [self._api.pod(self.job.team, name) for name in self._roles]
@@ -57,22 +62,53 @@ class JobController:
         has_changed = False
         for pod in self.pods():
             name = pod["metadata"]["name"]
-            if "deletionTimestamp" in pod["metadata"]:
+            if name not in self._roles:  # the job has restarted
+                break
+            if now_s >= self._done_at_s.get(name, math.inf):
+                self._remove(name)
+                has_changed = True
+            elif "deletionTimestamp" in pod["metadata"]:
                 if now_s >= self._gone_at_s.setdefault(name, now_s + self.job.grace_s):
                     self.lose(pod)
                     has_changed = True
             elif "nodeName" in pod["spec"] and "startTime" not in pod.get("status", {}):
-                self._api.put(merge_patch(pod, {"status": {"phase": "Running", "startTime": timestamp(now_s)}}))
-                self._end_s = min(self._end_s, now_s + (self.job.run_s or math.inf))
+                self._start(pod)
                 has_changed = True
             if self.is_over:
                 return True
-        return self._add_pods() or has_changed
+        self.update_budget()
+        if now_s >= self._replace_at_s:
+            self._replace_at_s = math.inf
+        return (self._replace_at_s == math.inf and self._add_pods()) or has_changed
+
+    def _start(self, pod: JsonObject) -> None:
+        now_s = self._api.now_s
+        name = pod["metadata"]["name"]
+        self._api.put(merge_patch(pod, {"status": {"phase": "Running", "startTime": timestamp(now_s)}}))
+        self._end_s = min(self._end_s, now_s + (self.job.run_s or math.inf))
+        if longest_s := self.job.pod_run_s:  # pods that end together would leave room for a large job
+            self._done_at_s[name] = now_s + random.Random(name).uniform(longest_s / 2, longest_s)
+
+    def update_budget(self) -> None:
+        job = self.job
+        if job.has_budget and job.disruptions:
+            missing = sum(role.count for role in self._plan.roles) - len(self.running())
+            if (allowed := max(0, job.disruptions - missing)) != self._allowed:
+                self._allowed = allowed
+                self._api.put(self._api.manifests.budget(job, allowed))
 
     def lose(self, pod: JsonObject) -> None:
         name = pod["metadata"]["name"]
-        if name in self._roles and self._remove(name).ends_job:
+        if name not in self._roles:
+            return
+        if self._remove(name).ends_job:
             self.end()
+            return
+        for other in list(self._roles) if self.job.restarts else ():
+            self._remove(other)
+        if self.job.replaces_after_s:
+            self._replace_at_s = self._api.now_s + self.job.replaces_after_s
+        self.update_budget()
 
     def end(self) -> None:
         for name in list(self._roles):
@@ -138,6 +174,17 @@ class JobController:
 
     def _remove(self, name: str) -> Role:
         self._gone_at_s.pop(name, None)
+        self._done_at_s.pop(name, None)
         del self._ranks[name]
         self._api.delete(*reversed(self._owned.pop(name)))
+        if self.job.shares_claim:
+            self._leave_claim(name)
         return self._roles.pop(name)
+
+    def _leave_claim(self, pod: str) -> None:
+        """Kubernetes frees the devices of a claim with its last user."""
+        claim = self._api.listed("resourceclaims").get(self.job.name, {})
+        users = items(section(claim, "status"), "reservedFor")
+        others = [user for user in users if user["name"] != pod]
+        if len(others) < len(users):
+            self._api.put({**claim, "status": {"reservedFor": others} | ({} if others else {"allocation": None})})

@@ -9,11 +9,14 @@ from testkit.stories.drawing import a_story
 from testkit.stories.player import played
 from testkit.stories.racks import on_racks
 from testkit.stories.story import Story, read_story
-from testkit.stories.tellings import in_parts, with_launchers
+from testkit.stories.streams import a_stream_story
+from testkit.stories.tellings import STREAM_PERIOD, has_services, in_parts, service_story, with_launchers
 
 FIXED_SEEDS: Final = range(1, 1 + int(os.environ.get("STORY_SEEDS", "6")))
 RACK_SEEDS: Final = FIXED_SEEDS[1::6]
 PART_SEEDS: Final = FIXED_SEEDS[1::7]
+SERVICE_SEEDS: Final = list(filter(has_services, FIXED_SEEDS))
+STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS[: len(FIXED_SEEDS) // 2]]
 FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
 
@@ -27,6 +30,8 @@ def tested_stories() -> Iterator[tuple[str, Story]]:
     """Yield the stories of the tests with their names, the cheapest first. Those with NUMA zones are left out."""
     yield from ((path.name, read_story(path)) for path in FOUND)
     yield from ((f"seed {seed}", story_of(seed)) for seed in FIXED_SEEDS)
+    yield from ((f"seed {seed} with services", service_story(seed)) for seed in SERVICE_SEEDS)
+    yield from ((f"seed {seed} as a stream", a_stream_story(seed)) for seed in STREAM_SEEDS)
     yield from ((f"seed {seed} on racks", story_of(seed, has_racks=True)) for seed in RACK_SEEDS)
     for seed in PART_SEEDS:
         yield f"seed {seed} in parts", story_of(seed, has_parts=True)
@@ -34,6 +39,11 @@ def tested_stories() -> Iterator[tuple[str, Story]]:
 
 
 def check_seed(seed: int, *, has_racks: bool = False, has_parts: bool = False) -> None:
-    violations = played(story_of(seed, has_racks=has_racks, has_parts=has_parts)).judge.violations
     options = " ".join(["--racks-only"] * has_racks + ["--in-parts"] * has_parts)
+    check_story(story_of(seed, has_racks=has_racks, has_parts=has_parts), seed, options)
+
+
+def check_story(story: Story, seed: int, options: str = "") -> None:
+    """These few stories must keep the rules of both classes."""
+    violations = played(story).judge.violations
     assert not violations, f'{violations[0]}\nTo shrink the story: make stories SEED={seed} MINUTES=0 ARGS="{options}"'

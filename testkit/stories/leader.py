@@ -6,12 +6,14 @@ import msgspec
 from testkit.builders.config import features_of, row_of
 from testkit.drivers.core_driver import parts_of
 from testkit.drivers.group_simulation import GroupSimulation
+from testkit.stories.insight import CoreInsight
 from testkit.stories.judge.judge import Judge
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
 from testkit.stories.story import Features, KillLeader
 
 from berth.api.json_objects import JsonObject, merge_patch, section
 from berth.api.pod import Pod
+from berth.contrib.device_packing import DevicePacking
 from berth.contrib.numa.plugin import NodeResourceTopologyMatch
 from berth.core.config.faults import Fault
 from berth.core.config.load import decode_config
@@ -49,7 +51,7 @@ class Picky(Plugin):
         return "node(s) were not good enough" if is_refused else None
 
 
-_USERS: Final = {each.__name__: describe(each) for each in (Picky, NodeResourceTopologyMatch)}
+_USERS: Final = {each.__name__: describe(each) for each in (Picky, DevicePacking, NodeResourceTopologyMatch)}
 
 
 class _KilledError(Exception):
@@ -79,14 +81,12 @@ class Leader(GroupSimulation):
         self.judge = Judge(
             self.objects.values(),
             lambda: self.now_s,
-            self._assumed,
+            CoreInsight(self),
             lag_s=_BINDING_LAG_S if features.other_scheduler else 0.0,
             judges_turns=not (features.extender_ms or features.other_scheduler),
+            has_holds=features.holds,
+            has_extender=bool(features.extender_ms),
         )
-
-    def _assumed(self) -> dict[str, str]:
-        uids = filter(self.cluster.is_assumed, (pod["metadata"]["uid"] for pod in self.listed("pods").values()))
-        return {uid: self.cluster.placed(uid).node_name for uid in uids}
 
     def _config(self) -> KubeSchedulerConfiguration:
         row = row_of(self.built_in.minor)
@@ -116,6 +116,7 @@ class Leader(GroupSimulation):
             self.back_at_s = None
             self._answers_s.clear()
             self.restart()
+            self.judge.leader_began()
         try:
             self.settle()
             for call_id in [call_id for call_id, at_s in self._answers_s.items() if at_s <= self.now_s]:
@@ -128,6 +129,7 @@ class Leader(GroupSimulation):
 
     def send(self, event: CoreEvent) -> None:
         super().send(event)
+        self.judge.holds_may_have_changed()
         for instruction in self.instructions:
             match instruction:
                 case CallExtender(call_id):
@@ -136,8 +138,6 @@ class Leader(GroupSimulation):
                     self._answers_s.pop(call_id, None)
                 case RecordEvent(regarding=Pod() as pod):
                     self.judge.event(pod.uid, instruction.reason, instruction.note)
-                case RecordEvent(regarding=other):
-                    self.judge.group_event(other.uid, instruction.reason, instruction.note)
 
     # -- the API server -------------------------------------------------------------------------------------------
 

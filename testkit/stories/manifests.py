@@ -18,11 +18,14 @@ SCHEDULERS: Final = {"first": "volcano", "second": "berth", "other": "default-sc
 DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 PICKY_LABEL: Final = "example.com/picky"  # pods with it stay off nodes with it
 ZONED_LABEL: Final = "example.com/zoned"  # tells the judge that a kubelet may refuse pods of several GPUs
+RUN_ANNOTATION: Final = "example.com/run-s"  # tells the judge that a pod of a stream ends within this time
 PLACEHOLDERS: Final = "berth-placeholders"
 
 _FORMS: Final = {"built-in": BuiltInGroups(), "custom": CustomGroups(), "volcano": VolcanoGroups()}
 _GANG_PLUGINS: Final = {"built-in": [], "custom": ["Coscheduling"], "volcano": ["VolcanoGangs"]}
 _SOON: Final = {"forGangsAfter": "4s", "forPodsAfter": "8s", "giveUpAfter": "25s"}  # within the time of a story
+_PACKING: Final = {"DevicePacking": {"onlyPodsWithDevices": True, "respectPreferences": True}}
+_WEIGHTS: Final = {"DevicePacking": {"weight": 100}}  # as in the chart
 _NEVER: Final = {"forGangsAfter": "0s", "forPodsAfter": "0s"}
 
 
@@ -44,6 +47,9 @@ class Manifests:
         users = ["Picky"] * features.plugin + ["NodeResourceTopologyMatch"] * bool(features.numa_lag_s)
         strategy = {"type": "MostAllocated" if packs else "LeastAllocated"}
         args = {"NodeResourcesFit": {"scoringStrategy": strategy}}
+        if features.packs_devices:
+            users += _PACKING
+            args |= _PACKING
         memory = {"halfLife": "0s"} if features.forgets_use else {}
         first = _profile(
             SCHEDULERS["first"],
@@ -100,28 +106,43 @@ class Manifests:
         }
         if self._features.deadlines and job.run_s:
             spec["activeDeadlineSeconds"] = job.run_s + 1
-        if self._has_claim(role):
-            spec["resourceClaims"] = [{"name": "gpu", "resourceClaimName": name}]
         annotations = {volcano.TASK_KEY: role.name} if role.name else {}
         if self._names_queue(job) and not (group and self._features.gangs == "volcano"):
             annotations[volcano.QUEUE_ANNOTATION] = job.team
         if not job.is_preemptable:
             annotations["volcano.sh/preemptable"] = "false"
+        if job.pod_run_s:
+            annotations[RUN_ANNOTATION] = str(job.pod_run_s)
         labels = {"job": job.name} | ({PICKY_LABEL: "true"} if job.is_picky and self._features.plugin else {})
         pod = a_team_pod(job.team, name, self._requests(role.asked), labels=labels, **spec)
         pod["metadata"] |= {"creationTimestamp": timestamp(now_s), "annotations": annotations}
+        if role.owner:
+            pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-{role.name}")
+        if self._has_claim(role):
+            pod = merge_patch(pod, self._use_of_claim(job, name))
         return self._form.join(pod, group) if group else pod
 
-    def claims(self, job: Job, role: Role, name: str) -> list[JsonObject]:
-        return [in_namespace(job.team, a_device_claim(name, count=role.asked[GPU]))] if self._has_claim(role) else []
+    def _use_of_claim(self, job: Job, pod: str) -> JsonObject:
+        named = [{"name": "gpu", "resourceClaimName": job.name if job.shares_claim else pod}]
+        if job.shares_claim or not self._features.templates:
+            return {"spec": {"resourceClaims": named}}
+        template = {"name": "gpu", "resourceClaimTemplateName": job.name}
+        return {"spec": {"resourceClaims": [template]}, "status": {"resourceClaimStatuses": named}}
 
-    def budget(self, job: Job) -> JsonObject:
+    def claims(self, job: Job, role: Role, name: str) -> list[JsonObject]:
+        """The claim of the pod or the job of this *name*, if it has one."""
+        if not self._has_claim(role) or job.shares_claim != (name == job.name):
+            return []
+        claim = in_namespace(job.team, a_device_claim(name, count=role.asked[GPU]))
+        return [_owned(claim, "Pod", name) if self._features.templates and not job.shares_claim else claim]
+
+    def budget(self, job: Job, allowed: int = 0) -> JsonObject:
         return {
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
             "metadata": {"name": job.name, "namespace": job.team},
-            "spec": {"selector": {"matchLabels": {"job": job.name}}, "maxUnavailable": 0},
-            "status": {"disruptionsAllowed": 0},
+            "spec": {"selector": {"matchLabels": {"job": job.name}}, "maxUnavailable": job.disruptions},
+            "status": {"disruptionsAllowed": allowed},
         }
 
     def _names_queue(self, job: Job) -> bool:
@@ -138,8 +159,15 @@ class Manifests:
         return quantities({names.get(name, name): each for name, each in amounts.items()})
 
 
+def _owned(obj: JsonObject, kind: str, name: str) -> JsonObject:
+    uid = f"uid-of-{obj['metadata']['namespace']}-{name}"
+    version = "v1" if kind == "Pod" else "apps/v1"
+    owner = {"apiVersion": version, "kind": kind, "name": name, "uid": uid, "controller": True}
+    return merge_patch(obj, {"metadata": {"ownerReferences": [owner]}})
+
+
 def _profile(name: str, plugins: list[str], args: JsonObject) -> JsonObject:
-    points: JsonObject = {"multiPoint": {"enabled": [{"name": each} for each in plugins]}}
+    points: JsonObject = {"multiPoint": {"enabled": [{"name": each, **_WEIGHTS.get(each, {})} for each in plugins]}}
     if "Coscheduling" in plugins:
         points = merge_patch(points, {"multiPoint": {"disabled": [{"name": "PrioritySort"}]}})
     config = [{"name": plugin, "args": each} for plugin, each in args.items()]

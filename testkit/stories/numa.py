@@ -48,6 +48,7 @@ class Kubelets:
             self._coming.pop(name, None)
             del self._kubelets[name]
         sent = [self._report(name, node) for name, node in nodes.items()]
+        self._api.judge.has_late_report = bool(self._coming) or any(sent)
         return any(sent)
 
     def _report(self, name: str, node: JsonObject) -> bool:

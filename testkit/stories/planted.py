@@ -28,6 +28,7 @@ _POLICY: Final = "batch/reclaim/policy.py"
 _QUOTAS: Final = "batch/quotas/quotas.py"
 _HELD_QUOTA: Final = "batch/holds/held_quota.py"
 _FAIR_ORDER: Final = "batch/order/fair_order.py"
+_READERS: Final = "batch/quotas/readers.py"
 _REST: Final = "scheduling/groups/rest.py"
 _PICK_NODE: Final = "framework/preemption/pick_node.py"
 
@@ -145,4 +146,34 @@ FAULTS: Final = (
     Fault("held room causes evictions", _POLICY, "if is_held(nominated) and rights.may_reclaim:", "if False:"),
     Fault("younger pods take the guarantee", "batch/quotas/older_jobs.py", "return job.loads", "return ()"),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
+    Fault(
+        "the room of a lost member is not kept", "queueing/rooms/kept_room.py", "pod = lost.info.pod", "return False"
+    ),
+    Fault(
+        "nothing is ever held",
+        "batch/holds/life_cycle.py",
+        "else for_pods).seconds or math.inf",
+        "else for_pods).seconds + math.inf",
+    ),
+    Fault("a guarantee of a Queue comes back late", _READERS, "min_run_s=_min_run_s(", "min_run_s=60 + _min_run_s("),
+    Fault(
+        "a guarantee of an ElasticQuota comes back late",
+        "batch/quotas/specs.py",
+        "min_run_s: float = 0.0",
+        "min_run_s: float = 60.0",
+    ),
+    Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),
+    Fault(
+        "a deleted job wakes no sleeper",
+        "batch/batch.py",
+        "self._backlog.leave(uid)",
+        "count = len(self._backlog.woken); self._backlog.leave(uid); del self._backlog.woken[count:]",
+    ),
+    Fault(
+        "a hold keeps only three nodes",
+        "batch/holds/held_room.py",
+        "purpose, lent_s) for member in hold.members]",
+        "purpose, lent_s) for member in hold.members"
+        " if member.pod.spec.node_name in sorted({it.pod.spec.node_name for it in hold.members})[:3]]",
+    ),
 )

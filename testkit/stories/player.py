@@ -33,6 +33,7 @@ from testkit.stories.story import (
     Wait,
 )
 
+from berth.api.json_objects import JsonObject
 from berth.core.scheduling.groups import greedy, large_groups
 
 # The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
@@ -106,6 +107,12 @@ class Player(Leader):
                 if pod["spec"].get("nodeName") == node.name:
                     job.lose(pod)
 
+    def _terminate(self, pod: JsonObject) -> None:
+        """The status of a budget follows at once."""
+        super()._terminate(pod)
+        if job := self.jobs.get(pod["metadata"]["labels"].get("job")):
+            job.update_budget()
+
     def _forget_ended_jobs(self) -> None:
         self.jobs = {name: job for name, job in self.jobs.items() if not job.is_over}
 
@@ -128,6 +135,7 @@ class Player(Leader):
             found = [*self.judge.at_rest(excuses), *(Violation("audit", str(each)) for each in self.audit())]
             if not found:
                 break
+            self.judge.excuses.of_writes["a rest needed the long quiet time"] += quiet_s == _QUIET_S[0]
         self.judge.note(found)
         self.judge.excuses += excuses
 
@@ -140,6 +148,8 @@ class Player(Leader):
         actors = self, self._kubelets, self._disruptions, *self.jobs.values()
         self.now_s = max(self.now_s + _LEAST_STEP_S, min(at_most_s, *(each.wake_at_s for each in actors)))
         self._act()
+        if self.back_at_s is None:
+            self.judge.time_passes()
 
     def _act(self) -> None:
         """Let all take turns until none has anything to do at this instant."""
@@ -170,14 +180,14 @@ class _Errors(logging.Handler):
             self._judge.note([Violation("crash", self.format(record))])
 
 
-def played(story: Story, until: str = "") -> Player:
-    """Play a story, at most *until* this rule is broken. One in parts is also played whole, to compare its gangs."""
+def played(story: Story, until: str = "", whole: Player | None = None) -> Player:
+    """Play a story, at most *until* this rule is broken. One in parts is compared with its play as a *whole*."""
     if not story.features.in_parts:
         return _played(story, until)
     with patch.object(greedy, "PART_STEPS", _PART_SIZE), patch.object(large_groups, "_LARGE", _PART_SIZE):
         player = _played(story, until)
     if until in ("", "parts"):
-        player.judge.note(judge_parts(_played(story, until).judge.chapters, player.judge.chapters))
+        player.judge.note(judge_parts((whole or _played(story, until)).judge.chapters, player.judge.chapters))
     return player
 
 

@@ -17,6 +17,7 @@ class Role(NamedTuple):
         needed: how many of them count towards `minMember`.
         reserved: how many of them count towards `minResources`.
         is_late: True if they are created only while the minimum runs.
+        owner: the kind of their controller, where Berth reads it.
     """
 
     name: str
@@ -26,6 +27,7 @@ class Role(NamedTuple):
     reserved: int = 0
     is_late: bool = False
     ends_job: bool = False
+    owner: str = ""
 
 
 class Plan(NamedTuple):
@@ -71,7 +73,8 @@ def _deployment(job: Job, least: int) -> Plan:
 def _spark(job: Job, least: int) -> Plan:
     """The driver comes alone, and creates the executors. Its PodGroup asks for their room too."""
     driver = Role("driver", _DRIVER, needed=1, reserved=1, ends_job=True)
-    return Plan((driver, Role("exec", job.asked, job.size, reserved=least, is_late=True)), replaces_early=True)
+    executors = Role("exec", job.asked, job.size, reserved=least, is_late=True, owner="Pod")
+    return Plan((driver, executors), replaces_early=True)
 
 
 def _ray(job: Job, _least: int) -> Plan:
@@ -99,6 +102,17 @@ def _elastic(job: Job, least: int) -> Plan:
     return Plan((Role("launcher", _SMALL, needed=1), Role("worker", job.asked, job.size, least)))
 
 
+def _service(job: Job, _least: int) -> Plan:
+    """A Deployment without a PodGroup. No hold awaits its pods."""
+    return Plan((Role("", job.asked, job.size, owner="ReplicaSet"),), replaces_early=True)
+
+
+def _leader(job: Job, _least: int) -> Plan:
+    """A replica of a LeaderWorkerSet with `LeaderReady`. Only `minResources` says that it needs its workers."""
+    leader = Role("leader", job.asked, needed=1, reserved=1, owner="StatefulSet")
+    return Plan((leader, Role("worker", job.asked, job.size, reserved=job.size, is_late=True, owner="StatefulSet")))
+
+
 _SHAPES: Final[Mapping[Shape, Callable[[Job, int], Plan]]] = {
     "batch": _batch,
     "plain": _plain,
@@ -108,4 +122,6 @@ _SHAPES: Final[Mapping[Shape, Callable[[Job, int], Plan]]] = {
     "master": _master,
     "mpi": _mpi,
     "elastic": _elastic,
+    "service": _service,
+    "leader": _leader,
 }

@@ -109,7 +109,14 @@ def _simpler(step: Step) -> Iterator[Step]:
         yield from _with_a_default(step)
     elif isinstance(step, Job):
         smaller = replace(step, size=step.size - (step.segment_size or 1))
-        yield from filter(_has_whole_segments, (*_with_a_default(step), *[smaller] * (smaller.size > 0)))
+        yield from filter(_is_sound, (*_with_a_default(step), *[smaller] * (smaller.size > 0)))
+
+
+def _is_sound(job: Job) -> bool:
+    """A stream must end, and neither its pods nor those that share a claim are a gang."""
+    if (job.pod_run_s and not job.run_s) or (job.shape == "batch" and (job.pod_run_s or job.shares_claim)):
+        return False
+    return _has_whole_segments(job)
 
 
 def _has_whole_segments(job: Job) -> bool:

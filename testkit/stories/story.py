@@ -14,7 +14,7 @@ GPU: Final = "nvidia.com/gpu"
 NO_QUEUE: Final = "free"  # the namespace without a quota
 CRITICAL: Final = 2_000_000_000  # the priority of system-cluster-critical
 
-Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi", "elastic"]
+Shape = Literal["batch", "plain", "deployment", "spark", "ray", "master", "mpi", "elastic", "service", "leader"]
 Level = Literal["", "block", "rack"]
 
 
@@ -38,6 +38,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         other_scheduler: True if Berth shares the nodes, and so creates placeholders.
         numa_lag_s: the time that a report of a node's NUMA zones takes. With 0 there are no zones.
         in_parts: True if gangs of three count as large, and so are placed in parts.
+        packs_devices: True if DevicePacking is on, as the chart sets it with quotas.
+        templates: True if the claim of each pod is made from a template.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -56,6 +58,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     other_scheduler: bool = False
     numa_lag_s: int = 0
     in_parts: bool = False
+    packs_devices: bool = False
+    templates: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
@@ -99,9 +103,13 @@ class Job(_Step, frozen=True):
         within: the level of which the gang must stay in one domain, unless that *is_soft*.
         segment_size: so many workers of consecutive ranks start together, in one domain of the level *segment_within*.
         limits_in: "spec" for the PodGroup's own fields, as far as it has any. Else the objects with the annotations.
-        has_budget: True if a PodDisruptionBudget allows no disruption.
+        has_budget: True if a PodDisruptionBudget allows only so many *disruptions*.
         is_preemptable: False to ask Volcano's way that the pods go last.
         is_picky: True if the user's plugin keeps the pods off the first node.
+        shares_claim: True if all pods use the GPUs of one claim, in a story with claims.
+        restarts: True if all pods are deleted and created again when one is lost, as in a JobSet.
+        replaces_after_s: the time from the loss of a pod to its replacement.
+        pod_run_s: makes the job a *stream*: each pod ends within this time, and another follows. It needs *run_s*.
     """
 
     name: str
@@ -123,6 +131,11 @@ class Job(_Step, frozen=True):
     has_budget: bool = False
     is_preemptable: bool = True
     is_picky: bool = False
+    disruptions: int = 0
+    shares_claim: bool = False
+    restarts: bool = False
+    replaces_after_s: int = 0
+    pod_run_s: int = 0
 
 
 class End(_Step, frozen=True):

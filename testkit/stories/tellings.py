@@ -7,8 +7,11 @@ from msgspec.structs import replace
 from testkit.stories.drawing import a_story
 from testkit.stories.numa import with_zones
 from testkit.stories.racks import on_racks
+from testkit.stories.services import with_services
 from testkit.stories.story import Job, Step, Story
+from testkit.stories.streams import a_stream_story
 
+STREAM_PERIOD: Final = 7  # a stream costs as much as three other stories
 _WITHOUT_LAUNCHER: Final = ("batch", "deployment", "master")
 
 
@@ -25,6 +28,15 @@ def with_launchers(story: Story) -> Story:
         return step
 
     return replace(story, steps=tuple(map(changed, story.steps)))
+
+
+def service_story(seed: int) -> Story:
+    """A few are on racks, where gangs have segments."""
+    return with_services(on_racks(a_story(seed), seed) if seed % 12 == 7 else a_story(seed), seed)
+
+
+def has_services(seed: int) -> bool:
+    return seed % 5 < 3
 
 
 def stories_of(seed: int, *, racks_only: bool = False, all_in_parts: bool = False) -> Iterator[tuple[str, Story]]:
@@ -47,3 +59,7 @@ def stories_of(seed: int, *, racks_only: bool = False, all_in_parts: bool = Fals
         yield f"{seed}-numa", zoned
     if all_in_parts or seed % 3 == 2:
         yield f"{name}-parts", in_parts(story)
+    if not racks_only and has_services(seed):
+        yield f"{seed}-services", service_story(seed)
+    if not racks_only and seed % STREAM_PERIOD == 0:
+        yield f"{seed}-stream", a_stream_story(seed)

@@ -1,26 +1,24 @@
 """Says which running pods a waiting unit may surely evict."""
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterator, Sequence
 
+from testkit.stories.judge.guarantees import Guarantee, giving_levels
 from testkit.stories.judge.room import Waiting, is_surely_due
 from testkit.stories.judge.snapshot import Pod, Snapshot, total
-from testkit.stories.judge.units import Order, Unit, owned_in, units_of
+from testkit.stories.judge.units import Order, Unit, owned_in, pods_of, units_of
 
 
 def running_units(snapshot: Snapshot, order: Order) -> list[Unit]:
     return units_of([pod for pod in snapshot.running if pod.queue], order)
 
 
-def pods_of(units: Iterable[Unit]) -> list[Pod]:
-    return [pod for unit in units for pod in unit.pods]
-
-
-def reclaimable(snapshot: Snapshot, unit: Waiting, units: list[Unit]) -> list[Unit]:
+def reclaimable(snapshot: Snapshot, unit: Waiting, units: list[Unit], ended: Sequence[Pod] = ()) -> list[Unit]:
     """Return those of the running *units* that other queues borrow, and that a unit may ask back."""
     borrowed = []
     for giver in dict.fromkeys(each.pods[0].queue for each in units if each.pods[0].queue != unit.first.queue):
         mine, theirs = snapshot.branches(unit.first.queue, giver)
-        if is_surely_due(snapshot, unit, mine):
+        if is_surely_due(snapshot, unit, mine, ended):
             owned = owned_in(snapshot, theirs, units)
             borrowed += [each for each in units if each.pods[0].queue == giver and each not in owned]
     return borrowed
@@ -39,3 +37,34 @@ def less_important(snapshot: Snapshot, unit: Waiting, units: list[Unit]) -> list
             victims = [it for it in victims if it not in owned or (is_named and exceeded <= it.demand.keys())]
     spared = {each.minimum for each in units if each not in victims}
     return [each for each in victims if each not in spared]
+
+
+def breaks_budget(victims: Sequence[Pod]) -> bool:
+    counts = Counter(pod.job for pod in victims)
+    return any(counts[pod.job] > pod.disruptions for pod in victims)
+
+
+def victim_sets(
+    snapshot: Snapshot, unit: Waiting, order: Order, *, keeps_budgets: bool, swaps: bool
+) -> Iterator[list[Pod]]:
+    """Yield sets of pods that a unit may evict together. Each takes as much as it can from one node.
+
+    If it *swaps*, owned units may go in place of borrowed ones.
+    """
+    units = running_units(snapshot, order)
+    borrowed = reclaimable(snapshot, unit, units)
+    givers = {pod.queue for pod in pods_of(borrowed)} if swaps else set()
+    levels = {level for giver in givers for level in giving_levels(snapshot, unit.first.queue, giver)}
+    guarantees = [Guarantee(snapshot, level, units) for level in levels]
+    offered = [*reversed(borrowed), *(less_important(snapshot, unit, units) if keeps_budgets else ())]
+    offered += [other for other in reversed(units) if other.pods[0].queue in givers and other not in borrowed]
+    for node in snapshot.nodes if offered else ():
+        here = [other for other in offered if any(pod.node == node for pod in other.pods)]
+        victims: list[Pod] = []
+        for chosen in dict.fromkeys(here + offered):
+            going = pods_of(other for other in units if chosen in (other, other.minimum))
+            more = list(dict.fromkeys(victims + going))
+            is_refused = keeps_budgets and breaks_budget(more)
+            if not (is_refused or any(guarantee.is_broken(more, in_doubt=True) for guarantee in guarantees)):
+                victims = more
+        yield victims

@@ -4,18 +4,26 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from testkit.stories.judge.snapshot import CRITICAL, Amounts, Pod, Queue, Snapshot, names, total
-from testkit.stories.judge.units import ORDERS, Order, Unit, is_covered, is_named, is_within, minimum_of, units_of
+from testkit.stories.judge.guarantees import Guarantee, giving_levels
+from testkit.stories.judge.snapshot import CRITICAL, GPU, Amounts, Pod, Queue, Snapshot, names, total
+from testkit.stories.judge.units import (
+    ORDERS,
+    is_covered,
+    minimum_of,
+    running_minimum,
+    units_of,
+)
 from testkit.stories.judge.violation import Violation
 
 
-@dataclass
+@dataclass(eq=False)
 class Preemption:
     """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims.
 
     Attributes:
         leaving: the pods whose room becomes free anyway. The mark of a leader that has died is no such promise.
         placed: the node of each pod that has one but is not bound yet, by its uid.
+        nominated: the same for the nominations, after the decision.
         bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
     """
 
@@ -24,6 +32,7 @@ class Preemption:
     victims: list[Pod]
     leaving: list[Pod]
     placed: Mapping[str, str]
+    nominated: Mapping[str, str]
     bound_since: Sequence[str]
 
     def __str__(self) -> str:
@@ -49,7 +58,9 @@ def judge_preemption(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Vio
 def may_reclaim(it: Preemption, giver: str, victims: Sequence[Pod]) -> bool:
     """Say whether the guarantee of the preemptor's branch covers it, once the *victims* have gone."""
     mine, _ = it.before.branches(it.takers[0].queue, giver)
-    return any(is_covered(demand, _used_without(it, mine, victims), mine.guarantee) for demand in _demands(it.takers))
+    joined = Amounts({GPU: it.takers[0].joined_gpus})
+    used = _used_without(it, mine, victims) - joined
+    return any(is_covered(demand + joined, used, mine.guarantee) for demand in _demands(it.takers))
 
 
 def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amounts:
@@ -59,13 +70,13 @@ def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amoun
 
 def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     before = it.before
-    mine, theirs = before.branches(it.takers[0].queue, giver)
+    mine, _ = before.branches(it.takers[0].queue, giver)
     if not may_reclaim(it, giver, it.victims):
         used = _used_without(it, mine, it.victims)
         yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
-    path = before.path(giver)
-    for level in path[: path.index(theirs) + 1]:
-        if all(_takes_owned(it, giver, level, order) for order in ORDERS):
+    pods = [pod for pod in before.pods.values() if pod.runs or (pod.uid in it.placed and not pod.node)]
+    for level in giving_levels(before, it.takers[0].queue, giver):
+        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims) for order in ORDERS):
             yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
 
 
@@ -74,37 +85,19 @@ def _demands(takers: Sequence[Pod]) -> list[Amounts]:
     group = takers[0].group
     if group is None or group.running:
         return [pod.demand for pod in takers]
-    least = total(minimum_of(group, takers, ORDERS[0]))
-    return [
-        least,
-        least | group.min_resources,
-        total(sorted(takers, key=lambda pod: pod.demand.total())[: group.minimum]),
-        total(sorted(takers, key=lambda pod: -pod.demand.total())[: group.minimum]),
-    ]
-
-
-def _takes_owned(it: Preemption, giver: str, level: Queue, order: Order) -> bool:
-    """Say whether the guarantee could still cover one of the evicted units, beside all that stays."""
-    pods = it.before.below(level, it.before.running)
-    placed = (pod for pod in it.before.pods.values() if pod.uid in it.placed and not pod.node)
-    kept = total(pod for pod in pods if pod not in it.victims) + total(it.before.below(level, placed))
-
-    def is_taken(unit: Unit) -> bool:
-        return unit.pods[0].queue == giver and all(pod in it.victims for pod in unit.pods)
-
-    for unit in filter(is_taken, units_of(pods, order)):
-        minimum = unit.minimum.demand if unit.minimum and is_taken(unit.minimum) else Amounts()
-        if is_named(unit.demand, level.guarantee) and is_within(kept + minimum + unit.demand, level.guarantee):
-            return True
-    return False
+    by_size = sorted(takers, key=lambda pod: pod.demand.total())
+    choices = minimum_of(group, takers, ORDERS[0]), by_size[: group.minimum], by_size[-group.minimum :]
+    return [total(pods) | group.min_resources for pods in choices]
 
 
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
-        minimums = [minimum_of(group, group.running, order) for order in ORDERS]
+        minimums = [running_minimum(group, group.running, order) for order in ORDERS]
         staying = Counter(_role(pod) for pod in group.running if pod not in all_victims)
         if staying and not any(Counter(map(_role, minimum)) <= staying for minimum in minimums):
             yield Violation("gang victim", f"{it}, which {group.key} needs, and leaves its other members")
+    if left := {pod for victim in it.victims for pod in victim.segment_members if pod.runs and pod not in all_victims}:
+        yield Violation("segment victim", f"{it}, and leaves {names(left)} of the same segment")
 
 
 def _role(pod: Pod) -> object:

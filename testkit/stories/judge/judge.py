@@ -1,18 +1,27 @@
-"""`Judge`: watches the API server of a story. It sees objects, writes and events, and shares no code with the core.
+"""`Judge`: watches the objects, writes and holds of a story. It shares no code with the core.
+
+The rules of *safety* must never fail:
 
 Q1  No binding takes a queue over its limit, or takes room that is never lent.
 Q2  No owned unit is evicted for another queue, and only a due unit reclaims.
 Q3  At rest, no due unit waits for room that borrowed units hold.
 Q4  At rest, no unit within its limits waits while nodes without promises fit it.
 Q5  Evictions end. Inside a queue, only a more important unit evicts.
-Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
-Besides, no node is overfilled, gangs are whole at rest, and those of one queue start by priority and age. No pod
-borrows the free room that a due pod waits for. A hold keeps its room or quota, and nothing else. No eviction is
-needless, and held room justifies none in another queue. Spare members, pods without a budget, and less important pods
-go first. A gang ends alike, whole or in parts. A guarantee goes first to the job for which its queue holds room.
-On racks, no hard limit is broken, a segment starts whole, and "fits" means within the limits.
+Besides, no node is overfilled, and gangs and segments start and go whole. On racks, no hard limit is broken, and "fits"
+means within the limits. A hold keeps its room or quota, and a guarantee goes first to the job for which its queue holds
+room. No victim could be put back, held room justifies none in another queue, and no budget is broken without need.
+No promise outlives its reason. `deadlines.py`, `shares.py`, `kept_room.py` and `rounds.py` have further rules of
+safety, each with its exceptions.
+
+The rules of *quality* say that no better order or plan exists. They may fail at a low rate:
+
+Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
+
+Besides, the gangs of one queue start by priority and age, and no pod borrows the free room that a due pod waits for.
+A hold keeps out no pod that fits beside it. Less important pods go first, and no other placement would spare a victim.
+A due gang finds the owned pods that may go in place of borrowed ones. A gang ends alike, whole or in parts.
 
 What is promised to others is subtracted before a unit is said to fit. `Excuses` counts each objection that is dropped.
 """
@@ -24,18 +33,23 @@ from contextlib import contextmanager
 from typing import Final
 
 from testkit.stories.judge.bindings import judge_node, judge_quota
+from testkit.stories.judge.deadlines import Deadlines
 from testkit.stories.judge.evictions import Preemption, judge_preemption
 from testkit.stories.judge.excuses import Excuses
-from testkit.stories.judge.holds import judge_hold, judge_kept_out
+from testkit.stories.judge.holds import judge_hold, judge_kept_out, judge_size
+from testkit.stories.judge.insight import Insight
+from testkit.stories.judge.kept_room import KeptRooms
 from testkit.stories.judge.order import Failure, GangStarts, judge_guarantee_first, judge_turn
 from testkit.stories.judge.parts import Act, Chapter
 from testkit.stories.judge.promises import Promises, placed_ahead
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
 from testkit.stories.judge.rest import judge_reported_use, judge_waiting
 from testkit.stories.judge.room import Waiting, waiting_units
+from testkit.stories.judge.rounds import Rounds
+from testkit.stories.judge.shares import Shares
 from testkit.stories.judge.short_gangs import ShortGangs, concerns, lost_members
 from testkit.stories.judge.snapshot import GPU, REFUSED, Amounts, Pod, Snapshot, names, total
-from testkit.stories.judge.victims import judge_choice
+from testkit.stories.judge.victims import Choice
 from testkit.stories.judge.violation import Violation
 
 from berth.api.json_objects import JsonObject
@@ -44,6 +58,7 @@ _PREEMPTOR: Final = re.compile(r"Preempted by \S+ (\S+) on node")
 _WITHOUT_QUEUE: Final = "short gang: a pod without a queue evicted a member"
 _PACE_S: Final = 0.3  # a group that fails is tried about four times a second at most
 _LONGEST_WAIT_S: Final = 2.0  # of an attempt for an extender or a placeholder; it goes on with the nodes that it had
+_LOOK_EVERY_S: Final = 5.0  # for the rules that need time; a quarter of the shortest deadline
 _MOST_EVICTIONS_PER_POD: Final = 3  # between two changes from outside; a pod may go for priority, and as a borrower
 
 
@@ -54,11 +69,10 @@ class EndlessEvictionsError(Exception):
 class Judge:
     """The methods for a write are called before it is applied.
 
-    No object shows the parts of a gang that are placed, but not bound. So *placed* returns their nodes, by uid.
-
     Attributes:
         lag_s: a binding this soon after a change from outside may have been decided before it.
         judges_turns: False if attempts or bindings wait, so that the writes do not show their order.
+        has_late_report: True while the last report of some NUMA zones may be outdated.
         chapters: what has happened before the first step of the story, and in each step.
     """
 
@@ -66,10 +80,12 @@ class Judge:
         self,
         objects: Collection[JsonObject],
         clock: Callable[[], float],
-        placed: Callable[[], Mapping[str, str]],
+        insight: Insight,
         *,
         lag_s: float,
         judges_turns: bool,
+        has_holds: bool,
+        has_extender: bool,
     ) -> None:
         self.violations: list[Violation] = []
         self.excuses = Excuses()
@@ -78,7 +94,10 @@ class Judge:
         self.judges_turns = judges_turns
         self._objects = objects
         self._clock = clock
-        self._placed = placed
+        self.insight = insight
+        self.has_late_report = False
+        self._has_extender = has_extender
+        self._looked_s = -math.inf
         self._placed_before_marks: Mapping[str, str] = {}
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
@@ -95,6 +114,10 @@ class Judge:
         self._starts = GangStarts(self._promises)
         self._segments = SegmentStarts()
         self._short_gangs = ShortGangs()
+        self._kept_rooms = KeptRooms()
+        self._rounds = Rounds()
+        self._deadlines = Deadlines(self._promises, has_holds=has_holds)
+        self._shares = Shares()
 
     def note(self, violations: Iterable[Violation]) -> None:
         self.violations += [each._replace(text=f"{each.text} (at {self._clock():.1f} s)") for each in violations]
@@ -123,7 +146,10 @@ class Judge:
         self._judge_holds(snapshot, pod, node)
         self._judge_order(snapshot, pod, node)
         self._failures.clear()
-        self._promises.holds_ended(pod)
+        self.note(self._kept_rooms.binding(snapshot, pod, node, self._clock()))
+        self._rounds.binding(pod, node)
+        self._deadlines.binding(pod)
+        self.has_late_report = True
         self.chapters[-1].acts.append(Act(pod.owner, pod.name, node))
         if group := pod.group:
             self._short_gangs.binding(group)
@@ -149,7 +175,7 @@ class Judge:
         """A preemption is judged by the state before its first write, which may end the nomination of another pod."""
         if self._before_marks is None:
             self._before_marks = self.snapshot()
-            self._placed_before_marks = self._placed()
+            self._placed_before_marks = self.insight.placed()
 
     def marking(self, uid: str) -> None:
         """A pod gets the condition DisruptionTarget."""
@@ -162,33 +188,51 @@ class Judge:
         self._failures.clear()
         if group := snapshot.pods[uid].group:
             self._short_gangs.eviction(group)
+        self._kept_rooms.end(snapshot.pods[uid])
         self._evictions += 1
         if self._evictions > _MOST_EVICTIONS_PER_POD * len(snapshot.pods):
             raise EndlessEvictionsError(f"evictions do not end; number {self._evictions} is {snapshot.pods[uid].name}")
 
     def event(self, uid: str, reason: str, note: str) -> None:
         """An event about a pod."""
-        if reason == "RoomHeld":
+        if reason in ("RoomHeld", "RoomGivenUp"):
+            self._judge_told_hold(uid, is_quota=note.startswith("Quota"), has_ended=reason == "RoomGivenUp")
+        elif reason == "PreemptionPaused":
+            self._end_preemptions()
             snapshot = self.snapshot()
-            self._promises.hold_began(snapshot, snapshot.pods[uid], note)
-        elif reason == "RoomGivenUp":
-            self._promises.hold_given_up(self.snapshot().pods[uid], note)
+            self.note(self._rounds.paused(snapshot, snapshot.pods[uid]))
         elif reason == "FailedScheduling":
             self._end_preemptions()
-            self._promises.attempt_failed(uid, note)
             self._failed_s[uid] = self._clock()
             self._bound_at_failure[uid] = len(self._admitted)
-            self._failures.append(Failure(uid, "nodes are available" in note))
+            self._failures.append(Failure(uid, "nodes are available" in note, frozenset(self.insight.placed())))
             if self.judges_turns and "Room is held for the waiting" in note:
                 snapshot = self.snapshot()
-                excuse = "kept out: the hold's owner was just deleted" * self._promises.has_ending_hold(snapshot)
-                self._note_unless(excuse, judge_kept_out(snapshot, snapshot.pods[uid], self._promises, self._placed()))
+                self.note(judge_kept_out(snapshot, snapshot.pods[uid], self._promises, self.insight.placed()))
         elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
             self._add_victim(uid, found[1])
 
-    def group_event(self, uid: str, reason: str, note: str) -> None:
-        if reason == "FailedScheduling":
-            self._promises.attempt_failed(uid, note)
+    def _judge_told_hold(self, uid: str, *, is_quota: bool, has_ended: bool) -> None:
+        snapshot = self.snapshot()
+        for hold in self._promises.holds(snapshot):
+            if bool(hold.at) == is_quota and snapshot.pods.get(uid) in hold.members:
+                stays = Violation("void promise", f"the hold of {names(hold.unit.pods)} was given up, and stays")
+                self.note([stays] if has_ended else judge_size(hold))
+
+    def holds_may_have_changed(self) -> None:
+        self._promises.see(self.insight.holds())
+
+    def time_passes(self) -> None:
+        """The leader has done all that is due."""
+        now_s = self._clock()
+        if now_s >= max(self._looked_s, self._changed_s) + _LOOK_EVERY_S and not self._has_extender:
+            self._looked_s = now_s
+            snapshot = self.snapshot()
+            self.note((*self._deadlines.look(snapshot, now_s), *self._shares.look(snapshot)))
+
+    def leader_began(self) -> None:
+        self._kept_rooms.end()
+        self._deadlines.start_anew()
 
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
@@ -218,7 +262,7 @@ class Judge:
             bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
             leaving = [pod for pod in before.bound if pod.is_leaving and pod.uid not in self._stale_marks]
             self._preemptions[preemptor] = Preemption(
-                before, takers, [], leaving, self._placed_before_marks, bound_since
+                before, takers, [], leaving, self._placed_before_marks, self.insight.nominated(), bound_since
             )
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
@@ -235,6 +279,7 @@ class Judge:
             else:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):
                     self._short_gangs.excuse(group, _WITHOUT_QUEUE)
+            self._rounds.add(it)
         self._preemptions.clear()
         self._before_marks = None
         self._marked.clear()
@@ -247,16 +292,20 @@ class Judge:
         promised = self._promises.against(it.before, unit) + placed_ahead(it.before, unit, it.placed)
         if any(victim.queue != unit.first.queue for victim in it.victims):
             promised = [each for each in promised if each.kind != "held room"]
-        found = list(judge_choice(it, unit, promised))
-        self._note_unless(self._doubt_about(it), found)
-        self._note_unless("victims: other room was promised", () if found else judge_choice(it, unit, ()))
+        found = list(Choice(it, unit, promised).violations())
+        for violation in found:
+            self._note_unless(self._doubt_about(it, violation), [violation])
+        if promised and not found:
+            self._note_unless("victims: other room was promised", Choice(it, unit, ()).violations())
 
-    def _doubt_about(self, it: Preemption) -> str:
+    def _doubt_about(self, it: Preemption, violation: Violation) -> str:
         """Return why Berth may not have known of the room that other victims would leave, if there is a reason."""
         if not self.judges_turns and self._clock() < self._changed_s + _LONGEST_WAIT_S:
             return "victims: the attempt began before a change"
-        has_zones = any(node.has_zones for node in it.before.nodes.values())
-        return "victims: reports of NUMA zones are late" if has_zones and total(it.takers)[GPU] else ""
+        if violation.rule == "needless eviction" and self._rounds.has_evicted(it.takers[0]):
+            return ""  # it must await the report of the room that it has made
+        is_late = self.has_late_report and any(node.has_zones for node in it.before.nodes.values())
+        return "victims: reports of NUMA zones are late" if is_late and total(it.takers)[GPU] else ""
 
     # -- the others -----------------------------------------------------------------------------------------------
 
@@ -274,7 +323,11 @@ class Judge:
         self._evictions = 0
         self._changed_s = self._clock()
         after = self.snapshot()
-        for pod in lost_members(before, after):
+        lost = lost_members(before, after)
+        self._kept_rooms.changed(after, lost, self._clock())
+        self._deadlines.start_anew()
+        self._shares = Shares()
+        for pod in lost:
             self._promises.member_lost(pod)
             self._short_gangs.excuse(pod.group, "short gang: it lost a member")
         for group in (each for each in after.groups.values() if concerns(before, after, each)):

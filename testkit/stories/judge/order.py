@@ -14,17 +14,24 @@ _FAILURES_PER_TURN: Final = 64  # a queue keeps its turn for woken units that di
 
 
 class Failure(NamedTuple):
-    """A failed attempt of a pod. Unless it *lacks_nodes*, it may have been refused without an attempt."""
+    """A failed attempt of a pod. Unless it *lacks_nodes*, it may have been refused without an attempt.
+
+    Attributes:
+        placed: the uids of the pods that had their nodes by then, such as the first part of a gang.
+    """
 
     uid: str
     lacks_nodes: bool
+    placed: frozenset[str]
 
 
 def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> Iterator[Violation]:
     """Each failure of its own queue gives the others one more turn. A group that fails as before writes no event."""
     if bound.was_promised:  # it has waited for its victims, and not for a turn
         return
-    failed = [(snapshot.pods[uid], lacks_nodes) for uid, lacks_nodes in failures if uid in snapshot.pods]
+    members = [pod.uid for pod in (bound.group.members if bound.group else [bound])]
+    earlier = (failure for failure in failures if failure.placed.isdisjoint(members))
+    failed = [(snapshot.pods[uid], lacks_nodes) for uid, lacks_nodes, _ in earlier if uid in snapshot.pods]
     own = {pod.owner for pod, _ in failed if pod.queue == bound.queue}
     told = (it for it in waiting_units(snapshot) if it.first.group and it.first.message) if failed else ()
     own |= {it.first.owner for it in told if it.first.queue == bound.queue and not could_start(snapshot, it)}

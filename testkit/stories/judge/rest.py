@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from testkit.stories.judge.evictable import less_important, pods_of, reclaimable, running_units
+from testkit.stories.judge.evictable import less_important, reclaimable, running_units, victim_sets
 from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.promises import Promises
 from testkit.stories.judge.room import Promise, Waiting, could_start, waiting_units
 from testkit.stories.judge.snapshot import Pod, Snapshot, names, total
-from testkit.stories.judge.units import ORDERS, Order, Unit, fits
+from testkit.stories.judge.units import ORDERS, Order, fits, pods_of
 from testkit.stories.judge.violation import Violation
 
 _WITH_QUOTAS: Final = "volcano"  # the profile that has CapacityScheduling
@@ -25,17 +25,23 @@ def judge_waiting(snapshot: Snapshot, promises: Promises, excuses: Excuses) -> I
     """Judge Berth's waiting units. One is excused if it could start only with what is promised to others."""
     for unit in (each for each in waiting_units(snapshot) if not each.first.is_foreign):
         excuses.waiting += 1
-        if _objection(snapshot, unit, ()) is None:
-            continue
-        promised = promises.against(snapshot, unit, with_nominated=False)
-        if (found := _objection(snapshot, promises.behind_hold(snapshot, unit), promised)) is None:
-            excuses.of_waiting[" and ".join(sorted({each.kind for each in promised}))] += 1
-        elif found.rule != "Q4" and unit.first.scheduler != _WITH_QUOTAS:
-            excuses.of_waiting["its profile has no quotas, so it need not preempt"] += 1
-        elif found.rule == "priority" and _lacks_held_quota(snapshot, unit, promised):
-            excuses.of_waiting["held quota keeps it from an attempt"] += 1
-        else:
-            yield found
+        yield from judge_wait(snapshot, unit, promises, excuses, with_nominated=False)
+
+
+def judge_wait(
+    snapshot: Snapshot, unit: Waiting, promises: Promises, excuses: Excuses, *, with_nominated: bool
+) -> Iterator[Violation]:
+    if _objection(snapshot, unit, ()) is None:
+        return
+    promised = promises.against(snapshot, unit, with_nominated=with_nominated)
+    if (found := _objection(snapshot, promises.behind_hold(snapshot, unit), promised)) is None:
+        excuses.of_waiting[" and ".join(sorted({each.kind for each in promised}))] += 1
+    elif found.rule != "Q4" and unit.first.scheduler != _WITH_QUOTAS:
+        excuses.of_waiting["its profile has no quotas, so it need not preempt"] += 1
+    elif found.rule == "priority" and _lacks_held_quota(snapshot, unit, promised):
+        excuses.of_waiting["held quota keeps it from an attempt"] += 1
+    else:
+        yield found
 
 
 def _lacks_held_quota(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promise]) -> bool:
@@ -71,12 +77,11 @@ def _unused_reclaim(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promis
     """Return the name of the rule by which a unit could reclaim, or an empty one."""
 
     def could_reclaim(order: Order, *, swaps: bool) -> bool:
-        units = running_units(snapshot, order)
-        borrowed = reclaimable(snapshot, unit, units)
-        choices = [borrowed]
-        if swaps and len(unit.pods) == 1:
-            choices += [_swapped(borrowed, units, node) for node in snapshot.nodes]
-        return any(could_start(snapshot, unit, pods_of(choice), promised) for choice in choices)
+        if swaps:
+            choices = victim_sets(snapshot, unit, order, keeps_budgets=False, swaps=True)
+        else:
+            choices = [pods_of(reclaimable(snapshot, unit, running_units(snapshot, order)))]
+        return any(victims and could_start(snapshot, unit, victims, promised) for victims in choices)
 
     if all(could_reclaim(order, swaps=False) for order in ORDERS):
         parents = snapshot.path(unit.first.queue)[1:]
@@ -84,21 +89,6 @@ def _unused_reclaim(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promis
             fits(unit.demand, total(snapshot.below(it, snapshot.bound)), it.limit) for it in parents
         )
         return "Q3" if is_within_parents else "Q3 parent"
-    return "Q3 equal pods" if all(could_reclaim(order, swaps=True) for order in ORDERS) else ""
-
-
-def _swapped(borrowed: Sequence[Unit], units: Sequence[Unit], node: str) -> list[Unit]:
-    """Return the *borrowed* units, with equal owned pods on a node in place of those elsewhere."""
-
-    def kind(unit: Unit) -> object:
-        pod = unit.pods[0]
-        is_single = unit.minimum is not None or pod.group is None or len(pod.group.members) == 1
-        return (pod.queue, pod.priority, pod.is_preemptable, pod.demand) if is_single else unit
-
-    offered = [unit for unit in units if unit not in borrowed and unit.pods[0].node == node]
-    chosen = []
-    for unit in borrowed:
-        may_stay = unit.pods[0].node != node and unit.minimum not in borrowed
-        equal = next((each for each in offered if may_stay and kind(each) == kind(unit) and each not in chosen), unit)
-        chosen.append(equal)
-    return chosen
+    if all(could_reclaim(order, swaps=True) for order in ORDERS):
+        return "Q3 owned pods" if len(unit.pods) == 1 else "better plan"
+    return ""

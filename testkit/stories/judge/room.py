@@ -7,7 +7,7 @@ from typing import NamedTuple
 from testkit.stories.judge.limits import Place
 from testkit.stories.judge.racks import keeps_limits, places_of_members
 from testkit.stories.judge.snapshot import REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
-from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of
+from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of, with_segments
 
 
 @dataclass(eq=False)
@@ -18,12 +18,14 @@ class Waiting:
         demand: the most that Berth may count for them, since it may choose other members.
         min_resources: the room that their group asks for, if it does not run yet.
         older: the demand of an older job of their queue, which gets the guarantee first.
+        nodes: the only node to try for a pod, by its uid.
     """
 
     pods: list[Pod]
     demand: Amounts
     min_resources: Amounts
     older: Amounts = field(default_factory=Amounts)
+    nodes: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def first(self) -> Pod:
@@ -58,16 +60,17 @@ def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
                 for resource in total(members)
             }
             least = minimum_of(group, members, lambda pod: (pod.limits.segment, ORDERS[0](pod)))
-            least = list(dict.fromkeys(it for pod in least for it in (pod, *pod.segment_members) if it in members))
+            least = with_segments(least, members)
             if all(len(pod.segment_members) >= pod.limits.segment_size for pod in least):
                 yield Waiting(least, Amounts(largest) | total(least) | group.min_resources, group.min_resources)
 
 
-def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue) -> bool:
+def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue, without: Collection[Pod] = ()) -> bool:
     """Say whether a guarantee covers a unit, beside the running pods and the nominated ones of other owners."""
     others = (pod for pod in snapshot.pods.values() if pod.owner != unit.first.owner)
-    counted = [*snapshot.running, *(pod for pod in others if pod.nominated and not pod.node)]
-    used = total(snapshot.below(at, counted)) + unused_room(snapshot, at, snapshot.running, unit.first.group)
+    running = [pod for pod in snapshot.running if pod not in without]
+    counted = [*running, *(pod for pod in others if pod.nominated and not pod.node)]
+    used = total(snapshot.below(at, counted)) + unused_room(snapshot, at, running, unit.first.group)
     if is_named(unit.older, at.guarantee) and is_within(unit.older, at.guarantee):
         used += Amounts({name: unit.older[name] for name in unit.demand})
     return is_named(total(unit.pods), at.guarantee) and is_within(used + unit.demand, at.guarantee)
@@ -99,6 +102,9 @@ def could_start(
     snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = (), promised: Sequence[Promise] = ()
 ) -> bool:
     """Say whether limits, reserves and nodes let a unit start beside the *promised*, and *without* some pods."""
+    if any(pod.is_leaving or pod in without for pod in snapshot.sharers(unit.first)):
+        return False  # a claim that is being freed takes no new user
+    nodes = {pod.uid: pod.devices[0][0] for pod in unit.pods if pod.shared_claim and pod.devices} | dict(unit.nodes)
     staying = [pod for pod in snapshot.bound if pod not in without]
     offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())
     for level in (*snapshot.path(unit.first.queue), None):
@@ -114,7 +120,7 @@ def could_start(
         free[node] = node.offered - sum((each.on_nodes.get(node.name, Amounts()) for each in promised), taken)
     members = places_of_members(snapshot, unit.first)
     return any(
-        unit.min_resources <= sum(domain.values(), Amounts()) and _can_place(unit.pods, domain, members)
+        unit.min_resources <= sum(domain.values(), Amounts()) and _can_place(unit.pods, domain, members, nodes)
         for domain in _domains(free, unit.first.limits.gang_depth)
     )
 
@@ -125,15 +131,21 @@ def _domains(free: dict[Node, Amounts], depth: int) -> Iterator[dict[Node, Amoun
         yield {node: left for node, left in free.items() if node.place[:depth] == place}
 
 
-def _can_place(pods: Sequence[Pod], free: dict[Node, Amounts], members: dict[Pod, Place], start: int = 0) -> bool:
+def _can_place(
+    pods: Sequence[Pod], free: dict[Node, Amounts], members: dict[Pod, Place], nodes: Mapping[str, str], start: int = 0
+) -> bool:
     """Try all placements beside the *members*. Of equal pods, none takes an earlier node than the one before it."""
     if not pods:
         return True
+    if not total(pods) <= sum(free.values(), Amounts()):
+        return False
     pod = pods[0]
-    is_next_equal = any((each.demand, each.limits) == (pod.demand, pod.limits) for each in pods[1:2])
+    is_next_equal = not nodes and any((each.demand, each.limits) == (pod.demand, pod.limits) for each in pods[1:2])
     return any(
-        _can_place(pods[1:], free | {node: left - pod.demand}, members | {pod: node.place}, index * is_next_equal)
+        _can_place(
+            pods[1:], free | {node: left - pod.demand}, members | {pod: node.place}, nodes, index * is_next_equal
+        )
         for index, (node, left) in list(enumerate(free.items()))[start:]
         if pod.demand <= left and not (pod.is_picky and node.refuses_picky) and keeps_limits(pod, node.place, members)
-        if node.is_sure_for(pod, left)
+        if node.is_sure_for(pod, left) and nodes.get(pod.uid, node.name) == node.name
     )

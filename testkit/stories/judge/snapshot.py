@@ -1,5 +1,6 @@
 """`Snapshot`: what the API objects say at one moment, in whole units."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ REFUSED: Final = "(refused)"  # in place of a queue that is missing, or that the
 _DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 _ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
+_NOT_YET: Final = "9999"  # sorts after all times
 _FOREIGN: Final = "default-scheduler"
 _VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
 
@@ -46,6 +48,7 @@ class Queue:
     reserved: Mapping[str, int]
     namespaces: list[str] | None
     reported: Amounts
+    weight: int = 1
 
 
 @dataclass(eq=False)
@@ -81,7 +84,11 @@ class Pod:
         devices: those that are allocated to its claim, as node and name.
         message: why it waits. Empty before its first failure.
         is_leaving: True if it terminates, or is marked as a victim.
-        has_budget: True if a PodDisruptionBudget forbids its eviction.
+        disruptions: how many pods of its job a PodDisruptionBudget lets go. Infinite without one.
+        shared_claim: the key of its claim, if that is for all pods of its job.
+        joined_gpus: those of that claim, if it waits and bound pods use them. They are not in its *demand*.
+        controller: the kind of its controller, if it names one.
+        run_s: in a stream, the time within which it ends. Otherwise 0.
     """
 
     uid: str
@@ -102,11 +109,15 @@ class Pod:
     scheduled: str
     message: str
     is_leaving: bool
-    has_budget: bool
+    disruptions: float
+    shared_claim: str
+    controller: str
+    run_s: int
     has_deadline: bool
     is_preemptable: bool
     is_picky: bool
     limits: Limits
+    joined_gpus: int = 0
 
     @property
     def runs(self) -> bool:
@@ -139,9 +150,16 @@ class Pod:
 
 
 def total(pods: Iterable[Pod]) -> Amounts:
+    """A shared claim counts once."""
     summed = Amounts()
+    claims = set()
     for pod in pods:
-        summed.update(pod.demand)
+        for name, amount in pod.demand.items():
+            if name == GPU and pod.shared_claim:
+                if pod.shared_claim in claims:
+                    continue
+                claims.add(pod.shared_claim)
+            summed[name] = summed.get(name, 0) + amount
     return summed
 
 
@@ -165,10 +183,19 @@ class Snapshot:
         self.queues = {queue.name: queue for queue in queues}
         self.groups = {group.key: group for group in map(_group, kinds.get("PodGroup", ()))}
         self._claims = {_key(each, each["metadata"]["name"]): each for each in kinds.get("ResourceClaim", ())}
-        budgets = (it for it in kinds.get("PodDisruptionBudget", ()) if not it["status"]["disruptionsAllowed"])
-        self._protected = {_key(each, each["spec"]["selector"]["matchLabels"]["job"]) for each in budgets}
+        self._disruptions = {
+            _key(budget, budget["spec"]["selector"]["matchLabels"]["job"]): budget["status"]["disruptionsAllowed"]
+            for budget in kinds.get("PodDisruptionBudget", ())
+        }
         real = (each for each in kinds.get("Pod", ()) if not each["spec"].get("schedulingGates"))  # no placeholders
         self.pods = {each["metadata"]["uid"]: self._pod(each, admitted) for each in real}
+        for pod in self.pods.values():
+            if not pod.node and self.sharers(pod):
+                pod.joined_gpus = pod.demand.pop(GPU)
+
+    def sharers(self, pod: Pod) -> list[Pod]:
+        """The bound pods that use the shared claim of a pod."""
+        return [other for other in self.bound if other.shared_claim == pod.shared_claim] if pod.shared_claim else []
 
     def path(self, name: str) -> list[Queue]:
         """A queue and its ancestors. Empty if there is no such queue."""
@@ -204,7 +231,9 @@ class Snapshot:
             or annotations.get("scheduling.k8s.io/group-name", "")
         )
         group = self.groups.get(_key(obj, group_name))
-        claims = [self._claims[_key(obj, each["resourceClaimName"])] for each in items(spec, "resourceClaims")]
+        uses = items(status, "resourceClaimStatuses") or items(spec, "resourceClaims")
+        claims = [self._claims[_key(obj, use["resourceClaimName"])] for use in uses]
+        job_key = _key(obj, meta["labels"].get("job", ""))
         demand = _amounts(spec["containers"][0]["resources"]["requests"])
         for claim in claims:
             demand[GPU] += claim["spec"]["devices"]["requests"][0]["exactly"]["count"]
@@ -226,11 +255,14 @@ class Snapshot:
             node=spec.get("nodeName", ""),
             nominated=status.get("nominatedNodeName", ""),
             created=meta["creationTimestamp"],
-            scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", ""),
+            scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", _NOT_YET),
             message="".join(
                 it.get("message", "") for it in items(status, "conditions") if it["type"] == "PodScheduled"
             ),
-            has_budget=_key(obj, meta["labels"].get("job", "")) in self._protected,
+            disruptions=self._disruptions.get(job_key, math.inf),
+            shared_claim=job_key if job_key in self._claims else "",
+            controller="".join(owner["kind"] for owner in items(meta, "ownerReferences")),
+            run_s=int(annotations.get("example.com/run-s", 0)),
             has_deadline="activeDeadlineSeconds" in spec,
             is_leaving="deletionTimestamp" in meta or "DisruptionTarget" in conditions,
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
@@ -279,7 +311,8 @@ def _volcano_queue(obj: JsonObject) -> Queue:
     bounds = (dict(_amounts(each)) for each in (spec["deserved"], spec["capability"], spec["guarantee"]["resource"]))
     namespaces = obj["metadata"]["annotations"].get("berth.dev/namespaces")
     reported = _amounts(section(section(obj, "status"), "allocated"))
-    return Queue(obj["metadata"]["name"], spec["parent"], *bounds, namespaces and namespaces.split(","), reported)
+    allowed = namespaces and namespaces.split(",")
+    return Queue(obj["metadata"]["name"], spec["parent"], *bounds, allowed, reported, spec["weight"])
 
 
 def _group(obj: JsonObject) -> Group:

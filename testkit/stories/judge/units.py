@@ -1,7 +1,8 @@
 """Units, and what a guarantee covers.
 
-A job's minimum is one unit, and so is each further member and each pod without a group. The rules leave open which of
-two pods is the older one, if times are equal or disagree. So a verdict must hold in each of the `ORDERS`.
+A job's minimum is one unit, and so is each further segment or member, and each pod without a group.
+The rules leave open which of two pods is the older one, if times are equal or disagree.
+So a verdict must hold in each of the `ORDERS`.
 """
 
 from collections import Counter
@@ -9,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from testkit.stories.judge.snapshot import Amounts, Group, Pod, Queue, Snapshot, total
+from testkit.stories.judge.snapshot import GPU, Amounts, Group, Pod, Queue, Snapshot, total
 
 Order = Callable[[Pod], Any]
 """The sort key of pods. The first gets the guarantee first."""
@@ -30,6 +31,10 @@ class Unit:
     @property
     def demand(self) -> Amounts:
         return total(self.pods)
+
+
+def pods_of(units: Iterable[Unit]) -> list[Pod]:
+    return [pod for unit in units for pod in unit.pods]
 
 
 def is_named(demand: Amounts, guarantee: Mapping[str, int]) -> bool:
@@ -60,13 +65,33 @@ def minimum_of(group: Group, pods: Iterable[Pod], order: Order) -> list[Pod]:
     return sorted([*of_tasks, *others][: group.minimum], key=order)
 
 
+def running_minimum(group: Group, pods: Sequence[Pod], order: Order) -> list[Pod]:
+    """Return the minimum with whole segments, and with the members that `minResources` covers. Executors are spare."""
+    needed = with_segments(minimum_of(group, pods, order), pods)
+    for pod in sorted(pods, key=order) if group.min_resources else ():
+        more = with_segments([*needed, pod], pods)
+        if pod.controller != "Pod" and _requests(more) <= group.min_resources:
+            needed = more
+    return sorted(needed, key=order)
+
+
+def _requests(pods: Sequence[Pod]) -> Amounts:
+    """`minResources` does not name the devices of claims."""
+    return total(pods) - Amounts({GPU: total(pod for pod in pods if pod.has_claim)[GPU]})
+
+
+def with_segments(pods: Iterable[Pod], among: Sequence[Pod]) -> list[Pod]:
+    return list(dict.fromkeys(member for pod in pods for member in (pod, *pod.segment_members) if member in among))
+
+
 def units_of(pods: Sequence[Pod], order: Order) -> list[Unit]:
     """Divide running pods into units, in the order in which they get the guarantee."""
     units = [Unit([pod]) for pod in pods if pod.group is None]
     for group in dict.fromkeys(pod.group for pod in pods if pod.group):
         members = [pod for pod in pods if pod.group is group]
-        minimum = Unit(minimum_of(group, members, order))
-        units += [minimum, *(Unit([pod], minimum) for pod in members if pod not in minimum.pods)]
+        minimum = Unit(running_minimum(group, members, order))
+        further = (sorted(with_segments([pod], members), key=order) for pod in members if pod not in minimum.pods)
+        units += [minimum, *(Unit(list(together), minimum) for together in dict.fromkeys(map(tuple, further)))]
 
     def place(unit: Unit) -> Any:
         own = max(order(each.pods[0]) for each in (unit, unit.minimum or unit))
@@ -89,6 +114,7 @@ def owned_in(snapshot: Snapshot, queue: Queue, units: Sequence[Unit]) -> list[Un
             owned.append(unit)  # as a submitter without a GPU: it is not sure that it borrows
             continue
         may_be_owned = minimum is None or minimum in owned or not is_named(minimum.demand, queue.guarantee)
-        if may_be_owned and is_covered(unit.demand, total(it for each in owned for it in each.pods), queue.guarantee):
+        used = total(pods_of([*owned, unit])) - unit.demand
+        if may_be_owned and is_covered(unit.demand, used, queue.guarantee):
             owned += [unit] if minimum is None or minimum in owned else [minimum, unit]
     return owned

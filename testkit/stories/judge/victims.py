@@ -3,64 +3,87 @@
 The manual leaves open which of several victims of one priority goes, and so do these rules.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from testkit.stories.judge.evictable import less_important, pods_of, reclaimable, running_units
-from testkit.stories.judge.evictions import Preemption, may_reclaim
+from testkit.stories.judge.evictable import breaks_budget, victim_sets
+from testkit.stories.judge.evictions import Preemption
 from testkit.stories.judge.room import Promise, Waiting, could_start, is_surely_due
-from testkit.stories.judge.snapshot import Pod
-from testkit.stories.judge.units import ORDERS, Order, minimum_of
+from testkit.stories.judge.snapshot import Pod, names, total
+from testkit.stories.judge.units import ORDERS, Order, running_minimum, with_segments
 from testkit.stories.judge.violation import Violation
 
 
-def judge_choice(it: Preemption, unit: Waiting, promised: Sequence[Promise]) -> Iterator[Violation]:
-    """Judge a preemption for a *unit* of all its takers, since a gang makes room for as many members as it can."""
-    first = unit.first
-    is_due = all(is_surely_due(it.before, unit, level) for level in it.before.path(first.queue))
-    # A unit that would borrow has no claim to the room that other queues free.
-    leaving = [pod for pod in it.leaving if is_due or (pod.queue == first.queue and pod.priority < first.priority)]
+class Choice:
+    """A preemption for a *unit* of all its takers, since a gang makes room for as many members as it can."""
 
-    def would_do(victims: Callable[[Order], list[Pod]]) -> bool:
-        return all(could_start(it.before, unit, victims(order) + leaving, promised) for order in ORDERS)
+    def __init__(self, it: Preemption, unit: Waiting, promised: Sequence[Promise]) -> None:
+        self._it = it
+        self._unit = unit
+        self._promised = promised
+        first = unit.first
+        is_due = all(is_surely_due(it.before, unit, level) for level in it.before.path(first.queue))
+        # A unit that would borrow has no claim to the room that other queues free.
+        self._leaving = [
+            pod for pod in it.leaving if is_due or (pod.queue == first.queue and pod.priority < first.priority)
+        ]
 
-    if would_do(lambda _: []):
-        yield Violation("needless eviction", f"{it}, although there is room without them")
-        return
-    if any(pod.has_budget for pod in it.victims) and would_do(lambda order: _harmless(it, unit, order)):
-        yield Violation("budget", f"{it}, although pods without a disruption budget would do")
-    if len({pod.queue for pod in it.victims}) == 1:
+    def violations(self) -> Iterator[Violation]:
+        if self._would_do([]):
+            yield Violation("needless eviction", f"{self._it}, although there is room without them")
+        else:
+            yield from (*self._judge_budgets(), *self._judge_priority(), *self._judge_number())
+
+    def _would_do(self, victims: list[Pod], unit: Waiting | None = None) -> bool:
+        return could_start(self._it.before, unit or self._unit, victims + self._leaving, self._promised)
+
+    def _harmless(self, order: Order, *, swaps: bool = False) -> Iterator[list[Pod]]:
+        return victim_sets(self._it.before, self._unit, order, keeps_budgets=True, swaps=swaps)
+
+    def _judge_budgets(self) -> Iterator[Violation]:
+        for swaps in (False, True) if breaks_budget(self._it.victims) else ():
+            if all(any(map(self._would_do, self._harmless(order, swaps=swaps))) for order in ORDERS):
+                yield Violation("budget", f"{self._it}, although other victims would keep all disruption budgets")
+                return
+
+    def _judge_priority(self) -> Iterator[Violation]:
+        it = self._it
         highest = max(it.victims, key=lambda pod: pod.priority)
-        if would_do(lambda order: [pod for pod in _harmless(it, unit, order) if _is_below(pod, highest)]):
+        peers = [pod for pod in it.before.running if pod.queue == highest.queue]
+        lower = {pod for pod in peers if pod.priority < highest.priority and pod.is_preemptable}
+        if not lower or any(pod.queue != highest.queue for pod in it.victims):
+            return
+        if all(any(self._would_do([*lower.intersection(pods)]) for pods in self._harmless(order)) for order in ORDERS):
             yield Violation("victim priority", f"{it}, although less important pods of {highest.queue} would do")
-    for group in dict.fromkeys(pod.group for pod in it.victims if pod.group):
-        if len(group.running) <= group.minimum or any(pod not in it.victims for pod in group.running):
-            continue
-        last = list(filter(_goes_last, group.running))
-        minimums = {order: minimum_of(group, group.running, order) + last for order in ORDERS}
-        fewer = {order: [pod for pod in it.victims if pod not in kept] for order, kept in minimums.items()}
-        if all(_stays_due(it, victims) for victims in fewer.values()) and would_do(fewer.__getitem__):
-            yield Violation("spare first", f"{it}, although the minimum of {group.key} could stay")
 
+    def _judge_number(self) -> Iterator[Violation]:
+        """No victim could be put back beside the takers on their nodes. On other nodes, that is only a better plan."""
+        it = self._it
+        pods = [pod for pod in it.takers if pod.uid in it.nominated] or self._unit.pods
+        planned = replace(self._unit, pods=pods, demand=total(pods) | self._unit.min_resources, nodes=it.nominated)
+        for rule, unit in (("put back", planned), ("better plan", self._unit)):
+            for spared in self._separable():
+                fewer = [pod for pod in it.victims if pod not in spared]
+                if self._stays_due(fewer, spared, unit) and self._would_do(fewer, unit):
+                    yield Violation(rule, f"{it}, although {names(spared)} could stay")
+                    return
 
-def _stays_due(it: Preemption, victims: Sequence[Pod]) -> bool:
-    """Say whether the preemptor may still take those of other queues, if only these *victims* go."""
-    givers = {pod.queue for pod in victims} - {it.takers[0].queue, ""}
-    return all(may_reclaim(it, giver, victims) for giver in givers)
+    def _separable(self) -> Iterator[list[Pod]]:
+        """Yield the least sets of victims that may stay without the others."""
+        victims = self._it.victims
+        whole = [
+            group
+            for group, count in Counter(pod.group for pod in victims).items()
+            if group and count == len(group.running)
+        ]
+        yield from (with_segments([pod], victims) for pod in victims if pod.group not in whole)
+        for group in whole:
+            yield list({pod for order in ORDERS for pod in running_minimum(group, group.running, order)})
 
-
-def _is_below(pod: Pod, victim: Pod) -> bool:
-    return pod.queue == victim.queue and pod.priority < victim.priority and not _goes_last(pod)
-
-
-def _goes_last(pod: Pod) -> bool:
-    """Say whether a pod has asked for that, or is the only one of its kind in a job, such as a driver."""
-    others = [each for each in pod.group.running if each is not pod] if pod.group else []
-    is_unique = all((each.task, each.demand) != (pod.task, pod.demand) for each in others)
-    return not pod.is_preemptable or (bool(others) and is_unique)
-
-
-def _harmless(it: Preemption, unit: Waiting, order: Order) -> list[Pod]:
-    """Return the pods that a unit may evict without breaking a budget."""
-    units = running_units(it.before, order)
-    allowed = (*reclaimable(it.before, unit, units), *less_important(it.before, unit, units))
-    return [pod for pod in pods_of(allowed) if not pod.has_budget]
+    def _stays_due(self, victims: Sequence[Pod], spared: Sequence[Pod], unit: Waiting) -> bool:
+        """Say whether the preemptor may still take the *victims* of other queues."""
+        before = self._it.before
+        own = unit.first.queue
+        levels = {before.branches(own, pod.queue)[0] for pod in victims if pod.queue not in (own, "")}
+        return all(is_surely_due(before, unit, level, victims) for level in levels if before.below(level, spared))

@@ -1,0 +1,35 @@
+"""`CoreInsight`: reads from the core what no API object shows, as plain data for the judge."""
+
+from testkit.drivers.group_simulation import GroupSimulation
+from testkit.stories.judge.insight import Held, Seat
+from testkit.stories.story import CPU, GPU
+
+from berth.core.batch.holds.held_quota import HeldQuotas
+from berth.core.cluster.pods import PodInfo
+
+
+class CoreInsight:
+    """Implements `Insight`."""
+
+    def __init__(self, core: GroupSimulation) -> None:
+        self._core = core
+
+    def placed(self) -> dict[str, str]:
+        cluster = self._core.cluster
+        return {uid: cluster.placed(uid).node_name for uid in self._uids() if cluster.is_assumed(uid)}
+
+    def nominated(self) -> dict[str, str]:
+        return {uid: node for uid in self._uids() if (node := self._core.cluster.nominations.node_of(uid))}
+
+    def holds(self) -> list[Held]:
+        """Return the plans of the holds, and not their stand-ins. So the judge sees if these keep too little."""
+        rooms = [("", hold.members) for hold in self._core.scheduler._batch.held_room]
+        quotas = [(at.name, held.pods) for at, held in self._core.cluster.attached(HeldQuotas).by_queue.items()]
+        return [Held(at, tuple(map(_seat, members))) for at, members in rooms + quotas]
+
+    def _uids(self) -> list[str]:
+        return [pod["metadata"]["uid"] for pod in self._core.listed("pods").values()]
+
+
+def _seat(member: PodInfo) -> Seat:
+    return Seat(member.uid, member.pod.spec.node_name, member.asked.get(CPU, 0) // 1000, member.asked.get(GPU, 0))

@@ -1,0 +1,30 @@
+"""`Insight`: the decisions of the scheduler that the API objects show late, or never."""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Protocol
+
+
+class Seat(NamedTuple):
+    """What is held for one pod, without its claims. The room for the rest of `minResources` has the *uid* of no pod."""
+
+    uid: str
+    node: str = ""
+    cpus: int = 0
+    gpus: int = 0
+
+
+class Held(NamedTuple):
+    """A hold on the limit of the queue *at*, or else on nodes."""
+
+    at: str
+    seats: tuple[Seat, ...]
+
+
+class Insight(Protocol):
+    def placed(self) -> Mapping[str, str]:
+        """Return the nodes of the pods that have one, but are not bound yet, by uid."""
+
+    def nominated(self) -> Mapping[str, str]:
+        """Return the nodes that are promised to preemptors, by uid."""
+
+    def holds(self) -> Sequence[Held]: ...

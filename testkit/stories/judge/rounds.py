@@ -1,0 +1,45 @@
+"""`Rounds`: the rule for the brake. It would hide a circle of evictions, so it may act only for a known cause."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from testkit.stories.judge.evictions import Preemption
+from testkit.stories.judge.snapshot import Pod, Snapshot
+from testkit.stories.judge.violation import Violation
+
+_ROUNDS: Final = 3  # after so many without a start, the brake acts
+
+
+class Rounds:
+    """The preemptions of each unit since its last binding."""
+
+    def __init__(self) -> None:
+        self._rounds: dict[str, list[Preemption]] = {}  # by owner
+        self._overtaken: set[Preemption] = set()
+
+    def has_evicted(self, pod: Pod) -> bool:
+        return pod.owner in self._rounds
+
+    def add(self, it: Preemption) -> None:
+        for pod in it.before.pods.values():
+            if node := it.nominated.get(pod.uid):
+                self._takes_room(pod, node)
+        self._rounds.setdefault(it.takers[0].owner, []).append(it)
+
+    def binding(self, pod: Pod, node: str) -> None:
+        self._rounds.pop(pod.owner, None)
+        self._takes_room(pod, node)
+
+    def paused(self, snapshot: Snapshot, pod: Pod) -> Iterator[Violation]:
+        for it in self._rounds.get(pod.owner, [])[-_ROUNDS:]:
+            if it not in self._overtaken and not any(victim.uid in snapshot.pods for victim in it.victims):
+                yield Violation("brake", f"{pod.name} must pause, and no new pod of higher priority came after: {it}")
+                return
+
+    def _takes_room(self, pod: Pod, node: str) -> None:
+        """The replacement of a victim is no new pod."""
+        for *_, it in self._rounds.values():
+            first = it.takers[0]
+            is_rival = pod.queue == first.queue or any(it.nominated.get(taker.uid) == node for taker in it.takers)
+            if is_rival and pod.priority > first.priority and all(victim.job != pod.job for victim in it.victims):
+                self._overtaken.add(it)
