@@ -8,6 +8,7 @@ from testkit.drivers.core_driver import parts_of
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.stories.insight import CoreInsight
 from testkit.stories.judge.judge import Judge
+from testkit.stories.judge.violation import Violation
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
 from testkit.stories.story import Features, KillLeader
 
@@ -130,6 +131,7 @@ class Leader(GroupSimulation):
     def send(self, event: CoreEvent) -> None:
         super().send(event)
         self.judge.holds_may_have_changed()
+        self.judge.note(Violation("void promise", text) for text in self.scheduler.void_promises())
         for instruction in self.instructions:
             match instruction:
                 case CallExtender(call_id):
