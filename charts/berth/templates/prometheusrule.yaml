@@ -104,6 +104,13 @@ spec:
           annotations:
             summary: Two ResourceClaims have got the same device.
             description: List them with "berth doctor". Do not delete just one of the claims or pods, because kube-scheduler would give the device to a third pod.
+        - alert: BerthPreemptionPaused
+          expr: sum(increase(berth_preemption_pauses_total{ {{- $job -}} }[35m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: A gang or a pod keeps evicting others without starting.
+            description: Find it with "kubectl get events -A --field-selector reason=PreemptionPaused".
         {{- with .extraRules }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -7,7 +7,10 @@ the pod is changed. During the backoff the pod may still take free room.
 
 Or another scheduler has taken the freed room, twice. The pod then gets the longest backoff at once.
 
-Written by the preemption evaluator, the plugin DefaultBinder and `OtherSchedulers`.
+Or, for any cause, a group or a pod of a queue has evicted in three rounds without starting. Its pause doubles with each
+further round. A change of the pod does not end it.
+
+Written by the preemption evaluator, the evictions, the plugin DefaultBinder and `OtherSchedulers`.
 """
 
 from typing import Final
@@ -16,11 +19,44 @@ import msgspec
 
 from berth.api.meta import Labels, PodUid
 from berth.api.pod import Pod
+from berth.core.cluster.pods import PodInfo
 
 _FIRST_BACKOFF_S: Final = 60.0  # long enough that controllers do not replace victims only to lose them again
 _LONGEST_BACKOFF_S: Final = 1800.0  # a lasting refusal costs two rounds of victims an hour
 _REMEMBERED: Final = 1024  # bounds the memory; a forgotten pod only starts with the first backoff again
 FUTILE_ROUNDS: Final = 2  # one may be bad luck
+MOST_ROUNDS: Final = 3  # without a start; a busy cluster sometimes needs two
+_MOST_DOUBLINGS: Final = 10  # more than the longest backoff needs
+
+
+class Round(msgspec.Struct, eq=False):
+    """The evictions of one plan. It counts once a victim is deleted, unless it is lost to a dead node."""
+
+    node_names: list[str]
+    has_deleted: bool = False
+    is_excused: bool = False
+
+
+class Streak(msgspec.Struct):
+    """The *last* round of a waiting pod, and the number of *earlier* ones. *until_s* is set once its pause is timed."""
+
+    pod: PodInfo
+    last: Round
+    earlier: int
+    until_s: float | None = None
+    has_waited: bool = False
+
+    @property
+    def rounds(self) -> int:
+        return self.earlier + (self.last.has_deleted and not self.last.is_excused)
+
+    @property
+    def is_paused(self) -> bool:
+        return self.rounds >= max(MOST_ROUNDS, self.earlier + 1) and not self.has_waited
+
+    @property
+    def pause_s(self) -> float:
+        return _backoff_s(self.rounds - MOST_ROUNDS)
 
 
 class _Record(msgspec.Struct):
@@ -36,13 +72,20 @@ class _Record(msgspec.Struct):
 
 
 class PreemptionBackoff:
-    """The latest pods that have evicted others and are not bound yet."""
+    """The latest pods that have evicted others and are not bound yet.
+
+    Attributes:
+        streaks: those of the members of groups, and of the pods of queues.
+        awaiting_reports: the nominated pods whose victims may still be in the report of their node.
+    """
 
     def __init__(self) -> None:
         self._records: dict[PodUid, _Record] = {}
+        self.streaks: dict[PodUid, Streak] = {}
+        self.awaiting_reports: set[PodUid] = set()
 
     def __len__(self) -> int:
-        return len(self._records)
+        return len(self._records) + len(self.streaks) + len(self.awaiting_reports)
 
     def evicted_for(self, pod: Pod) -> None:
         """Record that other pods were evicted for *pod*."""
@@ -63,8 +106,8 @@ class PreemptionBackoff:
         record = self._records.get(pod.uid)
         if record is not None and record.is_first_refusal:
             record.is_first_refusal = False
-            record.until_s = now_s + min(_FIRST_BACKOFF_S * 2**record.times, _LONGEST_BACKOFF_S)
-            record.times = min(record.times + 1, 10)
+            record.until_s = now_s + _backoff_s(record.times)
+            record.times += 1
 
     def room_taken(self, uid: PodUid, now_s: float) -> None:
         """Count the pod's last evictions as futile, because another scheduler has bound a pod to their node."""
@@ -82,9 +125,23 @@ class PreemptionBackoff:
             return False
         return _version(record.pod) == _version(pod)
 
+    def victim_deleted(self, preemptor: PodUid) -> None:
+        if streak := self.streaks.get(preemptor):
+            streak.last.has_deleted = True
+
+    def excuse_round(self, preemptor: PodUid) -> None:
+        if streak := self.streaks.get(preemptor):
+            streak.last.is_excused = True
+
+    def is_paused(self, uid: PodUid) -> bool:
+        """True if a pod must not evict further pods, because too many rounds have not let it start."""
+        return uid in self.streaks and self.streaks[uid].is_paused
+
     def bound(self, uid: PodUid) -> None:
         """Forget a pod that was bound."""
         self._records.pop(uid, None)
+        self.streaks.pop(uid, None)
+        self.awaiting_reports.discard(uid)
 
     def must_wait(self, pod: Pod, now_s: float) -> bool:
         """True if *pod* must not preempt yet, because its binding was refused."""
@@ -104,6 +161,10 @@ class PreemptionBackoff:
                 record.futile_until_s = None
                 ready.append(record.pod)
         return ready
+
+
+def _backoff_s(doublings: int) -> float:
+    return min(_FIRST_BACKOFF_S * (1 << min(doublings, _MOST_DOUBLINGS)), _LONGEST_BACKOFF_S)
 
 
 def _version(pod: Pod) -> tuple[int, Labels, Labels]:

@@ -64,6 +64,7 @@ class Adapter:
             points=tuple(points),
             idle_points=plugin.idle_points,
             needs_raw_json=plugin.whole,
+            reads_node_reports=bool(link.by_node),
             caches_scores=True,
             after_preferences=bool(plugin.after_preferences),
             preempts=self.methods.protect,

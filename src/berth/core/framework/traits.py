@@ -44,6 +44,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         implied_points: the points where the plugin runs as soon as a profile has it, whatever their lists say.
         checks: the rule that its Filter enforces.
         needs_raw_json: the plugin reads fields that Berth's types leave out.
+        reads_node_reports: it watches an object for each node, which may lag behind the pods there.
         caches_scores: the plugin keeps its own cache of scores, so the core must not keep one.
         scores_preferences: its score stands for preferences that are written in pods.
         after_preferences: it scores only the nodes that those plugins together rank highest.
@@ -65,6 +66,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     implied_points: tuple[str, ...] = ()
     checks: Checks = Checks.OTHER
     needs_raw_json: bool = False
+    reads_node_reports: bool = False
     caches_scores: bool = False
     scores_preferences: bool = False
     after_preferences: bool = False

@@ -85,6 +85,9 @@ class Observer(QueueObserver):
     def victims_chosen(self, preemptor: str, victims: int, violations: int, disruptions: int) -> None:
         """A preemption begins. See `GroupPostFilterResult` for the numbers."""
 
+    def preemption_paused(self) -> None:
+        """A pod or a group has evicted too often without starting."""
+
     def pod_reclaimed(self, from_queue: str, to_queue: str) -> None:
         """A preemption evicts a pod of one team's queue, because another queue asks its room back."""
 

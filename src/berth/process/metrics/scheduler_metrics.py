@@ -104,6 +104,10 @@ class SchedulerFamilies:
             "berth_pods_refused_by_kubelet_total",
             "Bound pods of Berth's profiles that failed before their kubelet admitted them, as with OutOfcpu.",
         )
+        self.preemption_pauses = registry.counter(
+            "berth_preemption_pauses_total",
+            "Times that a gang or a pod of a queue had to pause, because it kept evicting without starting.",
+        )
         self.device_collisions = registry.counter(
             "berth_device_collisions_total",
             "Times that a device, its capacity or a shared counter was allocated twice, beside another scheduler.",
@@ -364,6 +368,9 @@ class SchedulerMetrics(Observer):
 
     def pod_refused_by_kubelet(self) -> None:
         self._cycle.refused_by_kubelet[()].inc()
+
+    def preemption_paused(self) -> None:
+        self._cycle.preemption_pauses[()].inc()
 
     def devices_collided(self) -> None:
         self._cycle.device_collisions[()].inc()

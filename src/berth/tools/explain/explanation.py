@@ -12,7 +12,7 @@ from berth.core.cluster.cache import Cluster, PlacedPod
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
-from berth.core.framework.preemption.eligibility import FUTILE
+from berth.core.framework.preemption.eligibility import FUTILE, PAUSED
 from berth.core.framework.status import Status
 from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.questions import Attempt, Cause, CycleError, Questions, Turn
@@ -334,6 +334,10 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
     elif attempt.victims and FUTILE in last_message(pod):
         clause = "it has stopped evicting, because another scheduler has twice taken the freed room"
         remedy = "see berth doctor for what placeholders do not keep; then create the pod again, or wait 30 minutes"
+        obstacle = Obstacle(Because("preemption"), clause, remedy)
+    elif PAUSED in attempt.status.message or (attempt.victims and PAUSED in last_message(pod)):
+        clause = "it has paused evicting, because three or more rounds of evictions have not let it start"
+        remedy = "find out which pods take the freed room; it evicts again within 30 minutes"
         obstacle = Obstacle(Because("preemption"), clause, remedy)
     elif attempt.victims and preemption:
         clause = f"it fits after a preemption: {preemption.text}"

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/plugins/defaultpreemption/default_preemption
 from collections.abc import Collection
 from typing import Final
 
-from berth.api.meta import Condition
+from berth.api.meta import Condition, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -21,6 +21,15 @@ FUTILE: Final = (
     "not eligible for now, because another scheduler has twice taken the room of the evicted pods, "
     "which Berth could not hold; see berth doctor."
 )
+PAUSED: Final = "not eligible for now, because it has evicted pods three times or more without starting."
+
+
+def why_stopped(cluster: Cluster, pods: Collection[PodInfo], now_s: float) -> str:
+    """Return the reason if a pod or the members of a group have evicted in vain too often."""
+    backoff = cluster.preemption_backoff
+    if any(backoff.is_futile(pod.pod, now_s) for pod in pods):
+        return FUTILE
+    return PAUSED if any(backoff.is_paused(pod.uid) for pod in pods) else ""
 
 
 def terminating_victims(cluster: Cluster, node_name: str, preemptor: Preemptor) -> tuple[PodInfo, ...]:
@@ -46,6 +55,11 @@ def awaits_devices(cluster: Cluster, pod: PodInfo, node_names: Collection[str]) 
     if not (node_names and needs_devices_of_victims(cluster, pod)):
         return False
     return not cluster.device_claims.nodes_of_abandoned(cluster.placed).isdisjoint(node_names)
+
+
+def awaits_reports(cluster: Cluster, nominated: Collection[PodUid]) -> bool:
+    """Say whether victims that are gone may still be in the NUMA reports for the nodes of these pods."""
+    return not cluster.preemption_backoff.awaiting_reports.isdisjoint(nominated)
 
 
 def obstacle_text(cluster: Cluster, policy: PreemptionPolicy, preemptor: Preemptor) -> str:

@@ -40,11 +40,12 @@ from berth.core.framework.interface import (
 )
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
-    FUTILE,
     NEVER,
     awaits_devices,
+    awaits_reports,
     obstacle_text,
     terminating_victims,
+    why_stopped,
 )
 from berth.core.framework.preemption.group_evaluator import GroupEvaluator
 from berth.core.framework.preemption.pick_node import (
@@ -233,8 +234,8 @@ class Evaluator:
             which = "assigned" if self._is_resize(pod) else "nominated"
             text = f"not eligible due to a terminating pod on the {which} node."
             return _not_eligible(pod, text)._replace(awaited=awaited)
-        if backoff.is_futile(pod.pod, self._clock()):
-            return _not_eligible(pod, FUTILE)._replace(nominated_node_name="")
+        if reason := why_stopped(self._cluster, [pod], self._clock()):
+            return _not_eligible(pod, reason)._replace(nominated_node_name="")
         return None
 
     def _awaited(self, pod: PodInfo, statuses: NodeStatuses) -> Eviction | None:
@@ -245,7 +246,7 @@ class Evaluator:
         elif not name or statuses.get(name).code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return None
         victims = terminating_victims(self._cluster, name, Preemptor.of(pod))
-        if not victims and not awaits_devices(self._cluster, pod, [name]):
+        if not (victims or awaits_devices(self._cluster, pod, [name]) or awaits_reports(self._cluster, [pod.uid])):
             return None
         return Eviction(preemptor=pod, node_name=name, victims=victims, plugin=self._plugin_name)
 

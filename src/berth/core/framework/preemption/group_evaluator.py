@@ -16,11 +16,12 @@ from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGro
 from berth.core.framework.handle import Handle
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
-    FUTILE,
     NEVER,
     awaits_devices,
+    awaits_reports,
     obstacle_text,
     terminating_victims,
+    why_stopped,
 )
 from berth.core.framework.preemption.group_victims import VictimSearch, plan_for
 from berth.core.framework.preemption.ranking import Ranking
@@ -54,8 +55,8 @@ class GroupEvaluator:
             result = GroupPostFilterResult(unschedulable(why_not))
         elif ((awaited := self._awaited(group)) or self._awaits_devices(group)) and not self._has_lost_a_node(group):
             result = GroupPostFilterResult(_ONGOING, group.nominated, awaited, is_ongoing=True)
-        elif self._is_futile(group):
-            result = GroupPostFilterResult(unschedulable(FUTILE), remark=f"preemption: {FUTILE}")
+        elif reason := why_stopped(self._cluster, group.members, self._clock()):
+            result = GroupPostFilterResult(unschedulable(reason), remark=f"preemption: {reason}")
         else:
             result = self._plan(group, awaited)
         status = result.status
@@ -74,10 +75,6 @@ class GroupEvaluator:
             return "not eligible for now, because the API server refused to bind a member."
         return ""
 
-    def _is_futile(self, group: UnfitGroup) -> bool:
-        now_s = self._clock()
-        return any(self._cluster.preemption_backoff.is_futile(member.pod, now_s) for member in group.members)
-
     def _awaited(self, group: UnfitGroup) -> tuple[PodInfo, ...]:
         """Return the victims that the group waits for. After a restart, only those on nominated nodes are known."""
         if group.round is not None:
@@ -87,6 +84,8 @@ class GroupEvaluator:
         return tuple(pod for name in names for pod in terminating_victims(self._cluster, name, preemptor))
 
     def _awaits_devices(self, group: UnfitGroup) -> bool:
+        if awaits_reports(self._cluster, group.nominated):
+            return True
         return awaits_devices(self._cluster, group.members[0], group.nominated.values())
 
     def _has_lost_a_node(self, group: UnfitGroup) -> bool:

@@ -36,7 +36,8 @@ from berth.core.queueing.reports import ReportKind
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_events import Answered, WriteResult
-from berth.core.scheduling.evicting.inherited import finish_evictions
+from berth.core.scheduling.evicting.brake import begin_round, review_pauses
+from berth.core.scheduling.evicting.inherited import await_reports, finish_evictions, restore_nominations
 from berth.core.scheduling.evicting.taken_room import TakenRoom
 from berth.core.scheduling.failures import Failure, failed_scheduling, requeue
 from berth.core.scheduling.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
@@ -94,6 +95,8 @@ class Evictions:
         if not self._has_led:
             self._has_led = True
             finish_evictions(self._parts)
+            restore_nominations(self._parts)
+            await_reports(self._parts)
 
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
         """If there are victims to evict, take over the failed attempt and return True."""
@@ -115,6 +118,8 @@ class Evictions:
         victims.sort(key=lambda victim: victim.pod.spec.node_name == eviction.node_name)
         self._parts.observer.victims_chosen(_label(entry), len(eviction.victims), eviction.violations, 0)
         displaced = self.displace(eviction.node_name, entry.pod)
+        if self._cluster.preemptions.policy.has_queue(entry.pod) and not entry.pod.spec.node_name:
+            begin_round(self._cluster, [entry.info], [eviction.node_name])
         self._cluster.preemptions.started(entry.uid)
         self.running += 1
         self._tasks.start(self._preempt(_Preemption(entry, failure, eviction, victims, displaced)))
@@ -270,6 +275,7 @@ class Evictions:
             answer = await self._tasks.write(DeletePod(victim.pod))
         if answer.result is WriteResult.OK:
             preemption.victim_evicted(preemptor, victim, eviction.node_name)
+            self._cluster.preemption_backoff.victim_deleted(preemptor.uid)
             self._count_destroyed_work(victim)
             event = self._report_victim(eviction, victim, reclaim)
             if (group := self._cluster.group_of(victim.pod)) and (regarding := group.reference):
@@ -362,6 +368,7 @@ class Evictions:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
                 self.give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
         self._queue.activate(cluster.preemption_backoff.ended(now_s))
+        review_pauses(self._parts)
 
     def _ours_on(self, node_name: str) -> list[PodInfo]:
         profiles = self._parts.profiles.by_name
@@ -369,6 +376,7 @@ class Evictions:
 
     def give_up(self, info: PodInfo, node_name: str, reason: str) -> None:
         self._terminating.pop(info.uid, None)
+        self._cluster.preemption_backoff.excuse_round(info.uid)
         pod = self._cluster.pending(info.pod) or info.pod
         note = f"Nomination for node {node_name} given up: {reason}"
         if self._has_led:  # a standby would send it when it leads, however much later

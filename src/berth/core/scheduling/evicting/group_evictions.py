@@ -18,6 +18,7 @@ from berth.core.framework.interface import Eviction
 from berth.core.log_lines import preemption
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.evicting.brake import begin_round
 from berth.core.scheduling.evicting.evictions import Evictions, grace_s
 from berth.core.scheduling.instructions import PatchPodStatus
 
@@ -70,6 +71,7 @@ class GroupEvictions:
         observer = self._parts.observer
         observer.victims_chosen(eviction.preemptor_type, len(result.victims), result.violations, result.disruptions)
         preemptor = Preemptor.of_group(members).pod
+        begin_round(cluster, members, (node.metadata.name for node in nodes.values()))
         displaced = []
         for member in members:
             cluster.preemption_backoff.evicted_for(member.pod)

@@ -195,6 +195,8 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
         start: see `Sampler`.
         refused: the pods in `PreemptionBackoff` after a refused binding.
         futile: those in it because other schedulers took their room.
+        paused: those in it after too many rounds without a start.
+        awaiting_reports: those in it until their nodes have reported the end of the victims.
         shared_devices, collided: see `DeviceClaims`.
     """
 
@@ -215,6 +217,8 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
     start: int = 0
     refused: tuple[PodKey, ...] = ()
     futile: tuple[PodKey, ...] = ()
+    paused: tuple[PodKey, ...] = ()
+    awaiting_reports: tuple[PodKey, ...] = ()
     shared_devices: bool = False
     collided: tuple[str, ...] = ()
     group: GroupInputs | None = None

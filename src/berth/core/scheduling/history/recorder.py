@@ -173,6 +173,8 @@ class Recorder:
             cut_short=progress is not None and CUT_SHORT in progress.kept,
             refused=tuple(each.key for each in pods if backoff.must_wait(each.pod, now_s)) if backoff else (),
             futile=tuple(each.key for each in pods if backoff.is_futile(each.pod, now_s)) if backoff else (),
+            paused=tuple(pod.key for pod in pods if backoff.is_paused(pod.uid)) if backoff else (),
+            awaiting_reports=tuple(pod.key for pod in pods if pod.uid in backoff.awaiting_reports) if backoff else (),
             shared_devices=claims.are_shared() and self._cluster.objects.version(RESOURCE_SLICE) > 0,
             collided=tuple(sorted(claims.collided)),
             extenders=None if extenders is None else _answers_of(extenders),

@@ -19,7 +19,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS
+from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS, MOST_ROUNDS, Round, Streak
 from berth.core.framework.group_interface import PreemptionRound
 from berth.core.framework.interface import Victims
 from berth.core.scheduling.assembly import Parts
@@ -161,6 +161,10 @@ class Repeater:
         pod = self._cluster.unscheduled.get(key) or self._bound_pod(key)
         backoff = self._cluster.preemption_backoff
         backoff.bound(pod.uid)
+        if key in line.paused:
+            backoff.streaks[pod.uid] = Streak(self._cluster.info(pod), Round([], has_deleted=True), MOST_ROUNDS)
+        if key in line.awaiting_reports:
+            backoff.awaiting_reports.add(pod.uid)
         if key in line.refused:
             backoff.evicted_for(pod)
             backoff.refused(pod, self._parts.tasks.now_s)
