@@ -111,6 +111,8 @@ class JobController:
         self.update_budget()
 
     def end(self) -> None:
+        if self._group:
+            self._api.judge.group_ends(f"{self.job.team}/{self._group}")
         for name in list(self._roles):
             self._remove(name)
         self._api.delete(*self._owned.pop("", ()))

@@ -39,7 +39,7 @@ FAULTS: Final = (
         "group.scheduled + needed)",
         "group.scheduled + (needed + 1) // 2)",
     ),
-    Fault("part of a gang is evicted", _POLICY, "takes_gangs=True", "takes_gangs=False"),
+    Fault("part of a gang is evicted", "batch/reclaim/running_gang.py", "return bool(short)", "return False"),
     Fault(
         "the end of a pod wakes nobody",
         "scheduling/event_handlers.py",
@@ -93,10 +93,10 @@ FAULTS: Final = (
         "pass",
     ),
     Fault(
-        "budgets are ignored at a limit",
-        "framework/preemption/below_limits.py",
-        "in budgets.covering(ranked.pods, ranked.ranks):",
-        "in ():",
+        "the choice of victims ignores budgets",
+        "framework/preemption/victim_choice.py",
+        "if self._budgets.is_spent_by(budget, pod))",
+        "if False)",
     ),
     Fault(
         "the node with the most important victim is chosen",
@@ -143,7 +143,12 @@ FAULTS: Final = (
     Fault("a gang in parts loses its room", _REST, "_takes_room(cluster.table, rest, own, others) or ", ""),
     Fault("a sleeper is never woken", "batch/waiting/backlog.py", "self.woken.append(sleeper)", "pass"),
     Fault("a smaller job sleeps too", "batch/waiting/backlog.py", "if all(map(le, size, job.size))", "if size"),
-    Fault("held room causes evictions", _POLICY, "if is_held(nominated) and rights.may_reclaim:", "if False:"),
+    Fault(
+        "held room causes evictions",
+        "batch/holds/passed_holds.py",
+        "return counting if counting and",
+        "return [] if counting and",
+    ),
     Fault("younger pods take the guarantee", "batch/quotas/older_jobs.py", "return job.loads", "return ()"),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
     Fault(

@@ -154,6 +154,7 @@ class Judge:
         if group := pod.group:
             self._short_gangs.binding(group)
             if len(group.running) + 1 == group.minimum:
+                self._promises.gang_is_whole(group.key)
                 self.chapters[-1].started[group.uid] = group.key
 
     def _judge_holds(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
@@ -313,6 +314,13 @@ class Judge:
         """A victim was not deleted for two minutes. Only a leader that has died may leave one."""
         if uid not in self._stale_marks:
             self.note([_unfinished([self.snapshot().pods[uid]])])
+
+    def group_ends(self, key: str) -> None:
+        """A job deletes its pods and its PodGroup. For a moment, that looks like a restart."""
+        if group := self.snapshot().groups.get(key):
+            for pod in group.running:
+                self._promises.member_lost(pod)
+            self._promises.group_deleted(key)
 
     @contextmanager
     def outside_change(self) -> Iterator[None]:

@@ -9,7 +9,9 @@ from testkit.stories.judge.room import Promise, Waiting, is_surely_due, waiting_
 from testkit.stories.judge.snapshot import GPU, Amounts, Pod, Snapshot, total
 from testkit.stories.judge.units import fits
 
-_RESTART_S: Final = 10.0  # the manual's limit for the room of a gang that has lost all members
+_CREATED_S: Final = 10.0  # the manual's time for the new pods of a gang that restarts whole
+_TRIED_S: Final = 10.0  # the longest backoff of these pods
+_WITHOUT_GROUP_S: Final = 2.0  # the manual's time for a new PodGroup
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
 
 
@@ -41,13 +43,20 @@ class Promises:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._held: dict[Held, float] = {}  # with the start of each
-        self._lost: list[tuple[float, Pod]] = []  # members, with the time of their loss
+        self._lost: dict[str, tuple[float, Pod]] = {}  # members, with the time of their loss, by uid
 
     def see(self, holds: Sequence[Held]) -> None:
         self._held = {held: self._held.get(held, self._clock()) for held in holds}
 
     def member_lost(self, pod: Pod) -> None:
-        self._lost.append((self._clock(), pod))
+        self._lost[pod.uid] = self._clock(), pod
+
+    def gang_is_whole(self, key: str) -> None:
+        self._lost = {uid: (lost_s, pod) for uid, (lost_s, pod) in self._lost.items() if pod.group.key != key}
+
+    def group_deleted(self, key: str) -> None:
+        """The short time for a new PodGroup begins."""
+        self._lost |= {uid: (self._clock(), pod) for uid, (_, pod) in self._lost.items() if pod.group.key == key}
 
     def leader_died(self) -> None:
         self._held.clear()
@@ -88,15 +97,22 @@ class Promises:
             elif pod.devices and not pod.joined_gpus:
                 devices = {pod.devices[0][0]: Amounts({GPU: len(pod.devices)})}
                 promised.append(Promise("allocated claim", devices, _in_path(snapshot, pod)))
-        for lost_s, pod in self._lost:
-            group = snapshot.groups.get(pod.group.key) if pod.group else None
-            if group is None or group is unit.first.group:
+        return [*promised, *self._kept(snapshot, unit)]
+
+    def _kept(self, snapshot: Snapshot, unit: Waiting) -> Iterator[Promise]:
+        last_s = {pod.owner: lost_s for lost_s, pod in self._lost.values()}
+        for _, pod in self._lost.values():
+            if pod.owner == unit.first.owner or pod.group.minimum == 1:
                 continue
-            if group.is_short and self._clock() < lost_s + _KEPT_S:
-                promised.append(Promise("room kept for a lost member", {pod.node: pod.demand}, {}))
-            elif not group.running and self._clock() < lost_s + _RESTART_S:
-                promised.append(Promise("room kept for a restart", {pod.node: pod.demand}, _in_path(snapshot, pod)))
-        return promised
+            group = snapshot.groups.get(pod.group.key)
+            age_s = self._clock() - last_s[pod.owner]
+            is_replaced = group is not None and any(not member.node for member in group.members)
+            room = {pod.node: pod.demand}
+            if group and group.running:
+                if group.is_short and age_s < _KEPT_S:
+                    yield Promise("room kept for a lost member", room, {} if is_replaced else _in_path(snapshot, pod))
+            elif age_s < (_CREATED_S + _TRIED_S * is_replaced if group else _WITHOUT_GROUP_S):
+                yield Promise("room kept for a restart", room, _in_path(snapshot, pod))
 
 
 def placed_ahead(snapshot: Snapshot, unit: Waiting, nodes: Mapping[str, str]) -> list[Promise]:

@@ -68,16 +68,11 @@ def minimum_of(group: Group, pods: Iterable[Pod], order: Order) -> list[Pod]:
 def running_minimum(group: Group, pods: Sequence[Pod], order: Order) -> list[Pod]:
     """Return the minimum with whole segments, and with the members that `minResources` covers. Executors are spare."""
     needed = with_segments(minimum_of(group, pods, order), pods)
-    for pod in sorted(pods, key=order) if group.min_resources else ():
-        more = with_segments([*needed, pod], pods)
-        if pod.controller != "Pod" and _requests(more) <= group.min_resources:
-            needed = more
+    for pod in sorted(pods, key=lambda pod: (pod.demand[GPU], order(pod))) if group.min_resources else ():
+        more = [member for member in with_segments([pod], pods) if member not in needed]
+        if pod.controller != "Pod" and is_covered(total(more), total(needed), group.min_resources):
+            needed += more
     return sorted(needed, key=order)
-
-
-def _requests(pods: Sequence[Pod]) -> Amounts:
-    """`minResources` does not name the devices of claims."""
-    return total(pods) - Amounts({GPU: total(pod for pod in pods if pod.has_claim)[GPU]})
 
 
 def with_segments(pods: Iterable[Pod], among: Sequence[Pod]) -> list[Pod]:

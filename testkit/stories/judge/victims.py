@@ -60,8 +60,9 @@ class Choice:
     def _judge_number(self) -> Iterator[Violation]:
         """No victim could be put back beside the takers on their nodes. On other nodes, that is only a better plan."""
         it = self._it
-        pods = [pod for pod in it.takers if pod.uid in it.nominated] or self._unit.pods
-        planned = replace(self._unit, pods=pods, demand=total(pods) | self._unit.min_resources, nodes=it.nominated)
+        nodes = {**it.nominated, **it.placed}
+        pods = [pod for pod in it.takers if pod.uid in nodes] or self._unit.pods
+        planned = replace(self._unit, pods=pods, demand=total(pods) | self._unit.min_resources, nodes=nodes)
         for rule, unit in (("put back", planned), ("better plan", self._unit)):
             for spared in self._separable():
                 fewer = [pod for pod in it.victims if pod not in spared]
