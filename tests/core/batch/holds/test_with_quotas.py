@@ -1,5 +1,7 @@
 """Held room causes no eviction, is taken last, and is not held for a borrower that would be reclaimed soon."""
 
+from itertools import permutations
+
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.quotas import a_gpu_node, a_team_pod, team_pods
@@ -43,6 +45,17 @@ def test_held_room_is_taken_only_if_the_pod_fits_nowhere_else():
     teams = holding(4, c=4).arrive(a_gpu_node("tiny", 2, cpu="1"))
     teams.arrive(*team_pods("c", 3))
     assert sorted(teams.bound("c-").values()) == ["n1", "tiny", "tiny"]
+
+
+@pytest.mark.parametrize("nodes", list(permutations(["n0", "n1", "n2"])), ids="-".join)
+def test_a_small_pod_leaves_an_emptied_node_to_a_gang_whichever_nodes_were_held(nodes):
+    first, second, third = nodes
+    jobs = a_team_pod("a", "first", 8, nodeName=first), a_team_pod("a", "second", 8, nodeName=second)
+    teams = Teams(8, 8, 8, a=8, b=16).arrive(*jobs, a_team_pod("b", "third", nodeName=third))
+    teams.arrive(*teams.gang("a", "large", 2, 2, 8)).run(61)
+    teams.delete(jobs[0])
+    teams.settle(1).arrive(a_team_pod("b", "small")).delete(jobs[1])
+    assert set(teams.settle(1).bound("large").values()) == {first, second}
 
 
 def test_so_is_promised_room():

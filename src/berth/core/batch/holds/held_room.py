@@ -11,7 +11,7 @@ is held within another team's guarantee.
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, Self
 from weakref import WeakKeyDictionary
 
@@ -20,6 +20,7 @@ import msgspec
 from berth.api.meta import PodUid
 from berth.core.batch.holds.held_quota import precedence_of_waiting, waits_since_s
 from berth.core.batch.holds.overtaking import Overtaking
+from berth.core.cluster.changelog import Mark
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
@@ -70,6 +71,9 @@ class Hold(Room, eq=False, kw_only=True):
         fewest_awaited: the lowest number of awaited pods so far. A lower one is progress.
         lent_until_s: pods that end by then may use the room. None if no awaited pod has a known end.
         step_at_s: then the stand-ins must lend for a shorter time.
+        largest: the largest request for each resource among the members of a gang.
+        mark: up to it, no change of a node has freed room for a member outside the hold.
+        hurried_s, hurried_awaited: the time, and *fewest_awaited*, when such room last brought a search forward.
     """
 
     entry: QueueEntry
@@ -81,6 +85,10 @@ class Hold(Room, eq=False, kw_only=True):
     fewest_awaited: float = math.inf
     lent_until_s: float | None = None
     step_at_s: float = math.inf
+    largest: Mapping[str, int] = {}
+    mark: Mark | None = None
+    hurried_s: float = -math.inf
+    hurried_awaited: float = math.inf
 
     def is_for(self, pod: PodInfo) -> bool:
         return pod.uid in self.waiting

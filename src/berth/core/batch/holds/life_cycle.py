@@ -35,7 +35,7 @@ from berth.core.scheduling.waiting.time_budgets import QUICK_S, SLICE_S, TimeBud
 
 _LOG = logging.getLogger(__name__)
 
-_SHORTEST_PERIOD_S: Final = 30.0  # a search costs as much as a preemption
+SHORTEST_PERIOD_S: Final = 30.0  # a search costs as much as a preemption
 _PERIOD_SHARE: Final = 1 / 4  # of the wait so far; a plan that is a little outdated adds little to a long wait
 _LONGEST_PERIOD_S: Final = 600.0  # a better plan is found well before a hold without progress is given up
 _LONGEST_KNOWN_END_S: Final = 86_400.0  # a later deadline is a safety net, and says nothing of the pod's end
@@ -177,7 +177,7 @@ class LifeCycle:
         start_s = stopwatch()
         job.wait.has_paused = False
         period_s = (self._tasks.now_s - job.wait.since_s) * _PERIOD_SHARE
-        job.wait.search_at_s = self._tasks.now_s + min(max(period_s, _SHORTEST_PERIOD_S), _LONGEST_PERIOD_S)
+        job.wait.search_at_s = self._tasks.now_s + min(max(period_s, SHORTEST_PERIOD_S), _LONGEST_PERIOD_S)
         self._stuck = set(filter(self._parts.cluster.placed, self._stuck))
         plan = kind.search(job, place, self._stuck)
         if (spent_s := stopwatch() - start_s) > QUICK_S:

@@ -10,18 +10,21 @@ each, and a gang wants 128. Nodes would idle for hours to start it, and the next
 Such a gang starts when there is room for it anyway. So that it cannot starve, it gets a hold after a day.
 """
 
+from collections import Counter
 from collections.abc import Collection, Hashable
 from collections.abc import Set as AbstractSet
-from functools import partial
+from functools import partial, reduce
+from operator import or_
 from typing import Final
 
 from berth.api.meta import PodUid
 from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
-from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
+from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.cluster.slots import slots_on_nodes
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.status import Code
 from berth.core.queueing.entries import QueueEntry
@@ -78,6 +81,8 @@ class RoomHolding:
         return {member.uid: member.pod.spec.node_name for member in hold.members} if hold else {}
 
     def would_search(self, entry: QueueEntry) -> bool:
+        if hold := self._held.of(entry.key):
+            return self._has_room_elsewhere(hold)
         wait = self._held.waits.get(entry)
         if wait is None or self._parts.tasks.now_s < max(wait.wake_at_s, wait.search_at_s):
             return False
@@ -118,6 +123,10 @@ class RoomHolding:
             if entry not in self._held.waits:
                 self._held.waits[entry] = HoldWait.of(entry.members, self._parts.tasks.now_s)
             job = WaitingJob(entry, self._queue.needed_pods(entry), self._held.waits[entry], is_gang)
+            if (own := self._held.of(entry.key)) and self._has_room_elsewhere(own):
+                own.hurried_s = self._parts.tasks.now_s
+                own.hurried_awaited = own.fewest_awaited
+                job.wait.search_at_s = 0.0
             self._life_cycle.advance(self, job, partial(self._queue.activate, [entry.pod]))
         if not self._held:
             return ""
@@ -126,6 +135,25 @@ class RoomHolding:
             return hold.held_for_it_text()
         room = self._queue.groups.kept_out.in_the_way(self._cluster, entry.members)
         return room.kept_out_remark(entry.pod.metadata.namespace) if isinstance(room, Hold) else ""
+
+    def _has_room_elsewhere(self, hold: Hold) -> bool:
+        """Say whether a gang should search at once, before small pods take room that has come free outside its hold.
+
+        Such room may be useless, as in another rack. So each early search must be followed by progress.
+        """
+        is_too_soon = self._parts.tasks.now_s < hold.hurried_s + SHORTEST_PERIOD_S
+        if len(hold.members) <= 1 or is_too_soon or hold.fewest_awaited >= hold.hurried_awaited:
+            return False
+        table = self._cluster.table
+        rows = table.changed_since(hold.mark)
+        rows = table.live_rows() if rows is None else rows[table.live[rows]]
+        promised = self._cluster.nominations.nodes()  # lacks the hold's own nodes while it is open
+        for row in rows[slots_on_nodes(table, rows, hold.largest) > 0].tolist():
+            name = table.name(row)
+            if name not in promised and suits(table, row, hold.members[0]) and name not in hold.node_names:
+                return True
+        hold.mark = table.mark()
+        return False
 
     # -- `HoldKind` -----------------------------------------------------------------------------------------------
 
@@ -187,6 +215,8 @@ class RoomHolding:
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place
+        hold.mark = self._cluster.table.mark()
+        hold.largest = reduce(or_, (Counter(member.asked) for member in plan.members), Counter[str]())
         quotas = quotas_of(self._cluster)
         unit = quotas.unit_of(self._queue.needed_pods(hold.entry))
         self._held.put(hold, plan.members, lent_until_s, is_due=unit is not None and quotas.is_due(unit))

@@ -22,6 +22,7 @@ from berth.core.cluster.columns import Indices, Rows, is_prefix
 from berth.core.cluster.node_view import MovablePods, NodeView
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import free_amounts
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import FilterPlugin, FilterResults, NodeStatuses, Rejections, Scope
 from berth.core.framework.profile import Profile
@@ -243,12 +244,18 @@ class NodeFinder:
         return Found(self._table.name(chosen), rows, filtered.evaluated, scored, rejected, best)
 
     def _with_promised_last(self, state: CycleState, pod: PodInfo, rows: Rows, scored: Scored) -> Scored:
-        """Lower the totals of the nodes on which a pod would take held or promised room below all others."""
+        """Lower the totals of the nodes on which a pod would take held or promised room below all others.
+
+        If it must take some, the nodes on which that room is complete come last. The others await pods anyway.
+        """
         promised = self._promised.against(pod, rows)
         if not promised.by_row:
             return scored
         results = run_filters(self._filters, state, pod, promised.view())
         is_taken = np.isin(rows, promised.rows()[results != FEASIBLE])
+        if is_taken.all():
+            for name, amounts in self._promised.amounts_against(pod, rows, pod.asked).items():
+                is_taken &= amounts <= free_amounts(self._table, name, rows)
         return replace(scored, totals=scored.totals - is_taken * (np.ptp(scored.totals) + 1))
 
     def statuses(self, state: CycleState, pod: PodInfo, fit_error: FitError) -> NodeStatuses:
