@@ -16,7 +16,7 @@ FIXED_SEEDS: Final = range(1, 1 + int(os.environ.get("STORY_SEEDS", "6")))
 RACK_SEEDS: Final = FIXED_SEEDS[1::6]
 PART_SEEDS: Final = FIXED_SEEDS[1::7]
 SERVICE_SEEDS: Final = list(filter(has_services, FIXED_SEEDS))
-STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS[: len(FIXED_SEEDS) // 2]]
+STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS]
 FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
 

@@ -9,7 +9,7 @@ from testkit.stories.story import CPU, GPU, End, Features, Job, Node, PodFails, 
 
 _ONE: Final = {GPU: 1, CPU: 1}
 _POD_RUN_S: Final = 12  # each pod costs CPU time; a longer run would outlast the patience of a hold
-_PAUSES: Final = ((), (), (Wait(1.0),), (Rest(),))
+_PAUSES: Final = ((), (), (), (Wait(1.0),), (Rest(),))
 
 
 def a_stream_story(seed: int) -> Story:
@@ -19,7 +19,7 @@ def a_stream_story(seed: int) -> Story:
 class _Author:
     def __init__(self, seed: int) -> None:
         self._chance = chance = random.Random(f"stream of {seed}")
-        plots = self._large_job, self._shares, self._line, self._large_job, self._line
+        plots = self._large_job, self._shares, self._line, self._large_job, self._line, self._owners
         self._plot = plots[seed % len(plots)]
         is_volcano = self._plot == self._shares or chance.random() < 0.6
         has_claims = chance.random() < 0.25
@@ -75,22 +75,36 @@ class _Author:
             yield from (_stream(f"of-{team}", team, self._gpus + 1, 55), *chance.choice(((), (Wait(1.0),))))
 
     def _line(self) -> Iterator[Step]:
-        """Similar gangs wait in line. Some are deleted before their turn, and the running ones lose pods."""
+        """Equal jobs wait in line. Some are deleted before their turn, and the running ones lose pods."""
         chance = self._chance
         yield Queue("team-a", {GPU: chance.choice((0, self._gpus))}, chance.choice(({}, {}, {GPU: self._gpus})))
-        line = [f"j{number}" for number in range(8)]
+        line = [f"j{number}" for number in range(9)]
+        whole_node = {GPU: self._per_node, CPU: 1}
+        size = chance.choice((1, 2, self._nodes))
+        if size < self._nodes:
+            yield from (Job("lasting", "team-a", whole_node, self._nodes - size, shape="service"), Wait(1.0))
         for name in line:
-            size = self._nodes - chance.choice((0, 0, 0, 1))
-            job = Job(name, "team-a", {GPU: self._per_node, CPU: 1}, size, restarts=chance.random() < 0.5)
-            yield from (replace(job, replaces_after_s=chance.choice((0, 2))), Wait(2.0))
-        yield Job("small", "team-a", _ONE, run_s=6)
+            job = Job(name, "team-a", whole_node, size, restarts=chance.random() < 0.5)
+            yield from (replace(job, replaces_after_s=chance.choice((0, 2, 2))), Wait(2.0))
         while len(line) > 2:
             if chance.random() < 0.5:
-                yield from (PodFails(line[0]), Rest())
-            for name in chance.sample(line[:2], chance.choice((1, 2, 2))):
+                small = Job(f"small{len(line)}", "team-a", _ONE)
+                yield from (small, PodFails(line[0]), Rest(), End(small.name), Rest())
+            for name in chance.choice((line[:1], line[1:2], line[:2], line[:2], line[1::-1])):
                 line.remove(name)
                 yield from (End(name), *chance.choice(_PAUSES))
             yield Rest()
+
+    def _owners(self) -> Iterator[Step]:
+        """One team borrows all. Another asks for its guarantee again and again, while small pods come and go."""
+        chance = self._chance
+        yield from (Queue("team-a", {GPU: chance.choice((0, 2))}), Queue("team-b", {GPU: self._gpus - 2}))
+        yield Job("long", "team-a", _ONE, self._gpus - 1, grace_s=2, shape=chance.choice(("service", "batch", "spark")))
+        yield from (_stream("small", "team-a", 2, 80), Wait(3.0))
+        for name in ("first", "second"):
+            asked = {GPU: chance.choice((1, 2)), CPU: 1}
+            yield Job(name, "team-b", asked, chance.choice((2, 3)), shape=chance.choice(("plain", "batch", "mpi")))
+            yield from (Wait(40.0), End(name), Wait(3.0))
 
 
 def _stream(name: str, team: str, size: int, run_s: int) -> Job:
