@@ -40,7 +40,8 @@ class JobController:
         self._group = job.name if self._plan.min_member and job.scheduler == "first" else ""
         groups = [api.manifests.group(job, self._group, self._plan)] if self._group else []
         claims = api.manifests.claims(job, self._plan.roles[0], job.name)
-        self._create("", *groups, *claims, *([api.manifests.budget(job)] if job.has_budget else []))
+        owners = api.manifests.owners(job, self._plan)
+        self._create("", *owners, *groups, *claims, *([api.manifests.budget(job)] if job.has_budget else []))
         self._add_pods()
 
     @property

@@ -117,7 +117,7 @@ class Manifests:
         pod = a_team_pod(job.team, name, self._requests(role.asked), labels=labels, **spec)
         pod["metadata"] |= {"creationTimestamp": timestamp(now_s), "annotations": annotations}
         if role.owner:
-            pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-{role.name}")
+            pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-set")
         if self._has_claim(role):
             pod = merge_patch(pod, self._use_of_claim(job, name))
         return self._form.join(pod, group) if group else pod
@@ -135,6 +135,13 @@ class Manifests:
             return []
         claim = in_namespace(job.team, a_device_claim(name, count=role.asked[GPU]))
         return [_owned(claim, "Pod", name) if self._features.templates and not job.shares_claim else claim]
+
+    def owners(self, job: Job, plan: Plan) -> list[JsonObject]:
+        """VolcanoGangs waits for the controller of a pod, since that may ask for a PodGroup."""
+        meta = {"name": f"{job.name}-set", "namespace": job.team}
+        spec = {"selector": {"matchLabels": {"job": job.name}}}
+        kinds = {role.owner for role in plan.roles} - {"", "Pod"}
+        return [{"apiVersion": "apps/v1", "kind": kind, "metadata": meta, "spec": spec} for kind in kinds]
 
     def budget(self, job: Job, allowed: int = 0) -> JsonObject:
         return {
