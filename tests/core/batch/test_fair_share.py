@@ -208,6 +208,7 @@ def lenders(half_life_s=4 * RUN_S):
     cluster.submit("a", 16, run_s=4 * RUN_S)
     for _ in range(2 * RUN_S):
         cluster.step()
+    cluster.run(2)  # the deleted gang might restart
     for namespace in "abbb":
         cluster.submit(namespace, 4)
     return cluster, tape

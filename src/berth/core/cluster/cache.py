@@ -294,9 +294,9 @@ class Cluster:
             raise CacheError(
                 f"pod {_named(self.info(pod))} is not found in scheduler cache, so cannot be removed from it"
             )
-        self._displace(placed)
         if self.groups.is_on:
-            self.groups.member_gone(placed)
+            self.groups.member_gone(placed)  # first, because its group may go with it
+        self._displace(placed)
         self.pod_feed.publish(None, pod)
 
     def validate(self) -> None:

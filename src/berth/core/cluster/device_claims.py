@@ -7,19 +7,37 @@ Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dra_manager.go, ``c
 """
 
 import contextlib
-from collections.abc import Callable, Iterator, Sequence
-from typing import Protocol
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import NamedTuple, Protocol
 
 import msgspec
 
 from berth.api.dra import EXTENDED_RESOURCE_CLAIM, ResourceClaim
 from berth.api.meta import PodUid
 from berth.api.node_selectors import NAME_FIELD
+from berth.api.pod import Pod
 from berth.core.cluster.assumed import AssumeCache, AssumeError
 from berth.core.cluster.feeds import Feed
 from berth.core.cluster.kinds import RESOURCE_CLAIM
 from berth.core.cluster.objects import Objects
 from berth.core.cluster.pods import PodInfo
+
+Ceilings = Mapping[tuple[str, str], int]
+"""The most devices that requests may get, by the claim's name and the request's full name. 0 rules out a subrequest."""
+
+
+class DeviceQuota(NamedTuple):
+    """What a quota lets a pod take: of *idle* devices, and of *contested* ones, which others have or are promised."""
+
+    idle: Ceilings
+    contested: Ceilings
+
+
+def names_of_claims(pod: Pod) -> list[str]:
+    """Return the claims that a pod names, or that were generated for it. They need not exist."""
+    generated = {entry.name: entry.resource_claim_name for entry in pod.status.resource_claim_statuses}
+    names = (entry.resource_claim_name or generated.get(entry.name) for entry in pod.spec.resource_claims)
+    return list(filter(None, names))
 
 
 class AllocationWait(Protocol):
@@ -50,6 +68,7 @@ class DeviceClaims:
         are_shared: says whether another scheduler allocates devices too.
         wait_for_others: begins the waits of a pod's binding. It returns None unless the devices *are_shared*.
         abandoned: is told of each claim that a failed binding was to allocate.
+        quota_of: returns None unless a pod has a queue, and its claims leave a choice.
         collided: the uids of the claims whose allocation has collided with another. No pod may start with them.
     """
 
@@ -65,6 +84,7 @@ class DeviceClaims:
         self.are_shared: Callable[[], bool] = bool
         self.wait_for_others: Callable[[PodInfo], AllocationWait | None] = lambda _pod: None
         self.abandoned: Callable[[ResourceClaim], None] = lambda _claim: None
+        self.quota_of: Callable[[PodInfo], DeviceQuota | None] = lambda _pod: None
         self.collided: set[str] = set()
         self._hidden_consumers: set[str] = set()
         self._by_consumer: dict[str, dict[str, ResourceClaim]] = {}  # allocated claims; both keys are uids
@@ -73,6 +93,15 @@ class DeviceClaims:
 
     def get(self, name: str, namespace: str) -> ResourceClaim | None:
         return self.assumed.get(name, namespace)
+
+    def of(self, pod: Pod) -> tuple[ResourceClaim, ...]:
+        """Return those claims of a pod that exist."""
+        return tuple(filter(None, (self.get(name, pod.metadata.namespace) for name in names_of_claims(pod))))
+
+    def is_allocated(self, claim: ResourceClaim) -> bool:
+        """Say whether the latest version of a claim has devices, or is about to get them."""
+        known = self.current(claim)
+        return claim.metadata.uid in self._pending or bool(known and known.status.allocation)
 
     def extended_claim_of(self, pod_uid: str) -> ResourceClaim | None:
         return self._extended.get(pod_uid)

@@ -78,6 +78,7 @@ class Group(msgspec.Struct, eq=False):
         finishing_owners: the controllers of which a member has succeeded, also if its pod is deleted.
         has_unseen_past: only the status tells of its start, and it has not had its minimum since.
         reached_count: the last minimum that the group has reached; 0 if it never has.
+        is_restarting: room is kept for it as a whole. `KeptRoom` sets this.
     """
 
     key: GroupKey
@@ -101,6 +102,7 @@ class Group(msgspec.Struct, eq=False):
     finishing_owners: set[str] = set()
     has_unseen_past: bool = False
     reached_count: int = 0
+    is_restarting: bool = False
 
     @property
     def age(self) -> tuple[float, int]:
@@ -221,7 +223,7 @@ class Groups:
         self.quotas: QuotaView | None = None
         self._has_named_class = False
         self.changed: dict[GroupKey, None] = {}
-        self.lost: list[tuple[GroupKey, PlacedPod]] = []
+        self.lost: list[tuple[Group, PlacedPod]] = []
         self.moved: list[Pod] = []
         self._kind_of: dict[Form, Kind[Any]] = {
             Form.BUILT_IN: POD_GROUP,
@@ -278,7 +280,11 @@ class Groups:
 
     def class_priority(self, pod: Pod) -> int | None:
         """Return the `GroupSpec.order_priority` of a pod's group, if it replaces the pod's priority."""
-        group = self.of(pod) if self.has_classes else None
+        if not self.has_classes:
+            return None
+        group = self.of(pod)
+        if not pod.spec.scheduler_name and (name := CUSTOM_FORMS[Form.VOLCANO].name_in(pod.metadata)):  # a stand-in
+            group = self.get(group_key(Form.VOLCANO, pod.metadata.namespace, name))
         return None if group is None else group.spec.order_priority
 
     # -- trees ----------------------------------------------------------------------------------------------------
@@ -364,7 +370,7 @@ class Groups:
 
     def member_gone(self, placed: PlacedPod) -> None:
         if group := self.of(placed.info.pod):
-            self.lost.append((group.key, placed))
+            self.lost.append((group, placed))
 
     def _count_pods(self) -> None:
         for group in list(self):

@@ -36,7 +36,7 @@ def devices(amounts):
 
 CLAIMS = {
     "requests add up": ([an_exact("a100", count=2), an_exact("a100", name="more")], None, {A100: 3}),
-    "all devices are the most that a claim can get": ([an_exact("a100", allocation_mode="All")], None, {A100: 32}),
+    "all devices are one while no node has any": ([an_exact("a100", allocation_mode="All")], None, {A100: 1}),
     "each alternative may be taken": ([alternatives("a100", "h100", "a100")], None, {A100: 1, H100: 1}),
     "an administrator takes none": ([an_exact("a100", admin_access=True)], None, {}),
     "all devices, once allocated": (

@@ -228,4 +228,6 @@ def test_a_standby_forgets_a_group_without_ticks_and_cycles() -> None:
     for pod in world.gang("g", 2, 2, on="n1") + world.gang("h", 2, 2):
         world.delete(pod)
     assert (world.groups._entries, world.groups.members.versions) == ({}, {})
+    world.now_s += 10  # the room for a restart ends with the next change of any group
+    world.gang("next", 2, 0)
     assert world.queue.next_timer_s == float("inf")

@@ -43,7 +43,8 @@ def test_a_gang_that_ends_pod_by_pod_wakes_its_equals_once() -> None:
     world.gang("equal", 3, 3)
     world.gang("high", 2, 2, priority=1)
     world.run(1)
-    assert [len(world.delete(pod).run()) for pod in ending] == [0, 2, 0, 0, 3]
+    assert [len(world.delete(pod).run()) for pod in ending] == [0, 2, 0, 0, 0]
+    assert len(world.run(11)) == 3
     assert world.attempts["equal"] == 2
 
 
@@ -52,8 +53,8 @@ ENDS: dict[str, Callable[[QueuedGroups], object]] = {
     "a replacement waits for five minutes": lambda world: world.add(a_member("new", gates=["quota"])).tick(299),
     "the member has succeeded": lambda world: world.put(SUCCEEDED_POD, succeeded(a_member("g-0"))),
     "the minimum falls": lambda world: world.put(POD_GROUP, a_group("g", 1)),
-    "the PodGroup goes": lambda world: world.remove(POD_GROUP, a_group("g", 2)),
-    "the rest terminates": lambda world: world.terminate(a_member("g-1", on="n1", cpu="1")),
+    "the PodGroup goes": lambda world: (world.remove(POD_GROUP, a_group("g", 2)), world.tick(2)),
+    "the rest terminates": lambda world: (world.terminate(a_member("g-1", on="n1", cpu="1")), world.tick(45)),
 }
 
 

@@ -12,16 +12,18 @@ Source: kubernetes-sigs/scheduler-plugins pkg/capacityscheduling, for the name a
 """
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
 from berth.core.batch.holds.held_quota import HeldQuotas
 from berth.core.batch.quotas.limits import QuotaChecks, Refusal, access_refusal, refusal_of
-from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.quotas import Quotas, quotas_of
 from berth.core.batch.quotas.readers import READERS
 from berth.core.batch.reclaim.shortfall import awaits_only_victims, may_preempt
 from berth.core.cluster.columns import Rows
+from berth.core.cluster.device_claims import DeviceQuota
 from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.objects import Kind
@@ -61,6 +63,7 @@ class CapacityScheduling:
         self._quotas = quotas_of(handle.cluster)
         self._held = handle.cluster.attached(HeldQuotas)
         self._checks = handle.cluster.attached(QuotaChecks)
+        handle.cluster.device_claims.quota_of = partial(_device_quota, self._quotas, self._held)
         self._clock = handle.clock or float
         self._own_pod = Resource(handle.behaviours.own_pod_event_resource)
         self._reclaim = DefaultPreemption(None, handle)
@@ -108,6 +111,8 @@ class CapacityScheduling:
         return self._status(refusal, f"PodGroup {group.namespace}/{group.name}", may_go_on=may_go_on)
 
     def check_held(self, members: Mapping[Group, Sequence[PodInfo]], subject: str) -> Status:
+        if any(group.is_restarting for group in members):
+            return SUCCESS  # it has kept its quota
         refusal = self._held.refusal(needed_of_tree(members), self._clock()) if self._held.by_queue else None
         return SUCCESS if refusal is None else self._status(refusal, subject, may_go_on=False)
 
@@ -142,6 +147,12 @@ class CapacityScheduling:
         if not self._cluster.in_question:
             self._checks.refused[refusal.pods[0].uid] = refusal
         return (unschedulable if may_go_on else unresolvable)(refusal.message(subject))
+
+
+def _device_quota(quotas: Quotas, held: HeldQuotas, pod: PodInfo) -> DeviceQuota | None:
+    """Held quota is checked only for what a unit asks for, so a pod takes no other devices meanwhile."""
+    queue = quotas.queue_of(pod.pod)
+    return None if queue is None else quotas.device_quota(pod, may_borrow=held.by_queue.keys().isdisjoint(queue.path))
 
 
 def _hint_for_own_update(pod: PodInfo, old: Any, new: Any) -> Hint:

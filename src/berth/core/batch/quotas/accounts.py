@@ -22,7 +22,7 @@ from berth.core.batch.quotas.usage_history import UsageHistory
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.feeds import Change, Feed
-from berth.core.cluster.kinds import DEVICE_CLASS
+from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_SLICE
 
 _MOST_RIVALS: Final = 16  # further objects for one queue that are reported; each of them costs an event
 _place: Final = attrgetter("parent", "namespaces", "source")  # a change of any other field moves no queue and no pod
@@ -141,6 +141,7 @@ class Accounts:
         """Yield the feeds to follow. That of the queues is last: until then, other objects cost nothing."""
         if (reader := self.reader) is not None:
             yield self._cache.device_claims.feed, self._claim_changed
+            yield self._cache.objects.feed(RESOURCE_SLICE), self._loads.node_sizes.slice_changed
             yield self._cache.objects.feed(DEVICE_CLASS), self._class_changed
             if reader.link_kind is not None:
                 yield self._cache.objects.feed(reader.link_kind), self._link_changed
@@ -151,6 +152,7 @@ class Accounts:
             self._ledger.claim_changed((claim.metadata.namespace, claim.metadata.name))
 
     def _class_changed(self, old: DeviceClass | None, new: DeviceClass | None) -> None:
+        self._loads.node_sizes.forget()
         if any(version and version.spec.extended_resource_name for version in (old, new)):
             self._loads.classes_changed()
             self._count_all()

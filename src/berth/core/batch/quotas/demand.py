@@ -7,18 +7,33 @@ Source: k8s pkg/quota/v1/evaluator/core/resource_claims.go.
 """
 
 from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
-from berth.api.dra import ALL, MAX_RESULTS, DeviceSubRequest, ExactDeviceRequest, ResourceClaim
+from berth.api.dra import ALL, DeviceRequest, DeviceSubRequest, ExactDeviceRequest, ResourceClaim
 from berth.api.pod import Pod
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource, quota_resource
 from berth.api.requests import PODS, is_extended
+from berth.core.batch.quotas.node_sizes import NodeSizes
 from berth.core.batch.quotas.tally import ClaimKey, Demand, Load, add
-from berth.core.cluster.device_claims import DeviceClaims
+from berth.core.cluster.device_claims import Ceilings, DeviceClaims, names_of_claims
 from berth.core.cluster.device_classes import DeviceClasses
 from berth.core.cluster.kinds import DEVICE_CLASS
 from berth.core.cluster.objects import Objects
 from berth.core.cluster.pods import PodInfo, PodSpecFacts
+from berth.core.cluster.stand_ins import kept_claims
+
+
+class Option(NamedTuple):
+    """One way to serve a request. `firstAvailable` has one for each subrequest, and `All` one for each size of node."""
+
+    device_class: str
+    number: int
+
+
+Choice = Collection[Option]
+"""The options that may be taken. A request that has none of them may take all of its own."""
 
 
 def is_device(resource: str) -> bool:
@@ -27,11 +42,9 @@ def is_device(resource: str) -> bool:
 
 def claim_keys(pod: Pod) -> list[ClaimKey]:
     """Return the claims that a pod names, or that were generated for it. They need not exist."""
-    if not pod.spec.resource_claims:
+    if not pod.spec.resource_claims or kept_claims(pod):
         return []
-    generated = {entry.name: entry.resource_claim_name for entry in pod.status.resource_claim_statuses}
-    names = (entry.resource_claim_name or generated.get(entry.name) for entry in pod.spec.resource_claims)
-    return [(pod.metadata.namespace, name) for name in names if name]
+    return [(pod.metadata.namespace, name) for name in names_of_claims(pod)]
 
 
 class Loads:
@@ -41,25 +54,74 @@ class Loads:
         self._objects = objects
         self._claims = claims
         self._classes = classes
+        self.node_sizes = NodeSizes(objects)
         self._shared: WeakKeyDictionary[PodSpecFacts, Load] = WeakKeyDictionary()
 
-    def of(self, info: PodInfo) -> Load:
+    def of(self, info: PodInfo, choice: Choice = ()) -> Load:
         """Return the load of a pod. Raises `QuantityError` if a request is no quantity."""
         load = self._shared.get(info.facts)
         if load is None:
             load = self._shared[info.facts] = Load(self._requests(info), {})
         if not info.pod.spec.resource_claims:
             return load
-        return Load(load.own, {key: self.devices(key) for key in claim_keys(info.pod)})
+        if kept := kept_claims(info.pod):  # under keys of their own, since they do not follow the real claims
+            return Load(load.own, {("", claim.metadata.uid): self._devices_of(claim, ()) for claim in kept})
+        return Load(load.own, {key: self.devices(key, choice) for key in claim_keys(info.pod)})
 
-    def devices(self, key: ClaimKey) -> Demand:
+    def devices(self, key: ClaimKey, choice: Choice = ()) -> Demand:
         """Return the devices that a claim has, or else the most that it can get."""
         claim = self._claims.get(key[1], key[0])
         if claim is None:
             return {}
-        claim = self._claims.pending_allocation(claim.metadata.uid) or claim
+        return self._devices_of(self._claims.pending_allocation(claim.metadata.uid) or claim, choice)
+
+    def options(self, pods: Iterable[PodInfo]) -> list[Option]:
+        """Return the options of the requests that still have several, the preferred ones first."""
+        ways = (self._ways(request, ()) for pod in pods for _, request in self._open_requests(pod.pod))
+        return list(dict.fromkeys(option for several in ways if len(several) > 1 for _, option in several))
+
+    def ceilings(self, pod: Pod, choice: Choice) -> Ceilings:
+        """Return the bounds within which an allocation takes no more than the pod's load with this *choice*."""
+        found: dict[tuple[str, str], int] = {}
+        for claim_name, request in self._open_requests(pod):
+            found.update(((claim_name, name), 0) for name, _ in self._ways(request, ()))
+            found.update(((claim_name, name), option.number) for name, option in self._ways(request, choice))
+        return found
+
+    def _open_requests(self, pod: Pod) -> Iterator[tuple[str, DeviceRequest]]:
+        for claim in self._claims.of(pod) if pod.spec.resource_claims and not pod.spec.node_name else ():
+            if not self._claims.is_allocated(claim):
+                yield from ((claim.metadata.name, request) for request in claim.spec.devices.requests)
+
+    def _ways(self, request: DeviceRequest, choice: Choice) -> list[tuple[str, Option]]:
+        """Return the chosen options of a request, with the full names of their subrequests. A name's numbers ascend."""
+        specs: dict[str, ExactDeviceRequest | DeviceSubRequest] = {
+            f"{request.name}/{spec.name}": spec for spec in request.first_available
+        }
+        if request.exactly is not None and not request.exactly.admin_access:
+            specs[request.name] = request.exactly
+        ways = [
+            (name, Option(spec.device_class_name, number))
+            for name, spec in specs.items()
+            for number in self._numbers(spec)
+        ]
+        return [way for way in ways if way[1] in choice] or ways
+
+    def _numbers(self, spec: ExactDeviceRequest | DeviceSubRequest) -> list[int]:
+        return self.node_sizes.of(spec.device_class_name) if spec.allocation_mode == ALL else [max(1, spec.count)]
+
+    def _most(self, claim: ResourceClaim, choice: Choice) -> Counter[str]:
+        """Count the worst case of a choice by class. Only then no allocation can exceed a limit."""
+        total: Counter[str] = Counter()
+        for request in claim.spec.devices.requests:
+            total.update(dict(sorted(option for _, option in self._ways(request, choice))))
+        return total
+
+    def _devices_of(self, claim: ResourceClaim, choice: Choice) -> Demand:
         devices: dict[str, int] = {}
-        for name, count in (_most(claim) if claim.status.allocation is None else _allocated(claim)).items():
+        for name, count in (
+            self._most(claim, choice) if claim.status.allocation is None else _allocated(claim)
+        ).items():
             add(devices, dict.fromkeys(self._names_of_class(name), count))
         return devices
 
@@ -82,23 +144,6 @@ class Loads:
         if extended and self._classes.class_for(extended) == name:
             return extended, class_resource(name)
         return (class_resource(name),)
-
-
-def _most(claim: ResourceClaim) -> Counter[str]:
-    """Count the worst case by class, as ResourceQuota does. Only then no allocation can exceed a limit."""
-    total: Counter[str] = Counter()
-    for request in claim.spec.devices.requests:
-        most: Counter[str] = Counter()
-        if request.exactly is not None and not request.exactly.admin_access:
-            most[request.exactly.device_class_name] = _most_of(request.exactly)
-        for alternative in request.first_available:
-            most[alternative.device_class_name] = max(most[alternative.device_class_name], _most_of(alternative))
-        total += most
-    return total
-
-
-def _most_of(request: ExactDeviceRequest | DeviceSubRequest) -> int:
-    return MAX_RESULTS if request.allocation_mode == ALL else max(1, request.count)
 
 
 def _allocated(claim: ResourceClaim) -> Counter[str]:

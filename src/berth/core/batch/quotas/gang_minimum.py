@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import NamedTuple, Protocol
 
 from berth.api.pod import Pod
+from berth.core.batch.quotas.demand import Choice
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.needed_members import needed_of_tree
@@ -45,6 +46,7 @@ class GangMinimum:
         self._groups = groups
         self._members = members
         self._outer: GangMinimum | None = None
+        self.choice: Choice | None = None
         self.rights: Rights | None = None
 
     def __enter__(self) -> None:

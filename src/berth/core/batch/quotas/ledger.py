@@ -1,6 +1,6 @@
 """`Ledger`: counts each pod that is placed or promised a node in its queue, and in all queues above it.
 
-The pods of all schedulers count. Stand-ins do not: they take room for pods that count themselves when they come.
+The pods of all schedulers count. Stand-ins do not, except those of a gang that may restart whole.
 
 Nor does a terminating pod once it is overdue, such as one on a dead node. As for a ResourceQuota, that is one grace
 period after its deletion timestamp.
@@ -21,7 +21,7 @@ from berth.core.batch.quotas.usage_history import UsageHistory
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pod_ends import may_end, overdue_at_s
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.stand_ins import StandIn
+from berth.core.cluster.stand_ins import takes_quota
 
 
 class Charge(NamedTuple):
@@ -49,6 +49,7 @@ class Ledger:
         self._tree = tree
         self._routes = routes
         self._loads = loads
+        loads.node_sizes.changed = self._sizes_changed
         self.charges: dict[PodUid, Charge] = {}
         self.index = PodIndex[None]()
         self.changed: Callable[[Charge | None, Charge | None], None] = lambda _old, _new: None
@@ -132,6 +133,11 @@ class Ledger:
             self._add(other._replace(load=Load({}, {key: devices})), 1)
             self.changed(None, other)
 
+    def _sizes_changed(self) -> None:
+        for key in {key for charge in self.charges.values() for key in charge.load.claims}:
+            self.claim_changed(key)
+        self._tree.touch_all()
+
     def is_current(self, uid: PodUid) -> bool:
         """Say whether a pod is counted as the cache shows it."""
         info, stage = self._present(uid)
@@ -167,7 +173,7 @@ class Ledger:
                 return None, Stage.TERMINATING
             return placed.info, Stage.TERMINATING if is_terminating else Stage.RUNNING
         info = self._pods.nominations.info_of(uid)
-        counts = info is not None and not (isinstance(info.pod, StandIn) or info.pod.metadata.deletion_timestamp)
+        counts = info is not None and takes_quota(info.pod) and not info.pod.metadata.deletion_timestamp
         return info if counts else None, Stage.PROMISED
 
     def _charge(self, info: PodInfo, queue: QuotaQueue | None, stage: Stage) -> Charge | None:

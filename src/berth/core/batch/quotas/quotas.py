@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from berth.api.dra import MAX_SUBREQUESTS
 from berth.api.meta import PodUid
 from berth.api.past_use import Means
 from berth.api.pod import Pod
@@ -23,7 +24,7 @@ from berth.api.quantity import QuantityError
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX
 from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.accounts import Accounts
-from berth.core.batch.quotas.demand import is_device
+from berth.core.batch.quotas.demand import Choice, Option, is_device
 from berth.core.batch.quotas.gang_minimum import GangMinimum
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.older_jobs import OlderJobs
@@ -33,6 +34,7 @@ from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.batch.quotas.usage_history import PAST_FACTOR, Team
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
+from berth.core.cluster.device_claims import DeviceQuota
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 
@@ -150,9 +152,11 @@ class Quotas(Accounts):
     def demand_of(self, pods: Iterable[PodInfo]) -> Demand:
         return demand_of(self._loads_of(tuple(pods)))
 
-    def _loads_of(self, pods: Sequence[PodInfo]) -> list[Load]:
+    def _loads_of(self, pods: Sequence[PodInfo], choice: Choice | None = None) -> list[Load]:
         """Return the load of each pod. For a gang that is still to start, the first has the rest of `minResources`."""
-        loads = [self._loads.of(pod) for pod in pods]
+        loads = [self._loads.of(pod, choice or ()) for pod in pods]
+        if choice is None and any(load.claims for load in loads) and (best := self._choices(pods)[1]):
+            loads = [self._loads.of(pod, best) for pod in pods]
         if pods and self.reader and self.reader.link_kind and not pods[0].pod.spec.node_name:
             group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
             if group and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
@@ -160,7 +164,7 @@ class Quotas(Accounts):
                 loads[0] = Load(rest, loads[0].claims)
         return loads
 
-    def unit_of(self, pods: Sequence[PodInfo]) -> Unit | None:
+    def unit_of(self, pods: Sequence[PodInfo], choice: Choice | None = None) -> Unit | None:
         """Return the unit of the *pods* that are in the queue of the first.
 
         It is None if that has no queue, or if a request is no quantity. The attempt reports that, and places nothing.
@@ -170,7 +174,7 @@ class Quotas(Accounts):
             return None
         members = (pods[0],) if len(pods) == 1 else tuple(pod for pod in pods if self.queue_of(pod.pod) is queue)
         try:
-            loads = self._loads_of(members)
+            loads = self._loads_of(members, choice)
         except QuantityError:
             return None
         return Unit(queue, members, loads, demand_of(loads))
@@ -340,6 +344,59 @@ class Quotas(Accounts):
     def share_of(self, queue: QuotaQueue) -> float:
         return self._share(queue, {})
 
+    # -- claims that leave a choice ---------------------------------------------------------------------------------
+
+    def options(self, pods: Sequence[PodInfo]) -> list[Option]:
+        """Return the options to weigh. Each costs a pass over all claims, so there are as many as in one request."""
+        return self._loads.options(pods)[:MAX_SUBREQUESTS]
+
+    def device_quota(self, pod: PodInfo, *, may_borrow: bool) -> DeviceQuota | None:
+        """Return the devices that a pod may take. Unless it *may_borrow*, it takes only what its unit asks for."""
+        allowed, best = self._choices([pod])
+        if not best:
+            return None
+        if (gang := self.gang) and gang.has(pod.pod):
+            gang.choice = self._choices(gang.needed)[1] if gang.choice is None else gang.choice
+            if gang.choice and (not self.has_limits or self._is_allowed(self.unit_of([pod], gang.choice))):
+                best = gang.choice
+        idle = allowed if may_borrow and self.has_limits else best
+        return DeviceQuota(self._loads.ceilings(pod.pod, idle), self._loads.ceilings(pod.pod, best))
+
+    def _choices(self, pods: Sequence[PodInfo]) -> tuple[Choice, Choice]:
+        """Return the options within the limits, and those of them with the best right to reclaim.
+
+        A unit asks for the latter. If all exceed a limit, it asks for one, for which evictions help if they can.
+        """
+        units = {option: unit for option in self.options(pods) if (unit := self.unit_of(pods, [option]))}
+        if not units:
+            return (), ()
+        rights = {
+            option: (len(self.due_levels(unit)), len(self.reclaim_levels(unit))) for option, unit in units.items()
+        }
+        allowed = [option for option, unit in units.items() if self._is_allowed(unit)]
+        if not allowed:
+            lesser = self.less_important(next(iter(units.values())))
+            gone = self._placed_among(pod.uid for placed in lesser for pod in placed.pods)
+            first = max(
+                units,
+                key=lambda option: (
+                    not self._over_limit(units[option], gone),
+                    rights[option],
+                    _part_of_limits(units[option].queue, units[option].demand) <= 1,
+                ),
+            )
+            return [first], [first]
+        first = max(allowed, key=rights.__getitem__)
+        best = [option for option in allowed if rights[option] == rights[first]]
+        if all(self._is_allowed(self.unit_of(pods, choice)) for choice in (allowed, best)):
+            return allowed, best
+        return [first], [first]  # the options of several requests add up
+
+    def _is_allowed(self, unit: Unit | None) -> bool:
+        if unit is None or (self._over_limit(unit, []) and self._over_limit(unit, self.outranked(unit))):
+            return False
+        return not self.over_total(unit) or self.is_due(unit)
+
     # -- past use ---------------------------------------------------------------------------------------------------
 
     def standing(self, team: Team, without: Iterable[PodUid] = ()) -> float:
@@ -471,7 +528,12 @@ class Quotas(Accounts):
         leaving = [charge.load for charge in counted if queue is self.root or queue in charge.queue.path]
         promised = [each.load for pod in unit.pods if (each := charges.get(pod.uid)) and each.stage is Stage.PROMISED]
         tally = queue.booked.without(leaving + promised) if uncounted else queue.placed.without(leaving)
-        return tally.amounts, tally.growth(uncounted + promised)
+        asked = (
+            Load(charge.load.own, load.claims)  # a promise is booked with all options of its claims
+            for pod, load in zip(unit.pods, unit.loads, strict=True)
+            if (charge := charges.get(pod.uid)) and charge.stage is Stage.PROMISED
+        )
+        return tally.amounts, tally.growth([*uncounted, *asked])
 
     def _over_reserves(self, unit: Unit, gone: list[Charge]) -> Excess | None:
         for at, name, limit, of_others in self.reserved_bounds(unit):

@@ -181,7 +181,8 @@ class RefusedUnits:
         demand = frozenset(self._quotas.demand_of(refusal.pods).items())
         shared = (claim.resource_claim_name for pod in refusal.pods for claim in pod.pod.spec.resource_claims)
         run_s = max(longest_run_s(pod.pod) for pod in refusal.pods)  # a short run may use held quota
-        return pod.metadata.namespace, self._quotas.queue_of(pod), demand, frozenset(shared), run_s
+        options = tuple(self._quotas.options(refusal.pods))
+        return pod.metadata.namespace, self._quotas.queue_of(pod), demand, options, frozenset(shared), run_s
 
     def _watch(self, batch: _Batch, refusal: Refusal) -> None:
         """Note how far the use must fall before the batch is worth another look."""
@@ -192,6 +193,8 @@ class RefusedUnits:
             batch.most_booked = excess.queue.booked.amounts.get(excess.resource, 0) - lack
             if self._is_promised(refusal.pods[0]) and refusal_of(self._quotas, refusal.pods):
                 batch.most_booked = math.inf  # other promises are booked, but do not count for it
+            if self._quotas.options(refusal.pods):
+                batch.most_booked = math.inf  # devices of another class may do
             if excess.rule is Rule.RESERVED and excess.queue.path:
                 batch.most_booked = math.inf  # the bound rises when a sibling uses its reserve
         else:

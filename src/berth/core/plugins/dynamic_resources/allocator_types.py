@@ -6,8 +6,10 @@ Source: k8s dynamic-resource-allocation/structured/internal/types.go.
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.dra import Device, DeviceClass, DeviceSubRequest, ExactDeviceRequest, ResourceClaim, ResourceSlice
+from berth.core.cluster.device_claims import Ceilings
 from berth.core.config.features import Behaviours
 from berth.core.framework.handle import Handle
 from berth.core.framework.status import PluginError
@@ -107,6 +109,7 @@ class RequestInfo(msgspec.Struct, frozen=True, eq=False):
     spec: ExactDeviceRequest | DeviceSubRequest
     device_class: DeviceClass | None  # None if it does not exist
     admin_access: bool | None = None
+    ceiling: int | None = None  # the most devices that a quota allows
 
     @property
     def name(self) -> str:
@@ -124,6 +127,18 @@ class ClaimRequests(msgspec.Struct, frozen=True, eq=False):
     requests: list[list[list[RequestInfo]]]  # by claim, request and subrequest; an exact request is a list of one
     key: bytes  # claims with equal keys get the same devices
     valid: set[int] = msgspec.field(default_factory=set)  # indices of claims whose checks pass on every node
+
+    def within(self, ceilings: Ceilings) -> "ClaimRequests":
+        """The same claims with *ceilings*, and without the subrequests that these rule out."""
+
+        def allowed(infos: list[RequestInfo]) -> list[RequestInfo]:
+            name = self.claims[infos[0].claim].metadata.name if infos else ""
+            capped = (replace(info, ceiling=ceilings.get((name, info.full_name))) for info in infos)
+            return [info for info in capped if info.ceiling != 0]
+
+        requests = [list(map(allowed, claim)) for claim in self.requests]
+        facts = [[(info.rank, info.ceiling) for info in infos] for claim in requests for infos in claim]
+        return ClaimRequests(self.claims, requests, self.key + msgspec.json.encode(facts))
 
     def without_first(self, count: int) -> "ClaimRequests":
         """The same claims without the first *count* subrequests of each request. The last subrequest always stays."""

@@ -16,7 +16,8 @@ from numpy.typing import NDArray
 from berth.api.dra import AllocationResult, ResourceClaim, ResourceClaimConsumerReference
 from berth.api.node_selectors import CompiledNodeSelector
 from berth.api.pod import Pod, PodResourceClaim
-from berth.core.cluster.device_claims import DeviceClaims
+from berth.core.cluster.device_claims import DeviceClaims, DeviceQuota
+from berth.core.cluster.stand_ins import real_uid
 from berth.core.framework.handle import Wait
 from berth.core.plugins.dynamic_resources.allocator_types import ClaimRequests
 from berth.core.plugins.dynamic_resources.extended_resources import UNNAMED, ExtendedRequests
@@ -63,6 +64,7 @@ class PodClaims(msgspec.Struct):
     unavailable: set[int] = msgspec.field(default_factory=set)  # indices of allocated claims that ruled out a node
     extended_requests: ExtendedRequests | None = None  # on the chosen node
     shared: SharedClaims | None = None  # None for a single pod
+    quota: DeviceQuota | None = None
     is_in_pre_bind: bool = False
     has_stale_extra: bool = False  # the pod's status has extra resources from a failed attempt
 
@@ -134,7 +136,7 @@ def claim_names(pod: Pod) -> dict[str, str | None]:
 
 
 def _owner_fault(claim: ResourceClaim, pod: Pod, kind: str, *, of_groups: bool) -> str:
-    if claim.metadata.controller_uid == pod.uid:
+    if claim.metadata.controller_uid == real_uid(pod):
         return ""
     if not (of_groups and pod.spec.scheduling_group and (name := pod.spec.scheduling_group.pod_group_name)):
         return f"{kind} is not owner"

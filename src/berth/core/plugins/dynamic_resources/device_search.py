@@ -209,7 +209,7 @@ class DeviceSearch:
                 return self._choose_subrequest(frame)
             request = frame.request = frame.request or requests[frame.index][0]
             everything = self._all_devices.get(request)
-            if everything == []:
+            if everything == [] or (everything and request.ceiling and len(everything) > request.ceiling):
                 return _Outcome.FAILED
             missing = (len(everything) if everything else request.spec.count) - frame.num_chosen
             if missing > 0:

@@ -3,23 +3,29 @@
 A node has two GPUs. The pod a holds one, and the pod n is nominated for the node. A new pod finds no GPU, because n
 takes the free one first. If preemption removes a, the new pod gets the GPU of a.
 
-kube-scheduler does neither, so this concerns only the pods of queues, and the stand-ins that keep room for a gang.
+If n still lacks a GPU and a is its victim, no pod may join the claim of a. That claim would never be released.
+
+kube-scheduler does none of this, so this concerns only the pods of queues, and the stand-ins that keep room.
 """
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from berth.api.dra import ResourceClaim
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.core.cluster.columns import Mask, Rows
 from berth.core.cluster.node_view import NodeView
+from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.stand_ins import StandIn
+from berth.core.cluster.stand_ins import StandIn, is_held, lends_to
 from berth.core.framework.handle import Handle
 from berth.core.plugins.dynamic_resources.allocator import INVALID_POOLS, NO_DEVICES, Allocator
-from berth.core.plugins.dynamic_resources.allocator_types import ClaimRequests
+from berth.core.plugins.dynamic_resources.allocator_types import AllocationError, ClaimRequests
 
 UnallocatedClaims = Callable[[PodInfo, int], Sequence[ResourceClaim]]
 """Returns the claims that would be allocated for a pod on the node in a row."""
@@ -70,15 +76,68 @@ class MovedDevices:
                 fits = self._allocator.fits_after(row, released, (*promised, wanted))
                 results[index] = 0 if fits else NO_DEVICES
 
+    def is_being_freed(self, claim: ResourceClaim, pod: Pod, reaches: Callable[[Rows], Mask]) -> bool:
+        """Say whether a nomination that counts against *pod* waits for the release of an allocated claim.
+
+        A preemptor waits for claims whose users are all leaving. Held room waits for those whose users will all end.
+        """
+        cluster = self._cluster
+        consumers = claim.status.reserved_for
+        if not consumers or any(consumer.resource != "pods" or consumer.uid == pod.uid for consumer in consumers):
+            return False
+        users = (placed.info.pod for consumer in consumers if (placed := cluster.placed(PodUid(consumer.uid))))
+        leaving = cluster.preemptions.leaving
+        staying = [user for user in users if not (user.metadata.deletion_timestamp or user.uid in leaving)]
+        if not all(map(may_end, staying)):
+            return False
+
+        def waits(nominated: Pod) -> bool:
+            if nominated.uid == pod.uid or (staying and not is_held(nominated)) or lends_to(nominated, pod):
+                return False
+            shares = claim in cluster.device_claims.of(nominated)
+            return not shares and cluster.preemptions.policy.nomination_counts(nominated, pod)
+
+        classes = _classes(self._allocator.requests_of([claim]))
+        rows = self.promised_rows(pod)
+        for row in rows[reaches(rows)].tolist():
+            waiting = (other for other in cluster.nominations.pods_on(cluster.table.name(row)) if waits(other.pod))
+            promised = _distinct([needed for other in waiting if (needed := self._needed(other, row, classes))], set())
+            with suppress(AllocationError):  # of another pod's claim; its own attempt reports that
+                if promised and not self._allocator.fits_after(row, (), promised):
+                    return True
+        return False
+
+    def promised_rows(self, pod: Pod) -> Rows:
+        """Return the nodes to which other pods are nominated, without the one of *pod*."""
+        nominations = self._cluster.nominations
+        rows = map(self._cluster.table.row_of, nominations.nodes() - {nominations.node_of(pod.uid) or ""})
+        return np.array(sorted(row for row in rows if row is not None), dtype=np.intp)
+
     def _movable(self, position: int, pod: PodInfo, row: int, classes: set[str]) -> _Movable | None:
         """Return None for a pod that has nothing to do with devices, or needs only those of other *classes*."""
         if pod.pod.spec.node_name:
             held = self._cluster.device_claims.reserved_for(pod.uid)
             return _Movable(position, pod.uid, held, None) if held else None
+        needed = self._needed(pod, row, classes)
+        return None if needed is None else _Movable(position, pod.uid, (), needed)
+
+    def _needed(self, pod: PodInfo, row: int, classes: set[str]) -> ClaimRequests | None:
         if not promises_devices(self._handle, pod.pod) or not (claims := self._unallocated(pod, row)):
             return None
         needed = self._allocator.requests_of(claims)
-        return None if classes.isdisjoint(_classes(needed)) else _Movable(position, pod.uid, (), needed)
+        if quota := self._cluster.device_claims.quota_of(pod):
+            allowed = needed.within(quota.contested)
+            needed = allowed if self._has_classes(row, allowed) else needed  # its gang may have made another choice
+        return None if classes.isdisjoint(_classes(needed)) else needed
+
+    def _has_classes(self, row: int, wanted: ClaimRequests) -> bool:
+        """Say whether a node has devices for each request, free or not."""
+        node = self._cluster.table.node(row)
+        return all(
+            any(info.device_class and self._allocator.count_devices(info.device_class, node)[0] for info in request)
+            for claim in wanted.requests
+            for request in claim
+        )
 
 
 def _classes(wanted: ClaimRequests) -> set[str]:

@@ -21,10 +21,12 @@ from berth.api.node_selectors import compile_node_selector
 from berth.api.pod import Pod
 from berth.api.requests import is_extended
 from berth.core.cluster.columns import Amounts, Mask, Rows, distinct
+from berth.core.cluster.device_claims import Ceilings, DeviceQuota
 from berth.core.cluster.kinds import RESOURCE_SLICE
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.objects import Follow, Kind
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import kept_claims
 from berth.core.config.defaults import BINDING_TIMEOUT
 from berth.core.config.plugin_args import DynamicResourcesArgs
 from berth.core.framework.cycle_state import ALTERNATIVES, GROUP_STATE, CycleState, StateKey
@@ -187,7 +189,7 @@ class DynamicResources:
         shared = None if group_state is None else self._share(group_state, pod.pod, named)
         for each in named:
             fault = fault or self._prepare_claim(each)
-        if fault := fault or self._collision_of(pod, found):
+        if fault := fault or self._collision_of(pod, found) or self._awaited_release(pod, named):
             return PreFilterResult(unresolvable(fault))
         class_for = self._cluster.device_classes.class_for
         extended = None
@@ -197,7 +199,10 @@ class DynamicResources:
         if not named and not extended:
             return SKIP_FILTER
         group_of = np.full(len(self._table.live), -1, dtype=np.int16)
-        state.write(_STATE, PodClaims(named, extended, classes, group_of, shared=shared, has_stale_extra=is_stale))
+        quota = self._claims.quota_of(pod)
+        state.write(
+            _STATE, PodClaims(named, extended, classes, group_of, shared=shared, quota=quota, has_stale_extra=is_stale)
+        )
         if state.progress is not None:
             state.write(_SEARCHES, CycleSearches(self._allocator, self._filter_limit, state.progress))
         return ALL_NODES
@@ -206,6 +211,16 @@ class DynamicResources:
         """Return the reason why a pod must wait for the release of an allocation, if there is one."""
         claims = filter(None, (*named, self._claims.extended_claim_of(pod.uid)))
         return next((collision_text(claim) for claim in claims if claim.metadata.uid in self._claims.collided), "")
+
+    def _awaited_release(self, pod: PodInfo, named: Sequence[PodClaim]) -> str:
+        """Return the reason why a pod may not join an allocated claim, if there is one."""
+        for own in named if self._cluster.nominations else ():
+            if self._moved().is_being_freed(own.claim, pod.pod, partial(self._is_reachable, own)):
+                return f"resource claim {own.claim.key} takes no new pod, because another pod waits for its devices"
+        return ""
+
+    def _moved(self) -> MovedDevices:
+        return MovedDevices(self._handle, self._allocator, self._unallocated_on)  # not kept: a reference cycle
 
     def _share(self, group_state: CycleState, pod: Pod, named: list[PodClaim]) -> SharedClaims:
         """Let a member use the allocations that other members have assumed, and the claims of its PodGroup."""
@@ -259,7 +274,8 @@ class DynamicResources:
         shares = self._behaviours.dra_extended_resources_revised
         for indices, classes in self._by_missing_resources(claims, rows, codes == 0):
             extended = extended_requests(pod.pod, classes, shares=shares) if classes else None
-            codes[indices] = self._filter_unallocated(state, pod, extended, nodes.at(indices))
+            for part, ceilings in self._by_ceilings(pod, claims.quota, rows, indices):
+                codes[part] = self._filter_unallocated(state, pod, extended, ceilings, nodes.at(part))
         (fitting,) = (codes == 0).nonzero()
         for index, each in enumerate(claims.named):
             if each.claim.status.allocation and len(rejected := fitting[self._is_unavailable(each, rows[fitting])]):
@@ -313,8 +329,22 @@ class DynamicResources:
             indices = np.flatnonzero(fits & (missing == bits))
             yield indices, dict(pair for bit, pair in enumerate(classes) if bits >> bit & 1)
 
+    def _by_ceilings(
+        self, pod: PodInfo, quota: DeviceQuota | None, rows: Rows, indices: Rows
+    ) -> Sequence[tuple[Rows, Ceilings | None]]:
+        """Divide *indices* into *rows* by what the pod's quota allows there."""
+        if quota is None or self._claims.is_hiding or quota.idle == quota.contested:
+            return ((indices, quota.contested if quota else None),)
+        is_promised = np.isin(rows[indices], self._moved().promised_rows(pod.pod))
+        return (indices[~is_promised], quota.idle), (indices[is_promised], quota.contested)
+
     def _filter_unallocated(
-        self, state: CycleState, pod: PodInfo, extended: ExtendedRequests | None, nodes: NodeView
+        self,
+        state: CycleState,
+        pod: PodInfo,
+        extended: ExtendedRequests | None,
+        ceilings: Ceilings | None,
+        nodes: NodeView,
     ) -> Rejections:
         claims = state.read(_STATE)
         rows = nodes.rows
@@ -323,7 +353,8 @@ class DynamicResources:
         if extended and claims.extended:
             unallocated.append(with_requests(claims.extended.claim, extended))
         if unallocated:
-            wanted = self._allocator.requests_of(unallocated)
+            asked = self._allocator.requests_of(unallocated)
+            wanted = asked.within(ceilings) if ceilings else asked
             if alternatives := state.get(ALTERNATIVES):
                 alternatives.count = max([alternatives.count, *(len(one) for each in wanted.requests for one in each)])
                 wanted = wanted.without_first(alternatives.skipped)
@@ -335,8 +366,9 @@ class DynamicResources:
             claims.groups.append(NodeGroup(wanted, extended))
             frees = self._cluster.evictions_free_devices(pod.pod)
             if nodes.is_what_if and not (searches and searches.has_skipped_nodes):
-                moved = MovedDevices(self._handle, self._allocator, self._unallocated_on)  # not kept: a reference cycle
-                moved.correct(results, wanted, nodes, frees=frees)
+                is_wider = claims.quota is not None and ceilings != claims.quota.contested
+                contested = asked.within(claims.quota.contested) if claims.quota and is_wider else wanted
+                self._moved().correct(results, contested, nodes, frees=frees)
             codes[results == NO_DEVICES] = NEEDS_EVICTIONS if frees else CANNOT_ALLOCATE
             for index in np.flatnonzero(results == INVALID_POOLS).tolist():
                 codes[index] = self._codes.of(unresolvable(self._allocator.pool_fault(wanted, rows.item(index))))
@@ -344,8 +376,8 @@ class DynamicResources:
 
     def _unallocated_on(self, pod: PodInfo, row: int) -> list[ResourceClaim]:
         """Return the claims for which a nominated pod will need devices on its node."""
-        claims = self._find_claims(pod.pod)[0]
-        found = [it for it in claims if not (it.status.allocation or self._claims.pending_allocation(it.metadata.uid))]
+        claims = kept_claims(pod.pod) or self._find_claims(pod.pod)[0]
+        found = [claim for claim in claims if not self._claims.is_allocated(claim)]
         if self._has_extended_resources and self._cluster.device_classes.backed(pod.asked):
             class_for = self._cluster.device_classes.class_for
             columns = {name: self._table.resource_index(name) for name in pod.asked if self._may_be_devices(name)}

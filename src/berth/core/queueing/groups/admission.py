@@ -17,7 +17,8 @@ from msgspec.structs import replace
 
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
-from berth.core.cluster.groups import Form, Group, GroupKey, Groups, GroupWait
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GangPlugin
 from berth.core.framework.profile import Profile
@@ -91,14 +92,14 @@ class GroupAdmission:
 
     def __init__(
         self,
-        groups: Groups,
+        cluster: Cluster,
         rooms: Rooms,
         parked: Container[QueueEntry],
         reports: Reports,
         clock: Callable[[], float],
         queued: Callable[[PodKey], QueueEntry | None],
     ) -> None:
-        self._groups = groups
+        self._groups = cluster.groups
         self._clock = clock
         self._queued = queued
         self.profiles: Mapping[str, Profile] = {}
@@ -106,7 +107,7 @@ class GroupAdmission:
         self._rooms = rooms
         self._parked = parked
         self._rules: QueueRules = NoRules()
-        self.kept_room = KeptRoom(rooms)
+        self.kept_room = KeptRoom(cluster, rooms, clock)
         self.kept_out = KeptOut(rooms, reports, clock)
         self.recounted: list[GroupEntry] = []
         self._reports = reports
@@ -175,7 +176,7 @@ class GroupAdmission:
         entry.needed = quorum.needed
         entry.tried = self._facts(quorum)
         entry.reported = None
-        if incumbents := [group for group in tree if group.is_incumbent]:
+        if incumbents := [group for group in tree if group.is_incumbent or group.is_restarting]:
             self._rooms.open_for({group.key for group in incumbents}, min(map(precedence_of, incumbents)), entry.pod)
         held = self._rules.open_room(entry, in_question)
         if held and not entry.planned:  # a search may miss what the hold has found
@@ -252,6 +253,7 @@ class GroupAdmission:
             self.kept_room.group_changed(key)
             if group := groups.get(key):
                 changed[groups.root(group).key] = None
+        self.kept_room.expire(self._clock())  # a standby fires no timers
         for key in changed:
             if (group := groups.get(key)) and group.children and groups.has_more_below(group, _LARGE_TREE):
                 self._recount_at_s.setdefault(key, self._clock() + _RECOUNT_AFTER_S)
@@ -280,8 +282,8 @@ class GroupAdmission:
         """Keep the room of the members that have just gone. Returns True if room is kept for the last of them."""
         is_kept = False
         while self._groups.lost:
-            key, lost = self._groups.lost.pop()
-            if (group := self._groups.get(key)) and self.gang_plugin(group, lost.info.pod.spec.scheduler_name):
+            group, lost = self._groups.lost.pop()
+            if self.gang_plugin(group, lost.info.pod.spec.scheduler_name):
                 is_kept = self.kept_room.keep(group, lost, self._clock())
         return is_kept
 
@@ -337,7 +339,12 @@ class GroupAdmission:
 
     def _facts(self, quorum: Quorum) -> object:
         """Return the inputs of an attempt that belong to the group itself, for a later comparison."""
-        return quorum.needed, [(it.spec, it.scheduled, self.members.versions.get(it.key)) for it in quorum.tree]
+        restarts = [group.is_restarting and len(group.placed) == group.scheduled for group in quorum.tree]
+        return (
+            quorum.needed,
+            restarts,
+            [(it.spec, it.scheduled, self.members.versions.get(it.key)) for it in quorum.tree],
+        )
 
     # -- reports --------------------------------------------------------------------------------------------------
 

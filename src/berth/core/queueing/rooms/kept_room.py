@@ -3,18 +3,24 @@
 A scale-down looks like a loss, but no replacement follows. So room without a waiting replacement is kept only briefly.
 
 Room is kept only on the lost member's node. Any other would need a search for a pod that may never come.
+
+A gang without a running member may be restarting whole. `Restarts` says whether it keeps its room then, and how long.
+Such room takes quota. A restart begins with one lost member, so its room does too, until a replacement exists.
 """
 
 import math
+from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
 from berth.api.pod import Pod
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.pods import PlacedPod, PodInfo
-from berth.core.cluster.stand_ins import Purpose, stand_in_for
+from berth.core.cluster.stand_ins import Purpose, kept_claims, stand_in_for
 from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.rooms.restarts import Restarts, is_disrupted
 from berth.core.queueing.rooms.room_texts import name_for, time_text
 from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
 
@@ -34,6 +40,7 @@ class Vacancy(Room, eq=False, kw_only=True):
     group: Group
     awaits_until_s: float | None = None
     size: int = 0
+    purpose: Purpose = Purpose.KEPT
 
     @property
     def next_end_s(self) -> float:
@@ -55,14 +62,17 @@ class Vacancy(Room, eq=False, kw_only=True):
 class KeptRoom:
     """The vacancies of all groups."""
 
-    def __init__(self, rooms: Rooms) -> None:
+    def __init__(self, cluster: Cluster, rooms: Rooms, clock: Callable[[], float]) -> None:
+        self._cluster = cluster
+        self._clock = clock
+        self._restarts = Restarts()
         self._rooms = rooms
         self._vacancies: KeyedHeap[GroupKey, Vacancy] = KeyedHeap()  # by `next_end_s`
 
     @property
     def next_end_s(self) -> float:
         first = self._vacancies.peek()
-        return math.inf if first is None else first.next_end_s
+        return math.inf if first is None else min(first.next_end_s, self._restarts.next_end_s)
 
     def keeps_for(self, key: GroupKey) -> bool:
         return key in self._vacancies
@@ -70,7 +80,11 @@ class KeptRoom:
     def keep(self, group: Group, lost: PlacedPod, now_s: float) -> bool:
         """Keep the room of a lost member. Returns False if the group has no claim to the room."""
         pod = lost.info.pod
-        if not _wanted(group) or any(each.reason == "PreemptionByScheduler" for each in pod.status.conditions):
+        self._restarts.note_loss(group, pod, now_s)
+        restart = self._restarts.of(group.key)
+        if not (restart or _wanted(group)) or any(
+            each.reason == "PreemptionByScheduler" for each in pod.status.conditions
+        ):
             return False
         room = self._vacancies.remove(group.key)
         if room is None:
@@ -83,7 +97,8 @@ class KeptRoom:
         room.size = max(len(group.placed) + 1, room.size)
         room.told.clear()
         self._vacancies.put(group.key, room, room.next_end_s)
-        self._rooms.add(room, stand_in_for(lost.info, lost.node_name, Purpose.KEPT))
+        claims = self._cluster.device_claims.of(pod)
+        self._rooms.add(room, stand_in_for(lost.info, lost.node_name, room.purpose, claims=claims))
         return True
 
     def used(self, key: GroupKey, node_name: str) -> None:
@@ -92,13 +107,40 @@ class KeptRoom:
             self._rooms.free(room, names.index(node_name))
 
     def group_changed(self, key: GroupKey) -> None:
-        if room := self._vacancies.get(key):
-            count = min(_wanted(room.group), max(0, room.size - room.group.scheduled))
-            if room.awaits_until_s is None:
-                count = len(list(islice(room.group.waiting(), count)))
-            self._shrink(room, count)
+        now_s = self._clock()
+        group = self._cluster.groups.get(key)
+        self._restarts.follow(key, group, now_s)
+        if (room := self._vacancies.get(key)) is None:
+            return
+        group = room.group = group or room.group  # its PodGroup may have been created again
+        count = min(_wanted(group), room.size - group.scheduled)
+        if restart := self._restarts.of(key):
+            count = restart.size - group.scheduled
+        if restart and restart.until_s < math.inf:
+            room.until_s = restart.until_s
+            room.awaits_until_s = restart.awaits_until_s if now_s < restart.awaits_until_s else None
+            self._vacancies.put(key, room, room.next_end_s)
+        count = max(0, count)
+        if room.awaits_until_s is None:
+            count = len(list(islice(group.waiting(), count)))
+        self._shrink(room, count)
+        if room.stand_ins:
+            group.is_restarting = restart is not None
+            room.precedence = precedence_of(group)
+            may_restart = self._restarts.may_follow(key) and next(group.waiting(), None) is None
+            self._set_purpose(room, Purpose.RESTART if restart or may_restart else Purpose.KEPT)
+
+    def _set_purpose(self, room: Vacancy, purpose: Purpose) -> None:
+        if room.purpose is not purpose:
+            room.purpose = purpose
+            places = zip(room.stand_ins, room.node_names, strict=True)
+            self._rooms.replace(
+                room, [stand_in_for(old, name, purpose, claims=kept_claims(old.pod)) for old, name in places]
+            )
 
     def expire(self, now_s: float) -> None:
+        for key in self._restarts.expire(now_s):
+            self.group_changed(key)
         while (room := self._vacancies.peek()) is not None and room.next_end_s <= now_s:
             if room.until_s <= now_s:
                 self._shrink(room, 0)
@@ -110,12 +152,16 @@ class KeptRoom:
     def _shrink(self, room: Vacancy, count: int) -> None:
         self._rooms.shrink(room, count)
         if not room.stand_ins:
+            room.group.is_restarting = False
             self._vacancies.remove(room.group.key)
 
 
 def precedence_of(incumbent: Group) -> Precedence:
-    """Return the precedence of a partly bound group. It wastes the room that it has, so it goes first; then by age."""
-    return 0, *incumbent.age
+    """Return the precedence of a partly bound group. It wastes the room that it has, so it goes first; then by age.
+
+    A gang that restarts comes after all of these, and before held room.
+    """
+    return 0, incumbent.is_restarting, *incumbent.age
 
 
 def _replaced_within_s(lost: Pod) -> float:
@@ -125,8 +171,7 @@ def _replaced_within_s(lost: Pod) -> float:
     """
     if not is_of_job(lost):
         return _REPLACED_WITHIN_S
-    is_disrupted = any(each.type == "DisruptionTarget" and each.status == "True" for each in lost.status.conditions)
-    return KEPT_S if is_disrupted or lost.metadata.deletion_timestamp is None else _REPLACED_BY_JOB_WITHIN_S
+    return KEPT_S if is_disrupted(lost) or lost.metadata.deletion_timestamp is None else _REPLACED_BY_JOB_WITHIN_S
 
 
 def _wanted(group: Group) -> int:
