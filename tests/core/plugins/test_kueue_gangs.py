@@ -119,7 +119,8 @@ def test_a_replacement_starts_alone_but_after_an_eviction_the_gang_is_needed_aga
     simulation.delete(first)
     assert "main-2" in then(simulation, replacement)
     simulation.delete(second, replacement)
-    then(simulation, a_kueue_workload("w", {"main": 2}), a_pod("other", cpu="3"))
+    assert "other" not in then(simulation, a_pod("other", cpu="3"))  # the gang might restart
+    assert "other" in then(simulation, {**a_kueue_workload("w", {"main": 2}), "status": {"admission": None}})
     assert {"main-3", "main-4"}.isdisjoint(then(simulation, admitted(main=2), *again))
     assert {"main-3", "main-4"} <= set(then(simulation, a_node("c")))
 

@@ -66,5 +66,12 @@ def _needed(pod_set: PodSet, admitted: int | None, spare: int) -> int:
     return max(0, min(admitted, size - spare))
 
 
+def has_ended(obj: object) -> bool:
+    """Return True for a Workload that has finished, or that Kueue has evicted. Its pods need not show either."""
+    if not isinstance(obj, Workload):
+        return False
+    return obj.status.admission is None or any(map(obj.status.condition, ("Evicted", "Finished")))
+
+
 def has_started(workload: Workload) -> bool:
     return bool(workload.status.reclaimable_pods or workload.status.condition("PodsReady"))

@@ -12,6 +12,7 @@ import msgspec
 
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group, GroupKey
+from berth.core.cluster.kueue_gangs import has_ended
 
 _CREATED_WITHIN_S: Final = 10.0  # after the last old pod; controllers create the new ones at once
 _TRIED_WITHIN_S: Final = 10.0  # further time for new pods that exist; it is the longest backoff by default
@@ -86,7 +87,7 @@ class Restarts:
                 started_s = run.started_s if run and not run.has_stopped else now_s
                 run = self._runs[key] = Run(group.spec.min_count, started_s, run.short_runs if run else 0)
         if run and group:
-            run.is_final |= bool(group.succeeded)
+            run.is_final |= bool(group.succeeded) or has_ended(group.object)
             if not group.bound:
                 _follow_stop(run, group, now_s)
 
