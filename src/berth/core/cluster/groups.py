@@ -220,6 +220,7 @@ class Groups:
         self._arrivals = count()
         self.epoch = 0
         self.classes_preempt = True
+        self.expects_restarts = True
         self.quotas: QuotaView | None = None
         self._has_named_class = False
         self.changed: dict[GroupKey, None] = {}
@@ -238,6 +239,15 @@ class Groups:
 
     def together(self, members: Sequence[PodInfo]) -> AbstractContextManager[None]:
         return self.quotas.together(members) if self.quotas else nullcontext()
+
+    @contextmanager
+    def without_restarts(self) -> Iterator[None]:
+        """Open a block in which a simulation takes members away. Their gangs keep no room for a restart."""
+        self.expects_restarts = False
+        try:
+            yield
+        finally:
+            self.expects_restarts = True
 
     def switch_on(self, kinds: tuple[Kind[Any], ...], forms: Mapping[str, Iterable[Form]], max_depth: int) -> None:
         """Choose the forms of groups: the built-in *kinds*, and the custom ones among the *forms* of each profile.

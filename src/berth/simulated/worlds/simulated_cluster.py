@@ -228,8 +228,8 @@ class SimulatedCluster:
         return copy
 
     def remove(self, obj: JsonObject) -> None:
-        """Remove an object at once. An idle workload does not replace such a pod."""
-        with self._writing(obj):
+        """Remove an object at once. An idle workload does not replace such a pod, and no gang restarts for it."""
+        with self.cluster.groups.without_restarts(), self._writing(obj):
             self._server.remove(obj)
 
     def delete(self, obj: JsonObject) -> None:

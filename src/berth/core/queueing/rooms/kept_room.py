@@ -80,7 +80,7 @@ class KeptRoom:
     def keep(self, group: Group, lost: PlacedPod, now_s: float) -> bool:
         """Keep the room of a lost member. Returns False if the group has no claim to the room."""
         pod = lost.info.pod
-        self._restarts.note_loss(group, pod, now_s)
+        self._restarts.note_loss(group, now_s, is_final=is_disrupted(pod) or not self._cluster.groups.expects_restarts)
         restart = self._restarts.of(group.key)
         if not (restart or _wanted(group)) or any(
             each.reason == "PreemptionByScheduler" for each in pod.status.conditions

@@ -65,9 +65,9 @@ class Restarts:
         """Say whether a gang would keep its room if it restarted."""
         return key in self._runs and not self._runs[key].is_final
 
-    def note_loss(self, group: Group, lost: Pod, now_s: float) -> None:
+    def note_loss(self, group: Group, now_s: float, *, is_final: bool) -> None:
         if run := self._runs.get(group.key):
-            run.is_final |= is_disrupted(lost)
+            run.is_final |= is_final
             self.follow(group.key, group, now_s)
 
     def follow(self, key: GroupKey, group: Group | None, now_s: float) -> None:
