@@ -123,7 +123,10 @@ FAULTS: Final = (
         "against.priority >= nominated.priority",
     ),
     Fault(
-        "held room never yields to a guarantee", _POLICY, "rights = self._rights(against)", "rights = Rights((), False)"
+        "held room never yields to a guarantee",
+        _POLICY,
+        "rights = self._rights(against)",
+        "rights = Rights((), False, False)",
     ),
     Fault("a hold keeps no quota", _HELD_QUOTA, "if held is None or self._may_pass(unit, held, now_s):", "if True:"),
     Fault(

@@ -158,6 +158,8 @@ class Judge:
                 self.chapters[-1].started[group.uid] = group.key
 
     def _judge_holds(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
+        if self._promises.is_kept_for(snapshot, pod):  # kept room goes before holds
+            return
         for hold in self._promises.holds(snapshot):
             may_be_late = self._clock() < hold.since_s + self.lag_s
             self._note_unless(
@@ -275,9 +277,8 @@ class Judge:
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
             self.note(judge_preemption(it, all_victims))
-            if it.takers[0].queue:
-                self._judge_choice(it)
-            else:  # as in kube-scheduler, it takes only the members in its way
+            self._judge_choice(it)
+            if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):
                     self._short_gangs.excuse(group, _WITHOUT_QUEUE)
             self._rounds.add(it)
@@ -291,7 +292,7 @@ class Judge:
         unit = Waiting(list(it.takers), total(it.takers) | min_resources, min_resources)
         unit = self._promises.behind_hold(it.before, unit)
         promised = self._promises.against(it.before, unit) + placed_ahead(it.before, unit, it.placed)
-        if any(victim.queue != unit.first.queue for victim in it.victims):
+        if unit.first.queue and any(victim.queue != unit.first.queue for victim in it.victims):
             promised = [each for each in promised if each.kind != "held room"]
         found = list(Choice(it, unit, promised).violations())
         for violation in found:

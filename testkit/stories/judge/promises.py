@@ -97,12 +97,16 @@ class Promises:
             elif pod.devices and not pod.joined_gpus:
                 devices = {pod.devices[0][0]: Amounts({GPU: len(pod.devices)})}
                 promised.append(Promise("allocated claim", devices, _in_path(snapshot, pod)))
-        return [*promised, *self._kept(snapshot, unit)]
+        return [*promised, *(kept for owner, kept in self._kept(snapshot) if owner != unit.first.owner)]
 
-    def _kept(self, snapshot: Snapshot, unit: Waiting) -> Iterator[Promise]:
+    def is_kept_for(self, snapshot: Snapshot, pod: Pod) -> bool:
+        return any(owner == pod.owner for owner, _ in self._kept(snapshot))
+
+    def _kept(self, snapshot: Snapshot) -> Iterator[tuple[str, Promise]]:
+        """Yield the room of each lost member, with its owner."""
         last_s = {pod.owner: lost_s for lost_s, pod in self._lost.values()}
         for _, pod in self._lost.values():
-            if pod.owner == unit.first.owner or pod.group.minimum == 1:
+            if pod.group.minimum == 1:
                 continue
             group = snapshot.groups.get(pod.group.key)
             age_s = self._clock() - last_s[pod.owner]
@@ -110,9 +114,10 @@ class Promises:
             room = {pod.node: pod.demand}
             if group and group.running:
                 if group.is_short and age_s < _KEPT_S:
-                    yield Promise("room kept for a lost member", room, {} if is_replaced else _in_path(snapshot, pod))
+                    quota = {} if is_replaced else _in_path(snapshot, pod)
+                    yield pod.owner, Promise("room kept for a lost member", room, quota)
             elif age_s < (_CREATED_S + _TRIED_S * is_replaced if group else _WITHOUT_GROUP_S):
-                yield Promise("room kept for a restart", room, _in_path(snapshot, pod))
+                yield pod.owner, Promise("room kept for a restart", room, _in_path(snapshot, pod))
 
 
 def placed_ahead(snapshot: Snapshot, unit: Waiting, nodes: Mapping[str, str]) -> list[Promise]:

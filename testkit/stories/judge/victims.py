@@ -3,6 +3,7 @@
 The manual leaves open which of several victims of one priority goes, and so do these rules.
 """
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -30,10 +31,20 @@ class Choice:
         ]
 
     def violations(self) -> Iterator[Violation]:
-        if self._would_do([]):
+        if not self._unit.first.queue:
+            yield from self._judge_without_queue()
+        elif self._would_do([]):
             yield Violation("needless eviction", f"{self._it}, although there is room without them")
         else:
             yield from (*self._judge_budgets(), *self._judge_priority(), *self._judge_number())
+
+    def _judge_without_queue(self) -> Iterator[Violation]:
+        """Such a unit chooses as in kube-scheduler, so only the budgets are judged."""
+        it = self._it
+        lower = [pod for pod in it.before.running if not pod.queue and pod.priority < self._unit.first.priority]
+        harmless = [pod for pod in lower if pod.disruptions == math.inf]
+        if breaks_budget(it.victims) and could_start(it.before, self._unit, harmless, self._promised):
+            yield Violation("budget", f"{it}, although pods without a disruption budget would do")
 
     def _would_do(self, victims: list[Pod], unit: Waiting | None = None) -> bool:
         return could_start(self._it.before, unit or self._unit, victims + self._leaving, self._promised)
