@@ -1,6 +1,6 @@
 """The rules for holds: they keep out the pods without a right to what is held, and no others."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 from testkit.stories.judge.evictable import running_units
 from testkit.stories.judge.promises import Hold, Promises, placed_ahead
@@ -10,9 +10,11 @@ from testkit.stories.judge.units import ORDERS, fits, is_covered, is_named, owne
 from testkit.stories.judge.violation import Violation
 
 
-def judge_hold(snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str) -> Iterator[Violation]:
-    """Judge the binding of a pod, by the snapshot before it."""
-    if _may_pass(snapshot, hold, pod):
+def judge_hold(
+    snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str, bound_with: Collection[str]
+) -> Iterator[Violation]:
+    """Judge the binding of a pod, by the snapshot before it. The uids *bound_with* it are of the same instant."""
+    if _may_pass(snapshot, hold, pod, bound_with):
         return
     owner = names(hold.unit.pods)
     kept = hold.demand
@@ -74,7 +76,7 @@ def _surely_older(hold: Hold, pod: Pod) -> Amounts:
     return hold.unit.demand if is_younger and is_known and not is_awaited else Amounts()
 
 
-def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
+def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[str]) -> bool:
     """Say whether the manual may give a pod a right to what is held."""
     holder = hold.unit.first
     group = pod.group
@@ -82,7 +84,8 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod) -> bool:
         return True
     if group and group.running and (group.is_short or (hold.at and group.min_resources)):
         return True
-    created = min(each.created for each in (group.members if group else [pod]) if not each.node)
+    members = group.members if group else [pod]
+    created = min(member.created for member in members if not member.node or member.uid in bound_with)
     if pod.priority == holder.priority and created <= max(each.created for each in hold.members):
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue

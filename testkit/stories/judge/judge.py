@@ -105,6 +105,7 @@ class Judge:
         self._preemptions: dict[str, Preemption] = {}  # those under way, by the uid of the preemptor
         self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died
+        self._just_bound: set[str] = set()  # since the writes last ended
         self._evictions = 0
         self._changed_s = -math.inf
         self._failures: list[Failure] = []  # since anything else happened
@@ -147,6 +148,7 @@ class Judge:
         self._judge_order(snapshot, pod, node)
         self._failures.clear()
         self.note(self._kept_rooms.binding(snapshot, pod, node, self._clock()))
+        self._just_bound.add(uid)
         self._rounds.binding(pod, node)
         self._deadlines.binding(pod)
         self.has_late_report = True
@@ -163,7 +165,8 @@ class Judge:
         for hold in self._promises.holds(snapshot):
             may_be_late = self._clock() < hold.since_s + self.lag_s
             self._note_unless(
-                "a binding was decided before a hold" * may_be_late, judge_hold(snapshot, hold, pod, node)
+                "a binding was decided before a hold" * may_be_late,
+                judge_hold(snapshot, hold, pod, node, self._just_bound),
             )
 
     def _judge_order(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
@@ -254,6 +257,7 @@ class Judge:
             self.note(self._segments.unfinished())
             self._segments.excuse()
         self._end_preemptions()
+        self._just_bound.clear()
         self._starts.writes_ended()
         self._failures.clear()
 
