@@ -223,7 +223,8 @@ class Judge:
         for hold in self._promises.holds(snapshot):
             if bool(hold.at) == is_quota and snapshot.pods.get(uid) in hold.members:
                 stays = Violation("void promise", f"the hold of {names(hold.unit.pods)} was given up, and stays")
-                self.note([stays] if has_ended else judge_size(hold))
+                is_old = hold.since_s < self._clock()  # else another member has got one
+                self.note([stays] if has_ended and is_old else judge_size(hold))
 
     def holds_may_have_changed(self) -> None:
         self._promises.see(self.insight.holds())

@@ -2,6 +2,7 @@
 
 Weights never cause an eviction. So the rule applies only while all pods are equal pods of streams, and only after the
 pods have ended that ran at the start. Nor does it apply if a team has no waiting pod, or a queue a limit or a reserve.
+Past use counts too: a queue may differ from its share until that has made up for an earlier difference.
 """
 
 from collections import Counter
@@ -18,6 +19,7 @@ class Shares:
     def __init__(self) -> None:
         self._first: set[str] | None = None  # the uids of the pods that ran at the start
         self._excess = Counter[str]()  # the GPUs beyond its share, by queue, as a sum over the looks
+        self._past = Counter[str]()  # the same since the start
         self._looks = 0
 
     def look(self, snapshot: Snapshot) -> Iterator[Violation]:
@@ -27,13 +29,15 @@ class Shares:
             return
         if self._first is None:
             self._first = {pod.uid for pod in snapshot.bound}
+            self._past.clear()
+        self._past.update(_excess(snapshot))
         if self._first.isdisjoint(snapshot.pods):
             self._excess.update(_excess(snapshot))
             self._looks += 1
         if self._looks == _LOOKS:
             one_pod = max(pod.demand[GPU] for pod in snapshot.pods.values())
             for queue, excess in self._excess.items():
-                if abs(mean := excess / _LOOKS) > one_pod:
+                if abs(mean := excess / _LOOKS) > one_pod and mean * self._past[queue] > 0:
                     yield Violation("shares", f"{queue} differs from the share of its weight by {mean:+.1f} GPUs")
             self._end_mean()
 
