@@ -66,3 +66,20 @@ def test_with_quotas_it_evicts_borrowed_pods_and_no_owned_ones(guarantee: int, v
     world = a_world(*objects, config=config)
     world.place(a_team_pod("b", "due", priority=9))
     assert ([name.rpartition("/")[2] for name in world.evicted], world.faults) == (victims, [])
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("team", ["a", "b"])
+@pytest.mark.parametrize(("seconds", "victims"), [("61", 0), ("59", 1)])
+def test_the_quota_plugin_evicts_no_pod_that_it_protects(order, team, seconds, victims):
+    config = config_for(NAME)
+    enabled = [{"name": NAME}, {"name": "CapacityScheduling"}][::order]
+    config["profiles"][0]["plugins"] = {"multiPoint": {"enabled": enabled, "disabled": [{"name": "DefaultPreemption"}]}}
+    spec = {"priority_class_name": "batch"}
+    victim = a_pod("victim", namespace="a", on="n1", cpu="1", priority=100, spec=spec, status=scheduled("11:59:00"))
+    quotas = a_quota("a", {"cpu": 0}), a_quota("b", {"cpu": 1})
+    world = a_world(
+        a_node(cpu="1"), *quotas, a_class("501", seconds), victim, config=config, now="2030-01-07T12:00:00Z"
+    )
+    world.place(a_pod("urgent", namespace=team, cpu="1", priority=500))
+    assert (len(world.evicted), world.faults) == (victims, [])

@@ -57,6 +57,7 @@ class ProtectingPolicy:
         self._ask = ask
         self._clock = clock
         self._codes: dict[str, int] = {}  # by the name of a PriorityClass
+        self._until_s = math.inf  # the first end of a protection in the last answer
         self.facts = (*self._base.facts, self._class_code, lambda pod: pod.scheduled_at_s, lambda pod: pod.priority)
 
     @property
@@ -79,8 +80,11 @@ class ProtectingPolicy:
         counts = np.bincount(codes[may_evict].astype(np.intp), minlength=len(self._codes))
         names = [name for name, code in self._codes.items() if counts[code]]
         now_s = self._clock()
+        self._until_s = math.inf
         for name, seconds in self._ask(preemptor.pod, names).items():
-            may_evict &= (codes != self._codes[name]) | (scheduled_s <= now_s - seconds)
+            is_spared = may_evict & (codes == self._codes[name]) & ~(scheduled_s <= now_s - seconds)
+            self._until_s = min(self._until_s, scheduled_s.min(where=is_spared, initial=math.inf).item() + seconds)
+            may_evict &= ~is_spared
         return answer._replace(may_evict=may_evict)
 
     def victims_key(self, pod: PodInfo) -> None:
@@ -91,7 +95,8 @@ class ProtectingPolicy:
         return self._base.served(members, needed)
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
-        return self._base.explain_failure(preemptor)
+        obstacle = self._base.explain_failure(preemptor)
+        return obstacle._replace(until_s=min(obstacle.until_s, self._until_s))
 
     def nomination_counts(self, nominated: api.Pod, against: api.Pod) -> bool:
         return self._base.nomination_counts(nominated, against)
