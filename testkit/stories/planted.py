@@ -61,8 +61,8 @@ FAULTS: Final = (
     Fault(
         "the limit of a parent is ignored",
         _QUOTAS,
-        "if limit := queue.spec.limit:",
-        "if not queue.children and (limit := queue.spec.limit):",
+        "if queue.spec.limit and (excess",
+        "if not queue.children and (excess",
     ),
     Fault(
         "a new leader finishes no eviction", "scheduling/evicting/evictions.py", "finish_evictions(self._parts)", "pass"

@@ -14,10 +14,11 @@ class Seat(NamedTuple):
 
 
 class Held(NamedTuple):
-    """A hold on the limit of the queue *at*, or else on nodes."""
+    """A hold on the limit or the guarantee of the queue *at*, or else on nodes."""
 
     at: str
     seats: tuple[Seat, ...]
+    is_of_guarantee: bool = False
 
 
 class Insight(Protocol):

@@ -29,6 +29,7 @@ class Hold:
     nodes: Mapping[str, Amounts]
     since_s: float
     demand: Amounts
+    is_of_guarantee: bool = False
 
     @property
     def members(self) -> list[Pod]:
@@ -65,7 +66,7 @@ class Promises:
     def holds(self, snapshot: Snapshot) -> Iterator[Hold]:
         """Yield the holds whose owner waits. No other excuses anything."""
         units = list(waiting_units(snapshot)) if self._held else []
-        for (at, seats), since_s in self._held.items():
+        for (at, seats, is_of_guarantee), since_s in self._held.items():
             owners = {snapshot.pods[seat.uid].owner for seat in seats if seat.uid in snapshot.pods}
             if unit := next((unit for unit in units if unit.first.owner in owners), None):
                 nodes = {seat.node: Amounts() for seat in seats}
@@ -73,7 +74,7 @@ class Promises:
                     nodes[node] += (
                         snapshot.pods[uid].demand if uid in snapshot.pods else Amounts({"cpu": cpus, GPU: gpus})
                     )
-                yield Hold(unit, at, {} if at else nodes, since_s, sum(nodes.values(), Amounts()))
+                yield Hold(unit, at, {} if at else nodes, since_s, sum(nodes.values(), Amounts()), is_of_guarantee)
 
     def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
         """Return a unit with the demand of the older job for which its queue holds room."""
@@ -150,5 +151,5 @@ def _most_of(hold: Hold) -> Promise:
     """A hold excuses no more than its owner asks for."""
     most = total(hold.members) | hold.unit.demand
     if hold.at:
-        return Promise("held quota", {}, {hold.at: hold.demand | hold.unit.min_resources})
+        return Promise("held quota", {}, {hold.at: hold.demand | hold.unit.min_resources}, hold.is_of_guarantee)
     return Promise("held room", {name: amounts & most for name, amounts in hold.nodes.items()}, {})

@@ -38,6 +38,18 @@ class Promise(NamedTuple):
     kind: str
     on_nodes: Mapping[str, Amounts]
     in_queues: Mapping[str, Amounts]
+    is_of_guarantee: bool = False
+
+    def keeps_guarantee_from(self, snapshot: Snapshot, unit: Waiting) -> bool:
+        held = (
+            level for level in snapshot.path(unit.first.queue) if self.is_of_guarantee and level.name in self.in_queues
+        )
+        return any(
+            not fits(
+                unit.demand, total(snapshot.below(level, snapshot.bound)) + self.in_queues[level.name], level.guarantee
+            )
+            for level in held
+        )
 
 
 def waiting_units(snapshot: Snapshot) -> Iterator[Waiting]:
@@ -104,6 +116,8 @@ def could_start(
     """Say whether limits, reserves and nodes let a unit start beside the *promised*, and *without* some pods."""
     if any(pod.is_leaving or pod in without for pod in snapshot.sharers(unit.first)):
         return False  # a claim that is being freed takes no new user
+    if any(promise.keeps_guarantee_from(snapshot, unit) for promise in promised):
+        return False
     nodes = {pod.uid: pod.devices[0][0] for pod in unit.pods if pod.shared_claim and pod.devices} | dict(unit.nodes)
     staying = [pod for pod in snapshot.bound if pod not in without]
     offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())

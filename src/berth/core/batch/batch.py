@@ -58,7 +58,7 @@ class Batch:
         self._delay = EvictionDelay(parts, self._reasons)
         life_cycle = LifeCycle(parts, self.held_room, budgets)
         self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
-        self._quota_holding = QuotaHolding(parts, life_cycle, self._over_quota.first_refusals)
+        self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.first_refusals)
         self._status = QuotaStatus(parts)
         self.delay_evictions = self._delay.of_group
         self.reasons_of_members = self._reasons.of_members
@@ -226,4 +226,5 @@ class Batch:
     def returned(self, entry: QueueEntry) -> None:
         if self._is_on:
             self._room_holding.plan_attempt(entry)
+            self._quota_holding.lacks_room(entry)
             self._delay.plan_attempt(entry)

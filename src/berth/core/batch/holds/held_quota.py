@@ -33,7 +33,10 @@ def precedence_of_waiting(pods: Sequence[PodInfo], now_s: float) -> Precedence:
 
 
 class HeldQuota(NamedTuple):
-    """The quota for the *pods* of an *owner* in the queue *leaf*. Pods that end by *lent_until_s* may use it."""
+    """The quota for the *pods* of an *owner* in the queue *leaf*. Pods that end by *lent_until_s* may use it.
+
+    It is a part of the limit, unless it *is_of_guarantee*.
+    """
 
     owner: Group | PodInfo
     pods: Sequence[PodInfo]
@@ -41,6 +44,11 @@ class HeldQuota(NamedTuple):
     precedence: Precedence
     lent_until_s: float | None
     overtaking: Overtaking
+    is_of_guarantee: bool = False
+
+
+def bounds_of(queue: QuotaQueue, *, is_of_guarantee: bool) -> Demand:
+    return {**queue.spec.limit, **queue.guarantee} if is_of_guarantee else queue.spec.limit
 
 
 class HeldQuotas:
@@ -62,7 +70,7 @@ class HeldQuotas:
         return uid in self._queue_of
 
     def put(self, at: QuotaQueue, held: HeldQuota) -> None:
-        if at not in self.by_queue:
+        if at not in self.by_queue or self.by_queue[at].is_of_guarantee != held.is_of_guarantee:
             self.changed[at] = None
             self._queue_of.update((pod.uid, at) for pod in held.pods)
         self.by_queue[at] = held
@@ -91,7 +99,7 @@ class HeldQuotas:
             if held is None or self._may_pass(unit, held, now_s):
                 continue
             amounts = self.unpromised_demand(held.pods)
-            for name, limit in at.spec.limit.items():
+            for name, limit in bounds_of(at, is_of_guarantee=held.is_of_guarantee).items():
                 used = at.booked.amounts.get(name, 0) + amounts.get(name, 0)
                 if name in amounts and 0 < (asked := unit.demand.get(name, 0)) <= limit < used + asked:
                     reason = f"quota is held for the waiting {name_for(held.owner, pods[0].pod.metadata.namespace)}"

@@ -57,6 +57,7 @@ class Plan(NamedTuple):
 
     members: Sequence[PodInfo]
     awaited: Sequence[PodInfo]
+    is_of_guarantee: bool = False  # see `HeldQuota`
 
 
 class HoldKind(Protocol):

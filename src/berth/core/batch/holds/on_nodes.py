@@ -192,7 +192,7 @@ class RoomHolding:
             return None
         plan = self._plan(entry, place, stuck)
         if plan is not None and len(plan.awaited) == 1:
-            asked, freed = map(quotas_of(self._cluster).demand_of, plan)
+            asked, freed = map(quotas_of(self._cluster).demand_of, (plan.members, plan.awaited))
             plan = None if all(amount <= freed.get(name, 0) for name, amount in asked.items()) else plan
         if plan is None:
             self._searched_in_vain = {

@@ -7,6 +7,8 @@ No quota is held for a gang that would not fit on emptied nodes, because its que
 the cluster grows, it may: the gang can ask for nodes only once it has its quota.
 
 Pods that are over their limit get no attempts. So their waits advance each second.
+
+For a job within the limit, the guarantee is held in the same way; see `refilled`.
 """
 
 from collections import Counter
@@ -19,9 +21,10 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX
-from berth.core.batch.holds.held_quota import HeldQuota, HeldQuotas
-from berth.core.batch.holds.held_room import Hold, HoldWait
+from berth.core.batch.holds.held_quota import HeldQuota, HeldQuotas, bounds_of
+from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
+from berth.core.batch.holds.refilled import in_the_way_of_reclaim
 from berth.core.batch.holds.room_search import RoomSearch
 from berth.core.batch.quotas.limits import Refusal
 from berth.core.batch.quotas.quotas import QuotaQueue, Rule, quotas_of
@@ -40,9 +43,12 @@ _UNKNOWN_END_S: Final = 2**30  # from now; later than any deadline, and within t
 class QuotaHolding:
     """The holds on quota, at most one on the limit of each queue. Implements `HoldKind`."""
 
-    def __init__(self, parts: Parts, life_cycle: LifeCycle, refusals: Callable[[], list[Refusal]]) -> None:
+    def __init__(
+        self, parts: Parts, held_room: HeldRoom, life_cycle: LifeCycle, refusals: Callable[[], list[Refusal]]
+    ) -> None:
         self._parts = parts
         self._refusals = refusals
+        self._held_room = held_room
         self._waits = WeakKeyDictionary[QueueEntry, HoldWait]()
         self._cluster = parts.cluster
         self._quotas = quotas_of(parts.cluster)
@@ -54,13 +60,23 @@ class QuotaHolding:
     def review(self) -> None:
         """Renew or end the holds, and give one to the refused units that have waited long enough."""
         queue = self._parts.queue
-        self._holds = {at: hold for at, hold in self._holds.items() if at in self._held.by_queue}
+        self._drop_ended()
         for hold in list(self._holds.values()):
             self._advance(hold.entry, hold.members)
         for pods in (refusal.pods for refusal in self._refusals() if refusal.excess):
             entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
             if entry is not None and not any(self._held.is_for(pod.uid) for pod in pods):
                 self._advance(entry, pods)
+
+    def lacks_room(self, entry: QueueEntry) -> None:
+        """Advance the wait of an entry that has failed on the nodes, unless held room will do, or is for another."""
+        self._drop_ended()
+        queue = self._quotas.queue_of(entry.pod)
+        if queue and queue.guarantee and entry in self._held_room.waits and self.hold_at(queue) is None:
+            room = self._held_room.in_queue(queue.name)
+            awaited = (self._quotas.queue_of(pod.pod) for pod in room.awaited) if room else ()
+            if room is None or (room.entry is entry and any(other is not queue for other in awaited)):
+                self._advance(entry, self._parts.queue.needed_pods(entry))
 
     def void_owners(self) -> list[str]:
         """Return the pods for which quota is held although they are bound or gone."""
@@ -69,6 +85,9 @@ class QuotaHolding:
 
     def forget(self, entry: QueueEntry) -> None:
         self._waits.pop(entry, None)
+
+    def _drop_ended(self) -> None:
+        self._holds = {at: hold for at, hold in self._holds.items() if at in self._held.by_queue}
 
     def _advance(self, entry: QueueEntry, pods: Sequence[PodInfo]) -> None:
         group = self._cluster.group_of(pods[0].pod)
@@ -97,12 +116,23 @@ class QuotaHolding:
         if (own := self._place_of(entry)) is not None:
             return own if own in unit.queue.path else None
         excess = self._quotas.over_limit(unit)
-        return excess.queue if excess and excess.rule is Rule.LIMIT else None
+        if excess is None:
+            is_kept_out = self._held.refusal(job.pods, self._parts.tasks.now_s)
+            return (
+                None if is_kept_out or self._quotas.is_due(unit) or entry not in self._held_room.waits else unit.queue
+            )
+        return excess.queue if excess.rule is Rule.LIMIT else None
 
     def search(self, job: WaitingJob, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
         """Choose the pods of the queue that end first, and that bring the job within the limit."""
         at = cast("QuotaQueue", place)
-        limit = at.spec.limit
+        unit = self._quotas.unit_of(job.pods)
+        is_over = unit is None or self._quotas.over_limit(unit) is not None
+        is_of_guarantee = unit is not None and not is_over and at is unit.queue and self._could_reclaim(job)
+        was_of_limit = self._place_of(job.entry) and not self._held.by_queue[at].is_of_guarantee
+        if not (is_over or is_of_guarantee or was_of_limit):
+            return None
+        limit = bounds_of(at, is_of_guarantee=is_of_guarantee)
         asked = self._held.unpromised_demand(job.pods)
         lack = +Counter(
             {name: at.use.amounts.get(name, 0) + asked[name] - limit[name] for name in asked if name in limit}
@@ -120,7 +150,11 @@ class QuotaHolding:
             is_awaited |= (amounts > 0) & (sums - amounts < lack[name])
         if not self._parts.profiles.config.cluster_grows and self._on_nodes.is_hopeless(job.entry):
             return None
-        return Plan(job.pods, [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()])
+        return Plan(job.pods, [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()], is_of_guarantee)
+
+    def _could_reclaim(self, job: WaitingJob) -> bool:
+        pods = in_the_way_of_reclaim(self._cluster, job.pods, self._parts.tasks.now_s)
+        return bool(pods) and self._on_nodes.fits_without(job.entry, pods)
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         at = cast("QuotaQueue", place)
@@ -131,7 +165,15 @@ class QuotaHolding:
         self._holds[at] = hold
         hold.members = plan.members
         hold.lent_until_s = lent_until_s
-        held = HeldQuota(hold.holder, hold.members, hold.quota_queue, hold.precedence, lent_until_s, hold.overtaking)
+        held = HeldQuota(
+            hold.holder,
+            hold.members,
+            hold.quota_queue,
+            hold.precedence,
+            lent_until_s,
+            hold.overtaking,
+            plan.is_of_guarantee,
+        )
         self._held.put(at, held)
         return f"quota of the queue {at.name} is held for it. It awaits the end of {len(hold.awaited)} pod(s)"
 

@@ -8,7 +8,7 @@ domains, and has the same limits. It runs as a question: nothing is evicted, and
 """
 
 import enum
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -20,7 +20,7 @@ from berth.api.meta import PodUid
 from berth.core.batch.holds.fillers import fillers
 from berth.core.batch.holds.life_cycle import Plan
 from berth.core.batch.quotas.quotas import quotas_of
-from berth.core.cluster.columns import Amounts
+from berth.core.cluster.columns import Amounts, Mask
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
@@ -90,14 +90,23 @@ class RoomSearch:
 
     def is_hopeless(self, entry: QueueEntry) -> bool:
         """Say whether an entry would fit neither now nor on emptied nodes, even without limits and held room."""
-        priorities = self._ranking.placed_pods().priorities
-        everything = VictimRanks(may_evict=np.ones_like(priorities, dtype=np.bool_), ranks=np.zeros_like(priorities))
+        return self._without(entry, np.ones_like(self._ranking.placed_pods().priorities, dtype=np.bool_)) is _Lack.ROOM
+
+    def fits_without(self, entry: QueueEntry, pods: Iterable[PodInfo]) -> bool:
+        """Say whether an entry would fit if some running pods were gone, and no room were held."""
+        are_gone = np.zeros_like(self._ranking.placed_pods().priorities, dtype=np.bool_)
+        cells = self._ranking.cells_of([pod.uid for pod in pods])
+        are_gone.put(cells[cells >= 0], True)
+        return isinstance(self._without(entry, are_gone), Plan)
+
+    def _without(self, entry: QueueEntry, are_gone: Mask) -> Plan | _Lack:
+        gone = VictimRanks(may_evict=are_gone, ranks=np.zeros_like(are_gone, dtype=np.int64))
         rooms = self._parts.queue.rooms
         for room in rooms:
             rooms.open(room)
         try:
             with self._question(entry) as finder, quotas_of(self._cluster).without_limits():
-                return self._search(finder, entry, everything, (), ()) is _Lack.ROOM
+                return self._search(finder, entry, gone, (), ())
         finally:
             rooms.close()
 

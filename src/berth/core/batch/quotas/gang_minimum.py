@@ -23,11 +23,13 @@ class Rights(NamedTuple):
         due_levels: the levels of the tree at which it is due.
         may_reclaim: it is due, or would be without the less important pods of its queue.
         has_reclaimed: it is due, and waits for its victims.
+        excess: the levels with a guarantee that does not cover it, each with the resources that it would exceed.
     """
 
     due_levels: tuple[QuotaQueue, ...]
     may_reclaim: bool
     has_reclaimed: bool
+    excess: tuple[tuple[QuotaQueue, frozenset[str]], ...] = ()
 
 
 class _Quotas(Protocol):

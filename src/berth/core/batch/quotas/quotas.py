@@ -35,6 +35,7 @@ from berth.core.batch.quotas.usage_history import PAST_FACTOR, Team
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.device_claims import DeviceQuota
+from berth.core.cluster.groups import Form
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 
@@ -157,9 +158,10 @@ class Quotas(Accounts):
         loads = [self._loads.of(pod, choice or ()) for pod in pods]
         if choice is None and any(load.claims for load in loads) and (best := self._choices(pods)[1]):
             loads = [self._loads.of(pod, best) for pod in pods]
-        if pods and self.reader and self.reader.link_kind and not pods[0].pod.spec.node_name:
+        if pods and self.reader and not pods[0].pod.spec.node_name:
             group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
-            if group and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
+            is_counted = group and (self.reader.link_kind or group.form is Form.VOLCANO)  # not in scheduler-plugins
+            if group and is_counted and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
                 add(rest, loads[0].own)
                 loads[0] = Load(rest, loads[0].claims)
         return loads
@@ -213,8 +215,18 @@ class Quotas(Accounts):
         gone = self._placed_among(without) if without else []
         excess = self._over_limit(unit, gone)
         if excess is not None and (outranked := self.outranked(unit)):
-            return self._over_limit(unit, gone + outranked)
-        return excess
+            excess = self._over_limit(unit, gone + outranked)
+        return excess or self._over_limit_by_promised_claim(unit, gone)
+
+    def _over_limit_by_promised_claim(self, unit: Unit, gone: list[Charge]) -> Excess | None:
+        """A claim that is booked for a nominated pod adds nothing. But its further users must await the victims too."""
+        loads = self._uncounted(unit) if any(load.claims for load in unit.loads) else []
+        for queue in unit.queue.path:
+            if loads and queue.spec.limit and queue.placed is not queue.booked:
+                placed = queue.placed.without([charge.load for charge in gone if queue in charge.queue.path])
+                if excess := _excess(queue, placed.amounts, placed.growth(loads)):
+                    return excess
+        return None
 
     def outranked(self, unit: Unit) -> list[Charge]:
         """Return the less important pods of a unit's queue that are promised a node. It may take their quota too."""
@@ -227,11 +239,8 @@ class Quotas(Accounts):
 
     def _over_limit(self, unit: Unit, gone: list[Charge]) -> Excess | None:
         for queue in unit.queue.path:
-            if limit := queue.spec.limit:
-                used, added = self._booked_with(unit, queue, gone)
-                for name, asked in added.items():
-                    if name in limit and used.get(name, 0) + asked > limit[name]:
-                        return Excess(queue, name, used.get(name, 0), asked, limit[name])
+            if queue.spec.limit and (excess := _excess(queue, *self._booked_with(unit, queue, gone))):
+                return excess
         return self._over_reserves(unit, gone) if self._reserves else None
 
     @contextmanager
@@ -277,13 +286,16 @@ class Quotas(Accounts):
             if rest:
                 added = Counter(added) + Counter(rest)
             is_due = is_due and fits(unit.demand, queue.spec.guarantee, used, added)
-            is_due = is_due or is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
+            is_due = is_due or (
+                is_covered(unit.demand, queue.guarantee, used, added, self.root.guarantee)
+                and fits(rest, queue.guarantee, used, added)
+            )
             if at is None or queue is at:
                 break
         return is_due
 
     def _rest_beyond_loads(self, unit: Unit) -> Demand:
-        """Return the `minResources` that an ElasticQuota does not count. If they borrow, the whole gang does."""
+        """Return the `minResources` that no limit counts. If they borrow, the whole gang does."""
         group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
         return rest_of_min_resources(group, unit.pods, lambda: unit.demand) if group else {}
 
@@ -586,6 +598,14 @@ class Quotas(Accounts):
 
 def quotas_of(cluster: Cluster) -> Quotas:
     return cluster.attached(Quotas)
+
+
+def _excess(queue: QuotaQueue, used: Demand, added: Demand) -> Excess | None:
+    limit = queue.spec.limit
+    for name, asked in added.items():
+        if name in limit and used.get(name, 0) + asked > limit[name]:
+            return Excess(queue, name, used.get(name, 0), asked, limit[name])
+    return None
 
 
 def _part_of_limits(queue: QuotaQueue, demand: Demand) -> float:

@@ -32,7 +32,7 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.gang_minimum import Rights
-from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.quotas.quotas import Demand, QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim import reclaim_texts
 from berth.core.batch.reclaim.lenders import Lenders
 from berth.core.batch.reclaim.loans import exceeded_by
@@ -54,7 +54,7 @@ from berth.core.cluster.preemption_policy import (
     VictimRanks,
 )
 from berth.core.cluster.slots import free_amounts
-from berth.core.cluster.stand_ins import is_held, is_held_for_borrower, is_yielded
+from berth.core.cluster.stand_ins import StandIn, is_held, is_held_for_borrower, is_yielded
 
 # The units of other queues have the ranks below this one, and the pods of the own queue those from 0 on. It is far
 # above the least rank, so that the sum of ranks still prefers fewer victims.
@@ -239,14 +239,15 @@ class QuotaPolicy(PriorityPolicy):
         quotas = self._quotas
         if not may_evict.any():
             return
-        for level in unit.queue.path:
-            if not level.guarantee or quotas.is_due(unit, level):
-                continue
-            exceeded = exceeded_by(unit, level)
+        for level, exceeded in self._excess(unit):
             units = quotas.placed_units(unit.queue)
-            if spared := {unit for unit in units if not (exceeded and exceeded <= unit.demand.keys())}:
+            if spared := {unit for unit in units if _stays_due(unit.demand, exceeded)}:
                 owned = spared.difference(quotas.borrowed(level))
                 may_evict.put(_known(pods.cells.cells_of([pod.uid for unit in owned for pod in unit.pods])), False)
+
+    def _excess(self, unit: Unit) -> tuple[tuple[QuotaQueue, frozenset[str]], ...]:
+        levels = (level for level in unit.queue.path if level.guarantee and not self._quotas.is_due(unit, level))
+        return tuple((level, frozenset(exceeded_by(unit, level))) for level in levels)
 
     def _is_in(self, queue: QuotaQueue | None, pod: PodInfo) -> bool:
         return self._quotas.queue_of(pod.pod) is queue
@@ -269,7 +270,7 @@ class QuotaPolicy(PriorityPolicy):
         is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
         demand = Counter(unit.demand)
-        if group := self._cluster.group_of(unit.pods[0].pod):  # an ElasticQuota does not count `minResources`
+        if group := self._cluster.group_of(unit.pods[0].pod):  # the unit may lack the rest of `minResources`
             demand.update(rest_of_min_resources(group, unit.pods, lambda: unit.demand))
         return {name: is_unsure | (free_amounts(table, name, rows) < float(amount)) for name, amount in demand.items()}
 
@@ -286,11 +287,18 @@ class QuotaPolicy(PriorityPolicy):
             return False
         if own is other:
             owner = self._cluster.unscheduled.get(nominated.key, nominated)  # a stand-in has no group
-            return quotas.priority_of(owner) >= quotas.priority_of(against)
+            return quotas.priority_of(owner) >= quotas.priority_of(against) or self._would_be_spared(nominated, rights)
         outranks_hold = is_held(nominated) and against.priority > nominated.priority
         if outranks_hold or (is_held_for_borrower(nominated) and rights.due_levels):
             return False
         return own is None or other is None or not self._could_reclaim(nominated, own, other, rights)
+
+    def _would_be_spared(self, nominated: Pod, rights: Rights) -> bool:
+        """Say whether `_spare_owned` would protect a pod once it ran. If it lost its room, it would reclaim again."""
+        unit = self._unit_of(nominated) if rights.excess and not isinstance(nominated, StandIn) else None
+        return unit is not None and any(
+            _stays_due(unit.demand, exceeded) and self._quotas.is_due(unit, level) for level, exceeded in rights.excess
+        )
 
     def _could_reclaim(self, nominated: Pod, own: QuotaQueue, other: QuotaQueue, rights: Rights) -> bool:
         """Say whether a pod of the *other* queue could ask back the room of a pod of the queue *own*, once it ran."""
@@ -305,7 +313,7 @@ class QuotaPolicy(PriorityPolicy):
             return pod.priority
         rights = self._rights(pod)
         groups = self._cluster.groups
-        versions = self._tree_version, rights.due_levels and self._exceeded_version, groups.has_classes and groups.epoch
+        versions = self._tree_version, self._exceeded_version, groups.has_classes and groups.epoch
         return pod.priority, quotas.priority_of(pod), quotas.queue_of(pod), rights, versions
 
     def _rights(self, pod: Pod) -> Rights:
@@ -323,7 +331,12 @@ class QuotaPolicy(PriorityPolicy):
     def _rights_of(self, unit: Unit | None) -> Rights:
         due_levels = self._quotas.due_levels(unit)
         may_reclaim = bool(due_levels or self._quotas.reclaim_levels(unit))
-        return Rights(due_levels, may_reclaim, bool(unit and due_levels and _is_nominated(unit)))
+        return Rights(
+            due_levels,
+            may_reclaim,
+            bool(unit and due_levels and _is_nominated(unit)),
+            self._excess(unit) if unit else (),
+        )
 
     def _unit_of(self, pod: Pod) -> Unit | None:
         return self._quotas.unit_of([self._cluster.info(pod)])
@@ -349,6 +362,11 @@ class QuotaPolicy(PriorityPolicy):
                 self._exceeded_version += 1
             if exceeded:
                 self._exceeded[queue] = exceeded
+
+
+def _stays_due(demand: Demand, exceeded: frozenset[str]) -> bool:
+    """Say whether a guarantee could still cover a demand, after a unit has *exceeded* it in these resources."""
+    return not (exceeded and exceeded <= demand.keys())
 
 
 def _is_nominated(unit: Unit) -> bool:

@@ -91,10 +91,12 @@ def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()
     for at in due_at:
         guarantee = at.guarantee if at is due_at[0] else at.spec.guarantee
         bounds += [(at, name, amount, 0) for name, amount in guarantee.items()]
-    asked = quotas.demand_of(pod for pod in unit.pods if cluster.nominations.info_of(pod.uid) is None) if bounds else {}
+    loads = [
+        load for pod, load in zip(unit.pods, unit.loads, strict=True) if cluster.nominations.info_of(pod.uid) is None
+    ]
     most: dict[tuple[QuotaQueue, str], int] = {}
     for at, name, limit, of_others in bounds:
-        left = limit - of_others - asked.get(name, 0)
+        left = limit - of_others - at.use.growth(loads).get(name, 0)
         if name in unit.demand and left < most.get((at, name), at.use.amounts.get(name, 0)):
             most[at, name] = left
     gone = [*filter(None, map(quotas.charge_of, cluster.preemptions.leaving)), *quotas.outranked(unit)] if most else []

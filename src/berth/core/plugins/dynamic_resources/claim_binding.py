@@ -29,6 +29,7 @@ from berth.api.numbers import is_older
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.device_claims import AllocationWait, DeviceClaims
+from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import UnfitGroup
 from berth.core.framework.handle import ClaimWriter, Wait, WriteConflictError, WriteError
 from berth.core.framework.status import Status, unresolvable, unschedulable
@@ -314,6 +315,16 @@ def release_claims(
     if of_groups and is_any_left and not root.placed and isinstance(root.object, PodGroup):
         status = _release_group_claim(root.object, tried.values(), known, writer)
     return status or unschedulable("deallocation and deletion of ResourceClaims completed")
+
+
+def release_left_over(members: Iterable[PodInfo], known: DeviceClaims, writer: ClaimWriter) -> None:
+    """Release the claims that a failed binding has left to waiting *members*, and that tie them to that node."""
+    for member in members:
+        for claim in known.of(member.pod) if member.pod.spec.resource_claims else ():
+            is_own = [consumer.uid for consumer in claim.status.reserved_for] == [member.uid]
+            uid = claim.metadata.uid
+            if is_own and claim.status.allocation and not (known.pending_allocation(uid) or uid in known.collided):
+                writer.later(partial(deallocate_claim, writer, claim))
 
 
 def _release_group_claim(

@@ -63,6 +63,7 @@ from berth.core.plugins.dynamic_resources.claim_binding import (
     deallocate_claim,
     delete_claim,
     release_claims,
+    release_left_over,
     with_finalizer,
 )
 from berth.core.plugins.dynamic_resources.claim_hints import ClaimHints
@@ -461,6 +462,10 @@ class DynamicResources:
         for member in group.members:
             self._clear_stale_extra(member.pod)
         tried = {uid: claims for uid, state in group.states.items() if (claims := state.get(_STATE))}
+        if group.root.form.is_custom or self._cluster.preemptions.policy.has_queue(group.members[0].pod):
+            # kube-scheduler passes over these members, so they could wait for good.
+            passed_over = (pod for pod in group.members if group.root.children or group.domains or pod.uid not in tried)
+            release_left_over(passed_over, self._claims, self._writer)
         status = release_claims(group, tried, self._claims, self._writer, of_groups=self._has_group_claims)
         return GroupPostFilterResult(status if self._behaviours.dra_group_post_filter_explains else Status(status.code))
 

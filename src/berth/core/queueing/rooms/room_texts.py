@@ -19,9 +19,13 @@ def name_for(owner: Group | PodInfo, namespace: str) -> str:
     """Name a group or a pod to the users of a *namespace*. One of another tenant is named by its uid."""
     if isinstance(owner, PodInfo):
         return f"pod {pod_name_for(owner, namespace)}"
-    if owner.namespace != namespace and owner.object is not None:
-        return f"PodGroup {owner.object.metadata.uid} of another namespace"
-    return f"PodGroup {owner.namespace}/{owner.name}"
+    if owner.namespace == namespace:
+        return f"PodGroup {owner.namespace}/{owner.name}"
+    return (
+        f"PodGroup {owner.object.metadata.uid} of another namespace"
+        if owner.object
+        else "PodGroup of another namespace"
+    )
 
 
 def pod_name_for(pod: PodInfo, namespace: str) -> str:

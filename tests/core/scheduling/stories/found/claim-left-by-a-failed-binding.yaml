@@ -1,0 +1,41 @@
+# A failed binding leaves the claim of j11 allocated. Its gang has a limit, and must release it all the same.
+features: {"gangs": "custom", "places": ["b1/r0", "b0/r0", "b1/r0", "b0/r0", "b1/r0", "b0/r0"], "hyper_nodes": true, "claims": true, "plugin": true, "other_scheduler": true, "in_parts": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n3", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 9}, "limit": {"nvidia.com/gpu": 18}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 9}, "limit": {"nvidia.com/gpu": 18}}
+- {"do": "Job", "name": "j00", "team": "team-a", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 4, "priority": 5, "grace_s": 5, "shape": "mpi", "within": "block", "has_budget": true, "is_picky": true}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "PodFails", "job": "j00"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j02", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 8, "priority": 9, "shape": "mpi", "run_s": 20, "within": "rack", "has_ranks": true, "limits_in": "pods", "is_preemptable": false, "is_picky": true}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j03", "team": "free", "asked": {"cpu": 4}, "size": 4, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j04", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 2, "grace_s": 5, "shape": "mpi", "within": "block", "has_ranks": true}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j05", "team": "free", "asked": {"cpu": 4}, "size": 4, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "EditGroups", "job": "j00", "edit": "delete"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j07", "team": "free", "asked": {"cpu": 4}, "size": 2, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j08", "team": "team-b", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 8, "priority": 5, "shape": "mpi", "within": "block", "limits_in": "pods"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "PodFails", "job": "j02"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 3}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 9}}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j11", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "priority": 9, "shape": "mpi", "within": "block", "has_ranks": true}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j12", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "priority": 9, "grace_s": 5, "shape": "mpi", "run_s": 6, "within": "rack", "has_ranks": true, "limits_in": "group", "is_picky": true}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j13", "team": "free", "asked": {"cpu": 2}, "size": 4, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Rest"}
