@@ -1,8 +1,8 @@
 """Takes over the evictions of an earlier leader, so that no broken gang keeps its room, and no pod evicts twice.
 
 All victims of a gang get their condition before the first is deleted. So the eviction has begun for certain if all
-running members have the condition, or if some have it and the gang is below its minimum. Only a scheduler or an
-administrator can write that condition, and the controller manager removes it after two minutes.
+running members of the gang or of a segment have the condition, or if some have it and the gang is below its minimum.
+Only a scheduler or an administrator can write that condition, and the controller manager removes it after two minutes.
 """
 
 import logging
@@ -10,6 +10,7 @@ from typing import Final
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.segments import running_segments
 from berth.core.framework.preemption.eligibility import preemption_condition
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.one_node import free_on, lacks
@@ -29,12 +30,14 @@ def finish_evictions(parts: Parts) -> None:
         return
     for group in cluster.groups:
         running = list(group.scheduled_members())
-        marked = [each for each in running if _is_our_victim(parts, each)]
-        if group.missing or len(marked) == len(running):
-            for each in marked:
-                if each.uid not in cluster.preemptions.leaving:
-                    cluster.preemptions.leaving[each.uid] = None
-                    parts.tasks.start(_delete(parts, each))
+        marked = {pod.uid: pod for pod in running if _is_our_victim(parts, pod)}
+        if not (group.missing or len(marked) in (0, len(running))):
+            segments = (segment.scheduled for segment in running_segments(group))
+            marked = {pod.uid: pod for pods in segments if all(member.uid in marked for member in pods) for pod in pods}
+        for pod in marked.values():
+            if pod.uid not in cluster.preemptions.leaving:
+                cluster.preemptions.leaving[pod.uid] = None
+                parts.tasks.start(_delete(parts, pod))
 
 
 def restore_nominations(parts: Parts) -> None:
