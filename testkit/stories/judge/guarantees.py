@@ -30,6 +30,8 @@ class Guarantee:
                 return True
             if unit in self._owned:
                 lack = _as_important(unit, pods_of(self._owned)) - _as_important(unit, kept)
+                if not in_doubt and total(pods_of(self._units))["cpu"] <= self._amounts.get("cpu", 0):
+                    del lack["cpu"]  # the queue borrows none, and gets it back with any pod that it may start
                 if is_named(lack if in_doubt else lack & unit.demand, self._amounts):
                     return True
         return False

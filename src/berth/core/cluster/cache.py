@@ -6,7 +6,7 @@ assumed pod never expires.
 Source: k8s pkg/scheduler/backend/cache/cache.go.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from typing import Any, Protocol, TypeVar, cast
 
@@ -165,6 +165,10 @@ class Cluster:
     def node(self, name: str) -> Node | None:
         row = self.table.row_of(name)
         return None if row is None else self.table.node(row)
+
+    @property
+    def assumed_uids(self) -> Collection[PodUid]:
+        return self._assumed
 
     def is_assumed(self, uid: PodUid) -> bool:
         return uid in self._assumed

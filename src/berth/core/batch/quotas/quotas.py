@@ -46,12 +46,17 @@ SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-clust
 
 
 class Unit(NamedTuple):
-    """Pods of one queue that ask for room together. It is valid until they, their claims or their queue change."""
+    """Pods of one queue that ask for room together. It is valid until they, their claims or their queue change.
+
+    Attributes:
+        rest: the part of `minResources` that no limit counts. A guarantee does, since the gang is reclaimed with it.
+    """
 
     queue: QuotaQueue
     pods: tuple[PodInfo, ...]
     loads: list[Load]
     demand: Demand
+    rest: Demand
 
 
 class Rule(enum.Enum):
@@ -179,7 +184,11 @@ class Quotas(Accounts):
             loads = self._loads_of(members, choice)
         except QuantityError:
             return None
-        return Unit(queue, members, loads, demand_of(loads))
+        demand = demand_of(loads)
+        group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
+        return Unit(
+            queue, members, loads, demand, rest_of_min_resources(group, members, lambda: demand) if group else {}
+        )
 
     def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
         """Return lists of the members' sizes: in each resource that their quota names, and as a part of its limits."""
@@ -275,7 +284,7 @@ class Quotas(Accounts):
         The loads of an *older* job that waits count too, in each guarantee that can ever cover that job.
         """
         loads = self._uncounted(unit)
-        rest = self._rest_beyond_loads(unit) if loads else {}
+        rest = unit.rest if loads else {}
         is_due = False
         for queue in unit.queue.path:
             use = queue.use.without(without)
@@ -293,11 +302,6 @@ class Quotas(Accounts):
             if at is None or queue is at:
                 break
         return is_due
-
-    def _rest_beyond_loads(self, unit: Unit) -> Demand:
-        """Return the `minResources` that no limit counts. If they borrow, the whole gang does."""
-        group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
-        return rest_of_min_resources(group, unit.pods, lambda: unit.demand) if group else {}
 
     def _can_become_due(self, loads: Sequence[Load], at: QuotaQueue) -> bool:
         """Say whether a guarantee covers some loads beside the queue's pods that do not end by themselves."""

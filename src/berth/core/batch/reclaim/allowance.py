@@ -14,9 +14,10 @@ from collections.abc import Sequence
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.ownership import is_covered
-from berth.core.batch.quotas.quotas import Demand, PlacedUnit, QuotaQueue, Quotas
+from berth.core.batch.quotas.quotas import Demand, PlacedUnit, QuotaQueue, quotas_of
 from berth.core.batch.quotas.tally import Load, Tally, demand_of
 from berth.core.batch.reclaim.loans import priority_as_victim
+from berth.core.cluster.cache import Cluster
 
 
 def exceeded(queue: QuotaQueue) -> list[str]:
@@ -26,18 +27,20 @@ def exceeded(queue: QuotaQueue) -> list[str]:
 class Allowance:
     """The allowance of one level of the tree, at one moment."""
 
-    def __init__(self, quotas: Quotas, level: QuotaQueue, now_s: float) -> None:
-        self._quotas = quotas
+    def __init__(self, cluster: Cluster, level: QuotaQueue, now_s: float) -> None:
+        quotas = self._quotas = quotas_of(cluster)
         self._level = level
         self._counted = {*exceeded(level), *filter(is_device, level.guarantee)}
         units = quotas.ownership.units_below(level)
         self._unit_of = {pod.uid: unit for unit in units for pod in unit.pods}
-        self._running = Tally(load for unit in units for load in unit.loads)
         borrowed = quotas.borrowed(level)
         self._owned = set(units).difference(borrowed)
-        # No pod goes in place of one that could not go itself.
+        # No pod goes in place of one whose binding may still fail, or that could not go itself.
+        bound = [unit for unit in borrowed if not any(cluster.is_assumed(pod.uid) for pod in unit.pods)]
+        self._sure = self._owned.union(bound)
+        self._running = Tally(load for unit in self._sure for load in unit.loads)
         self._usable = self._owned.union(
-            unit for unit in borrowed if unit.queue.spec.is_reclaimable and unit.protected_until_s <= now_s
+            unit for unit in bound if unit.queue.spec.is_reclaimable and unit.protected_until_s <= now_s
         )
         self._by_priority: dict[int, tuple[Tally, Demand]] = {}
 
@@ -51,7 +54,7 @@ class Allowance:
             kept = usable.without([load for unit in going for load in lost[unit]]).amounts
             if any(kept.get(name, 0) < owned.get(name, 0) for name in self._counted):
                 return False
-        kept = self._running.without([charge.load for charge in victims]).amounts
+        kept = self._running.without([load for unit in lost if unit in self._sure for load in lost[unit]]).amounts
         guarantee = self._level.guarantee
         return not any(
             is_covered(demand, guarantee, kept, demand, self._quotas.root.guarantee)

@@ -11,8 +11,8 @@ These criteria rank a unit. Each decides only if the earlier ones tie.
 1. Its branch borrows what the preemptor is guaranteed, and not only something else.
 2. It is a gang that idles below its minimum.
 3. Its queue keeps its guarantee without it.
-4. It is borrowed. An owned unit can go in its place within the `Allowance`.
-5. The least work: size times run time.
+4. The least work: size times run time.
+5. It is borrowed. An owned unit can go in its place within the `Allowance`.
 6. The highest standing of its queue.
 
 But no unit goes before a less important one of its own queue.
@@ -36,7 +36,7 @@ _START_S: Final = 60.0  # each start costs about this much, so the size decides 
 _STEPS_PER_DOUBLING: Final = 8  # work within 9 % counts as equal, so that the number of victims and gangs decides
 _STEPS_WORTH_A_RACK: Final = 5  # work within 54 % counts as equal for a gang that is placed close, so that racks decide
 _NO_PRIORITY: Final = -(2**32)  # below all others
-_WORK: Final = 4  # the row of the criteria
+_WORK: Final = 3  # the row of the criteria
 
 
 class Lender(NamedTuple):
@@ -134,8 +134,8 @@ class Lenders:
                 np.full(len(loans.units), not is_direct),
                 ~loans.idles,
                 lender.goes_below,
-                ~lender.is_borrowed,
                 np.floor(_STEPS_PER_DOUBLING * np.log2(self._work(unit, loans, now_s))),
+                ~lender.is_borrowed,
                 np.full(len(loans.units), -quotas.standing_for_reclaim(branch)),
                 -standings[loans.queue_of],
             ]

@@ -120,4 +120,5 @@ def exceeded_by(unit: Unit, queue: QuotaQueue) -> set[str]:
     """Return the resources of which a queue would use more than its guarantee, with a waiting unit on top."""
     guarantee = queue.guarantee
     used = queue.use.amounts
-    return {name for name, asked in unit.demand.items() if used.get(name, 0) + asked > guarantee.get(name, math.inf)}
+    demand = Counter(unit.demand) + Counter(unit.rest) if unit.rest else unit.demand
+    return {name for name, asked in demand.items() if used.get(name, 0) + asked > guarantee.get(name, math.inf)}

@@ -41,7 +41,6 @@ from berth.core.batch.reclaim.victim_rules import QuotaRules
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Indices, Mask, distinct
-from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
     LEAVING_RANK,
@@ -59,6 +58,7 @@ from berth.core.cluster.stand_ins import StandIn, is_held, is_held_for_borrower,
 # The units of other queues have the ranks below this one, and the pods of the own queue those from 0 on. It is far
 # above the least rank, so that the sum of ranks still prefers fewer victims.
 _LOAN_RANK: Final = -(2**30)
+_BINDING_S: Final = 5.0  # no event wakes a preemptor when a borrower is bound, and so adds to the `Allowance`
 _RANK_STEP: Final = 3  # leaves room to shift a rank either way
 _ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
 _MOST_SERVED_SPECS: Final = 16  # each reads all members; the others get an attempt once these run
@@ -226,9 +226,11 @@ class QuotaPolicy(PriorityPolicy):
         lenders = self._lenders.of(unit, levels, preemptor)
         helping = [lender for lender in lenders if (lender.loans.helping(lacks) & lender.is_offered).any()]
         until_s = min((lender.next_old_enough_s(lacks, preemptor.now_s) for lender in lenders), default=math.inf)
-        return Obstacle(
-            reclaim_texts.due(unit, has_lenders=bool(helping) or math.isfinite(until_s), until_s=until_s), until_s
-        )
+        text = reclaim_texts.due(unit, has_lenders=bool(helping) or math.isfinite(until_s), until_s=until_s)
+        is_borrowed = self._quotas.ownership.is_borrowed
+        if any(is_borrowed(uid, lender.branch) for lender in helping for uid in self._cluster.assumed_uids):
+            until_s = min(until_s, preemptor.now_s + _BINDING_S)
+        return Obstacle(text, until_s)
 
     def _spare_owned(self, unit: Unit, pods: PlacedPods, may_evict: Mask) -> None:
         """Take out of *may_evict* the owned units of the own queue that would be due again once *unit* has their room.
@@ -269,9 +271,7 @@ class QuotaPolicy(PriorityPolicy):
         is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
         is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
-        demand = Counter(unit.demand)
-        if group := self._cluster.group_of(unit.pods[0].pod):  # the unit may lack the rest of `minResources`
-            demand.update(rest_of_min_resources(group, unit.pods, lambda: unit.demand))
+        demand = Counter(unit.demand) + Counter(unit.rest)
         return {name: is_unsure | (free_amounts(table, name, rows) < float(amount)) for name, amount in demand.items()}
 
     # -- nominations ------------------------------------------------------------------------------------------------

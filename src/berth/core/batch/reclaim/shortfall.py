@@ -90,14 +90,16 @@ def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()
     bounds += quotas.reserved_bounds(unit)
     for at in due_at:
         guarantee = at.guarantee if at is due_at[0] else at.spec.guarantee
-        bounds += [(at, name, amount, 0) for name, amount in guarantee.items()]
+        bounds += [(at, name, amount, unit.rest.get(name, 0)) for name, amount in guarantee.items()]
     loads = [
         load for pod, load in zip(unit.pods, unit.loads, strict=True) if cluster.nominations.info_of(pod.uid) is None
     ]
     most: dict[tuple[QuotaQueue, str], int] = {}
     for at, name, limit, of_others in bounds:
         left = limit - of_others - at.use.growth(loads).get(name, 0)
-        if name in unit.demand and left < most.get((at, name), at.use.amounts.get(name, 0)):
+        if (name in unit.demand or (at in due_at and name in unit.rest)) and left < most.get(
+            (at, name), at.use.amounts.get(name, 0)
+        ):
             most[at, name] = left
     gone = [*filter(None, map(quotas.charge_of, cluster.preemptions.leaving)), *quotas.outranked(unit)] if most else []
     uses = {at: at.use.without([charge.load for charge in gone if _counts_at(at, charge)]).copy() for at, _ in most}

@@ -100,7 +100,7 @@ class QuotaRules:
 
     def _allowance(self, level: QuotaQueue) -> Allowance:
         if level not in self._allowances:
-            self._allowances[level] = Allowance(self._quotas, level, self._now_s)
+            self._allowances[level] = Allowance(self._cluster, level, self._now_s)
         return self._allowances[level]
 
     def shortfall(self, victims: Pods) -> QuotaShortfall:

@@ -144,7 +144,7 @@ class Evaluator:
         if policy_key is None:
             ranks = self.rank_victims(state, pod)
             masks = [ranks.may_evict, ranks.rules.is_conditional] if ranks.rules else [ranks.may_evict]
-            policy_key = np.packbits(masks).tobytes()
+            policy_key = np.packbits(masks).tobytes(), len(self._cluster.assumed_uids)
         key = self._failure_key(pod, policy_key)
         message = statuses.cached_message(key)
         if message is None:
