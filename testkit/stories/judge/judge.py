@@ -238,6 +238,7 @@ class Judge:
             self.note((*self._deadlines.look(snapshot, now_s), *self._shares.look(snapshot)))
 
     def leader_began(self) -> None:
+        self._promises.leader_began(self.snapshot())
         self._kept_rooms.end()
         self._deadlines.start_anew()
 

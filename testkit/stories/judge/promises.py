@@ -43,6 +43,7 @@ class Promises:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
+        self._unknown_runs: set[str] = set()
         self._held: dict[Held, float] = {}  # with the start of each
         self._lost: dict[str, tuple[float, Pod]] = {}  # members, with the time of their loss, by uid
 
@@ -53,11 +54,26 @@ class Promises:
         self._lost[pod.uid] = self._clock(), pod
 
     def gang_is_whole(self, key: str) -> None:
+        self._unknown_runs.discard(key)
         self._lost = {uid: (lost_s, pod) for uid, (lost_s, pod) in self._lost.items() if pod.group.key != key}
 
     def group_deleted(self, key: str) -> None:
         """The short time for a new PodGroup begins."""
         self._lost |= {uid: (self._clock(), pod) for uid, (_, pod) in self._lost.items() if pod.group.key == key}
+
+    def leader_began(self, snapshot: Snapshot) -> None:
+        """The stories run no operator. So nothing tells a new leader that a short gang of a custom API has ever run."""
+        groups = snapshot.groups.values()
+        self._unknown_runs = {group.key for group in groups if group.is_short and "minMember" in group.manifest["spec"]}
+
+    def with_missing_members(self, unit: Waiting) -> Waiting:
+        """Return a member of such a gang with the others that its minimum lacks, because these start together."""
+        group = unit.first.group
+        if not (group and group.is_short and group.key in self._unknown_runs):
+            return unit
+        pods = list(dict.fromkeys([*unit.pods, *(pod for pod in group.members if not pod.node)]))
+        pods = pods[: max(len(unit.pods), group.minimum - len(group.running))]
+        return replace(unit, pods=pods, demand=total(pods))
 
     def leader_died(self) -> None:
         self._held.clear()

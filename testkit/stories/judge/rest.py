@@ -31,6 +31,7 @@ def judge_waiting(snapshot: Snapshot, promises: Promises, excuses: Excuses) -> I
 def judge_wait(
     snapshot: Snapshot, unit: Waiting, promises: Promises, excuses: Excuses, *, with_nominated: bool
 ) -> Iterator[Violation]:
+    unit = promises.with_missing_members(unit)
     if _objection(snapshot, unit, ()) is None:
         return
     promised = promises.against(snapshot, unit, with_nominated=with_nominated)

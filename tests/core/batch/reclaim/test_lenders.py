@@ -165,3 +165,10 @@ def test_a_setting_lets_it_only_order_the_waiting_groups():
 def test_with_that_setting_it_does_not_protect_either():
     teams = with_classes(8, ONLY_ORDERS, a=4, b=4).arrive(*job_of_class("a", "low")).arrive(*job_of_class("a", "high"))
     assert teams.arrive(a_team_pod("b", "due", 4)).evicted == ["high"]
+
+
+def test_a_small_owned_pod_goes_before_the_large_borrowed_gang_of_another_queue():
+    teams = Teams(9, 16, a=8, b=4, c=0)
+    teams.put(ran(10, "n0", a_team_pod("a", "notebook")), ran(5, "n0", a_team_pod("a", "job", 8)))
+    teams.put(*running_gang(teams, "c", "gang", 120, ["n1", "n1"], 8))
+    assert teams.arrive(a_team_pod("b", "due")).evicted == ["notebook"]

@@ -93,7 +93,7 @@ class QuotaHolding:
         group = self._cluster.group_of(pods[0].pod)
         is_gang = group is not None and group.missing > 0
         if is_gang:  # its minimum or its members may have changed
-            pods = self._parts.queue.needed_pods(entry)
+            pods = self._parts.queue.needed_pods(entry) if entry.is_group else ()
         if not pods or self._life_cycle.is_off(is_gang=is_gang):
             self.release(entry)
             return

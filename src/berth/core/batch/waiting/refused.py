@@ -193,6 +193,8 @@ class RefusedUnits:
             batch.most_booked = excess.queue.booked.amounts.get(excess.resource, 0) - lack
             if self._is_promised(refusal.pods[0]) and refusal_of(self._quotas, refusal.pods):
                 batch.most_booked = math.inf  # other promises are booked, but do not count for it
+            if len(refusal.pods) == 1 and (group := self._cluster.group_of(refusal.pods[0].pod)) and group.missing:
+                batch.most_booked = math.inf  # it counts with `minResources` only until its gang starts
             if self._quotas.options(refusal.pods):
                 batch.most_booked = math.inf  # devices of another class may do
             if excess.rule is Rule.RESERVED and excess.queue.path:

@@ -146,6 +146,15 @@ class Evictions:
         placed = (cluster.placed(each.uid) for each in victims if each.uid not in cluster.preemptions.leaving)
         return any(each and each.info.pod.metadata.deletion_timestamp is None for each in placed)
 
+    def _may_come_back(self, victims: Sequence[PodInfo]) -> bool:
+        """Say whether only victims are left whose bindings were cancelled. Their claims may have kept the devices."""
+        cluster = self._cluster
+        left = [victim for victim in victims if cluster.pending(victim.pod) or cluster.placed(victim.uid)]
+        has_claims = any(victim.pod.spec.resource_claims for victim in left)
+        return (
+            has_claims and cluster.preemptions.policy.has_queues and all(cluster.pending(victim.pod) for victim in left)
+        )
+
     async def _preempt(self, work: _Preemption) -> None:
         entry = work.entry
         start_s = self._tasks.now_s
@@ -357,7 +366,10 @@ class Evictions:
         for uid, terminating in list(self._terminating.items()):
             eviction = terminating.eviction
             left = [victim for victim in eviction.victims if cluster.placed(victim.uid) is not None]
-            if not left or cluster.pending(eviction.preemptor.pod) is None or self._nominations.node_of(uid) is None:
+            is_nominated = cluster.pending(eviction.preemptor.pod) and self._nominations.node_of(uid)
+            if is_nominated and self._may_come_back(eviction.victims):
+                continue
+            if not (left and is_nominated):
                 del self._terminating[uid]
             elif self.was_let_stay(left):
                 del self._terminating[uid]
