@@ -12,7 +12,7 @@ from testkit.stories.judge.violation import Violation
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
 from testkit.stories.story import Features, KillLeader
 
-from berth.api.json_objects import JsonObject, merge_patch, section
+from berth.api.json_objects import JsonObject, items, merge_patch, section
 from berth.api.pod import Pod
 from berth.contrib.device_packing import DevicePacking
 from berth.contrib.numa.plugin import NodeResourceTopologyMatch
@@ -31,6 +31,7 @@ from berth.core.scheduling.instructions import (
     CancelWrite,
     CreateObject,
     DeletePod,
+    PatchObject,
     PatchPodStatus,
     RecordEvent,
     Write,
@@ -148,6 +149,8 @@ class Leader(GroupSimulation):
         self._die_if_due(request)
         if isinstance(request, CreateObject) and request.kind.plural == "pods":
             return self._store.write(Write(write.id, CreateObject(request.kind, self._admitted(request.object))))
+        if isinstance(request, PatchObject) and request.kind.plural == "resourceclaims":
+            write = Write(write.id, self._as_merge_patch(request))
         if not isinstance(request, BindPod | DeletePod | PatchPodStatus):
             return self._store.write(write)
         pod = self.pod(request.pod.metadata.namespace, request.pod.metadata.name)
@@ -186,6 +189,15 @@ class Leader(GroupSimulation):
             raise _KilledError
         if isinstance(request, _WRITES[self.kill.of]):
             self.kill = msgspec.structs.replace(self.kill, after=self.kill.after - 1)
+
+    def _as_merge_patch(self, request: PatchObject) -> PatchObject:
+        """The store knows no strategic patch, such as the one that takes a user out of a claim."""
+        match request.patch:
+            case {"status": {"reservedFor": [{"$patch": "delete", "uid": uid}]}}:
+                status = section(self.listed("resourceclaims").get(request.metadata.name, {}), "status")
+                others = [user for user in items(status, "reservedFor") if user["uid"] != uid]
+                return msgspec.structs.replace(request, patch={"status": {"reservedFor": others}})
+        return request
 
     def _admitted(self, placeholder: Any) -> JsonObject:
         """Give a placeholder the priority of its pod, as admission does by the PriorityClass."""

@@ -24,6 +24,7 @@ class Preemption:
         leaving: the pods whose room becomes free anyway. The mark of a leader that has died is no such promise.
         placed: the node of each pod that has one but is not bound yet, by its uid.
         nominated: the same for the nominations, after the decision.
+        cancelled: the uids of further victims, whose bindings were stopped.
         bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
     """
 
@@ -34,6 +35,7 @@ class Preemption:
     placed: Mapping[str, str]
     nominated: Mapping[str, str]
     bound_since: Sequence[str]
+    cancelled: Sequence[str]
 
     def __str__(self) -> str:
         return f"{names(self.takers)} evicts {names(self.victims)}"
@@ -75,8 +77,10 @@ def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
         used = _used_without(it, mine, it.victims)
         yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
     pods = [pod for pod in before.pods.values() if pod.runs or (pod.uid in it.placed and not pod.node)]
+    cancelled = [before.pods[uid] for uid in it.cancelled if uid in before.pods]
+    pods = list(dict.fromkeys(pods + cancelled))
     for level in giving_levels(before, it.takers[0].queue, giver):
-        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims) for order in ORDERS):
+        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims + cancelled) for order in ORDERS):
             yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
 
 

@@ -106,6 +106,7 @@ class Judge:
         self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died
         self._just_bound: set[str] = set()  # since the writes last ended
+        self._cancelled: dict[str, list[str]] = {}  # the victims that were not bound, by preemptor
         self._evictions = 0
         self._changed_s = -math.inf
         self._failures: list[Failure] = []  # since anything else happened
@@ -215,8 +216,11 @@ class Judge:
             if self.judges_turns and "Room is held for the waiting" in note:
                 snapshot = self.snapshot()
                 self.note(judge_kept_out(snapshot, snapshot.pods[uid], self._promises, self.insight.placed()))
-        elif reason == "Preempted" and uid in self._marked and (found := _PREEMPTOR.match(note)):
-            self._add_victim(uid, found[1])
+        elif reason == "Preempted" and (found := _PREEMPTOR.match(note)):
+            if uid in self._marked:
+                self._add_victim(uid, found[1])
+            elif "memory" in note:
+                self._cancelled.setdefault(found[1], []).append(uid)
 
     def _judge_told_hold(self, uid: str, *, is_quota: bool, has_ended: bool) -> None:
         snapshot = self.snapshot()
@@ -260,6 +264,7 @@ class Judge:
             self._segments.excuse()
         self._end_preemptions()
         self._just_bound.clear()
+        self._cancelled.clear()
         self._starts.writes_ended()
         self._failures.clear()
 
@@ -271,7 +276,14 @@ class Judge:
             bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
             leaving = [pod for pod in before.bound if pod.is_leaving and pod.uid not in self._stale_marks]
             self._preemptions[preemptor] = Preemption(
-                before, takers, [], leaving, self._placed_before_marks, self.insight.nominated(), bound_since
+                before,
+                takers,
+                [],
+                leaving,
+                self._placed_before_marks,
+                self.insight.nominated(),
+                bound_since,
+                self._cancelled.setdefault(preemptor, []),
             )
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))

@@ -70,7 +70,12 @@ def running_minimum(group: Group, pods: Sequence[Pod], order: Order) -> list[Pod
     needed = with_segments(minimum_of(group, pods, order), pods)
     for pod in sorted(pods, key=lambda pod: (pod.demand[GPU], order(pod))) if group.min_resources else ():
         more = [member for member in with_segments([pod], pods) if member not in needed]
-        if pod.controller != "Pod" and is_covered(total(more), total(needed), group.min_resources):
+        has_other_devices = pod.has_claim or (pod.demand[GPU] and not group.min_resources[GPU])
+        if (
+            pod.controller != "Pod"
+            and not has_other_devices
+            and is_covered(total(more), total(needed), group.min_resources)
+        ):
             needed += more
     return sorted(needed, key=order)
 

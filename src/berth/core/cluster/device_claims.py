@@ -27,7 +27,7 @@ Ceilings = Mapping[tuple[str, str], int]
 
 
 class DeviceQuota(NamedTuple):
-    """What a quota lets a pod take: of *idle* devices, and of *contested* ones, which others have or are promised."""
+    """The ceilings of a pod for *idle* devices, and for *contested* ones, which other pods have or are promised."""
 
     idle: Ceilings
     contested: Ceilings

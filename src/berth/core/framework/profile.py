@@ -174,7 +174,7 @@ def build_profile(
     _check_counts(config.scheduler_name, at, handle.behaviours)
     quota_plugin = next((each for each in at["preEnqueue"] if traits[each.name].quotas), None)
     if any(traits[plugin.name].preempts and traits[plugin.name].is_users for plugin in at["postFilter"]):
-        # Such a plugin reclaims too. The quota plugin would evict the pods that it has spared.
+        # A plugin with `protect` reclaims too, and the quota plugin would evict the pods that it has spared.
         at["postFilter"] = tuple(plugin for plugin in at["postFilter"] if plugin is not quota_plugin)
     if quota_plugin in at["postFilter"] and quota_plugin not in at["podGroupPostFilter"]:
         at["podGroupPostFilter"] += (quota_plugin,)  # profiles written for scheduler-plugins do not list this point

@@ -5,7 +5,7 @@ when it started. Another has the minimum 1, but `minResources` for a leader and 
 """
 
 from collections import Counter
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from berth.api.meta import PodUid
 from berth.api.volcano import task_of
@@ -46,22 +46,30 @@ def divide_gang(group: Group, charges: list[Charge], count: int) -> tuple[list[C
 def _with_min_resources(
     group: Group, needed: list[Charge], further: list[list[Charge]]
 ) -> tuple[list[Charge], list[list[Charge]]]:
-    """Move the units that `minResources` covers into the minimum.
-
-    The pods that a driver has created stay apart. Spark lists all executors there, but goes on without some.
-    """
+    """Move the units that `minResources` covers into the minimum."""
     named = beyond_members(group, {}).keys()
     left = Counter(beyond_members(group, _requests(needed)))
     spare = []
     for unit in sorted(further, key=lambda charges: _devices(charges[0])):
         asked = Counter({name: amount for name, amount in _requests(unit).items() if name in named})
-        owners = unit[0].info.pod.metadata.owner_references
-        if asked and asked <= left and not any(owner.kind == "Pod" for owner in owners):
+        if asked and asked <= left and not _stays_apart(unit[0], named):
             left -= asked
             needed += unit
         else:
             spare.append(unit)
     return needed, spare
+
+
+def _stays_apart(member: Charge, named: Collection[str]) -> bool:
+    """Say whether a member is spare although it fits into `minResources`, which have these *named* resources.
+
+    Spark lists all executors there, but goes on without some. And if they leave out a member's devices, its leader is
+    due alone. Were it reclaimed with that member, two such gangs could evict each other without end.
+    """
+    if member.load.claims or any(owner.kind == "Pod" for owner in member.info.pod.metadata.owner_references):
+        return True
+    left_out = (name for name, amount in member.info.taken.items() if amount and name not in named)
+    return any(is_device(name) or name in level.guarantee for name in left_out for level in member.queue.path)
 
 
 def _requests(charges: Sequence[Charge]) -> Counter[str]:
