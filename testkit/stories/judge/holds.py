@@ -90,6 +90,8 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
         return bool(pod.queue) and not hold.at and _may_reclaim(snapshot, pod, _surely_older(hold, pod))
+    if pod.queue and not hold.at and _may_reclaim(snapshot, pod, Amounts()):  # also without less important pods
+        return True
     demand = pod.demand | (group.min_resources if group and not group.running else Amounts())
     is_due = any(
         is_covered(each, total(snapshot.below(level, snapshot.running)), level.guarantee)

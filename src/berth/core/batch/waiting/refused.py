@@ -162,6 +162,7 @@ class RefusedUnits:
                 self._unwatch(batch)
                 self._watch(batch, refusal)
                 return
+            batch.most_booked = math.inf  # the bound was that of this unit, and may count quota that was held
             batch.woken = first.pods[0].pod
             self.remove(batch.woken.uid)
             self._wake(batch.woken)
