@@ -22,6 +22,7 @@ from berth.core.scheduling.core_events import WriteResult
 each_seed = pytest.mark.parametrize("seed", range(int(os.environ.get("GROUP_SEEDS", "1"))))
 
 SOON_S = 0.55  # after a failure, a group rests a quarter of a second, and may yield once to a resting one
+FOR_A_NEW_GROUP_S = 2  # a deleted gang keeps its room so long, because it may be restarting
 STEPS = 30
 
 
@@ -40,11 +41,17 @@ def gangs_with_room(walk: GangWalk, purpose: Purpose) -> set[str]:
     return {info.pod.metadata.name.partition("-")[0] for info in stand_ins}
 
 
+def step_and_rest(walk: GangWalk) -> None:
+    walk.step()
+    walk.sim.run(SOON_S)
+    if gangs_with_room(walk, Purpose.RESTART):
+        walk.sim.run(FOR_A_NEW_GROUP_S)
+
+
 def ordinary_walk(seed: int) -> Iterator[GangWalk]:
     walk = GangWalk(seed)
     for _ in range(STEPS):
-        walk.step()
-        walk.sim.run(SOON_S)
+        step_and_rest(walk)
         yield walk
 
 
@@ -90,8 +97,7 @@ def test_no_gang_sleeps_through_an_event_that_lets_it_fit(seed: int) -> None:
     walk = ConstrainedGangWalk(seed)
     sim = walk.sim
     for _ in range(STEPS):
-        walk.step()
-        sim.run(SOON_S)
+        step_and_rest(walk)
         before = {gang.name: sim.notes.get(gang.name) for gang in waiting(walk)}
         pods = sim.cluster.unscheduled.values()
         sim.queue.activate([pod for pod in pods if pod.metadata.name.partition("-")[0] in before])

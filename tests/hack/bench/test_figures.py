@@ -1,6 +1,7 @@
 """The run behind the manual's figures: its rounds, its results file, and the text that is made from it."""
 
 import json
+import sys
 
 import pytest
 from hack.bench import __main__ as entry
@@ -88,6 +89,7 @@ def test_the_entry_point_lists_benchmarks_and_no_helpers(capsys):
 
 def test_the_entry_point_hands_the_flags_to_the_benchmark(capsys, monkeypatch):
     monkeypatch.setattr("sys.argv", ["bench"])
+    monkeypatch.delitem(sys.modules, "hack.bench.racks", raising=False)  # other tests import it
     with pytest.raises(SystemExit, match="2"):
         entry.main(["racks", "--seeds", "many"])
     assert "python -m hack.bench racks: error: argument --seeds" in capsys.readouterr().err

@@ -287,9 +287,13 @@ class VictimChoice:
         running.sort(
             key=lambda unit: (violating.isdisjoint(unit.budgets), -unit.rank, unit not in gang_of, unit.start_us)
         )
+        needed = set()  # if one unit must go, so must its equals on the same nodes
         for unit in running:
-            if (unit not in gang_of or goes_on(gang_of[unit])) and unit in going:
-                put_back((unit,))
+            equals = tuple((pod.spec_template, pod.label_set, pod.volumes, pod.pod.spec.node_name) for pod in unit.pods)
+            key = equals, unit.membership
+            may_stay = (unit not in gang_of or goes_on(gang_of[unit])) and unit in going and key not in needed
+            if may_stay and not put_back((unit,)):
+                needed.add(key)
         return self._with_units(plan, list(going))
 
     def _with_units(self, plan: VictimPlan, units: Sequence[VictimUnit]) -> VictimPlan:
