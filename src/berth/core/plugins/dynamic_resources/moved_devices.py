@@ -8,6 +8,7 @@ If n still lacks a GPU and a is its victim, no pod may join the claim of a. That
 kube-scheduler does none of this, so this concerns only the pods of queues, and the stand-ins that keep room.
 """
 
+from berth.core.framework.preemption.eligibility import preemption_condition
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -80,12 +81,13 @@ class MovedDevices:
         """Say whether a nomination that counts against *pod* waits for the release of an allocated claim.
 
         A preemptor waits for claims whose users are all leaving. Held room waits for those whose users will all end.
+        The claim of victims is awaited also beside free devices, because their preemptor may lack only its quota.
         """
         cluster = self._cluster
         consumers = claim.status.reserved_for
         if not consumers or any(consumer.resource != "pods" or consumer.uid == pod.uid for consumer in consumers):
             return False
-        users = (placed.info.pod for consumer in consumers if (placed := cluster.placed(PodUid(consumer.uid))))
+        users = [placed.info.pod for consumer in consumers if (placed := cluster.placed(PodUid(consumer.uid)))]
         leaving = cluster.preemptions.leaving
         staying = [user for user in users if not (user.metadata.deletion_timestamp or user.uid in leaving)]
         if not all(map(may_end, staying)):
@@ -97,6 +99,11 @@ class MovedDevices:
             shares = claim in cluster.device_claims.of(nominated)
             return not shares and cluster.preemptions.policy.nomination_counts(nominated, pod)
 
+        are_victims = all(user.uid in leaving or preemption_condition(user) for user in users)
+        if are_victims and not (staying or cluster.nominations.node_of(pod.uid)):
+            preemptors = (other.pod for other in cluster.nominations.pods() if not isinstance(other.pod, StandIn))
+            if any(waits(other) for other in preemptors if promises_devices(self._handle, other)):
+                return True
         classes = _classes(self._allocator.requests_of([claim]))
         rows = self.promised_rows(pod)
         for row in rows[reaches(rows)].tolist():

@@ -213,6 +213,7 @@ class Placeholders:
         for node_name in nominations.nodes():
             ours = (pod for pod in nominations.pods_on(node_name) if pod.pod.spec.scheduler_name in profiles)
             wanted += [(pod, node_name, Reason.PREEMPTING) for pod in ours]
+        wanted += [(pod, pod.pod.spec.node_name, Reason.BINDING) for pod in self._assumed_with_inherited()]
         rooms = filter(None, (self._room_for(*each, other) for each in wanted))
         assumed = {name: kept for name, kept in self._kept.items() if self._cluster.is_assumed(kept.pod.uid)}
         self._kept = {each.name: each for each in rooms} | assumed
@@ -225,6 +226,13 @@ class Placeholders:
             self._write_for(kept)
         if self._kept:
             self.check_soon()
+
+    def _assumed_with_inherited(self) -> list[PodInfo]:
+        """Return the pods that a new leader has assumed before it looked at their placeholders."""
+        if not (unknown := self._existing.keys() - self._kept.keys()):
+            return []
+        assumed = filter(None, map(self._cluster.placed, self._cluster.assumed_uids))
+        return [placed.info for placed in assumed if _name_for(placed.info, placed.node_name) in unknown]
 
     def _other_scheduler(self) -> str:
         """Choose the one scheduler that gets new placeholders. Two names may be profiles of the same process."""
