@@ -23,7 +23,7 @@ def passed_holds(parts: Parts, held: HeldRoom, entry: QueueEntry, victims: Seque
     unit = quotas.unit_of(parts.queue.needed_pods(entry)) if closed else None
     if unit is None:
         return []
-    reclaims = any(quotas.queue_of(victim.pod) is not unit.queue for victim in victims)
+    reclaims = any(quotas.queue_of(victim.pod) is not unit.queue for victim in victims if quotas.is_running(victim.uid))
     if not (reclaims or quotas.reclaim_levels(unit)):
         return []
     pods = {pod.spec_template: pod.pod for pod in unit.pods}.values()

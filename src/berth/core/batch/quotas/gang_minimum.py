@@ -46,7 +46,7 @@ class GangMinimum:
     def __init__(self, quotas: _Quotas, groups: Groups, members: Sequence[PodInfo]) -> None:
         self._quotas = quotas
         self._groups = groups
-        self._members = members
+        self.members = members
         self._outer: GangMinimum | None = None
         self.choice: Choice | None = None
         self.rights: Rights | None = None
@@ -73,7 +73,7 @@ class GangMinimum:
     @cached_property
     def _by_group(self) -> dict[Group, list[PodInfo]]:
         found: dict[Group, list[PodInfo]] = {}
-        for member in self._members:
+        for member in self.members:
             if group := self._groups.of(member.pod):
                 found.setdefault(group, []).append(member)
         return found

@@ -238,13 +238,31 @@ class Quotas(Accounts):
         return None
 
     def outranked(self, unit: Unit) -> list[Charge]:
-        """Return the less important pods of a unit's queue that are promised a node. It may take their quota too."""
-        if unit.queue.booked is unit.queue.placed:
+        """Return the promised pods whose room a unit may take. It may take their part of a limit too."""
+        top = unit.queue.path[-1]
+        if top.booked is top.placed:
             return []
         priority = self.priority_of(unit.pods[0].pod)
+        levels = self.due_levels(unit) if top is not unit.queue else ()
+
+        def is_outranked(charge: Charge) -> bool:
+            if charge.queue is unit.queue:
+                return self.priority_of(charge.info.pod) < priority
+            promised = Unit(charge.queue, (charge.info,), [charge.load], demand_of([charge.load]), {})
+            return top in charge.queue.path and self.could_reclaim(levels, promised)
+
         charges = filter(None, (self._ledger.charges.get(pod.uid) for pod in self._cache.nominations.pods()))
-        promised = (charge for charge in charges if charge.stage is Stage.PROMISED and charge.queue is unit.queue)
-        return [charge for charge in promised if self.priority_of(charge.info.pod) < priority]
+        return [charge for charge in charges if charge.stage is Stage.PROMISED and is_outranked(charge)]
+
+    def could_reclaim(self, due_levels: Sequence[QuotaQueue], promised: Unit) -> bool:
+        """Say whether a unit that is due at these levels could reclaim a unit of another queue, once that ran."""
+        if not due_levels:
+            return False
+        giver, taker = self.branches(promised.queue, due_levels[0])
+        if giver is taker or taker not in due_levels:
+            return False
+        is_reclaimable = promised.queue.spec.is_reclaimable and giver.spec.is_reclaimable
+        return is_reclaimable and not any(giver in level.path for level in self.due_levels(promised))
 
     def _over_limit(self, unit: Unit, gone: list[Charge]) -> Excess | None:
         for queue in unit.queue.path:

@@ -23,7 +23,6 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from functools import partial
-from itertools import islice
 from typing import Final
 
 import numpy as np
@@ -183,34 +182,37 @@ class QuotaPolicy(PriorityPolicy):
         return self._quotas.priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
 
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
-        """Serve the needed members, and as many further ones as exceed no limit, and no further guarantee.
-
-        If the group needs only one member, any that is due will do.
-        """
+        """Serve the needed members, and as many further ones as exceed no limit, and no further guarantee."""
         quotas = self._quotas
         if quotas.goes_by_priority(members[0].pod):
             return members
-        specs: dict[bytes, list[PodInfo]] = {}
-        for member in members:
-            specs.setdefault(member.spec_template, []).append(member)
-        if len(needed) == 1 and not quotas.due_levels_of(needed):
-            needed = next((equals[:1] for equals in specs.values() if quotas.due_levels_of(equals[:1])), needed)
+        needed = self._due_in_place_of(needed, members) or needed
         served = {member.uid: member for member in needed}
 
         def claim_of(unit: Unit | None) -> object:
             return unit and (quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
 
         claim = claim_of(quotas.unit_of(needed))
+        group = self._cluster.groups.of(members[0].pod)
+        starts_singly = len(needed) == 1 and group is not None and not group.missing
 
         def are_too_many(further: list[PodInfo], count: int) -> bool:
             unit = quotas.unit_of([*served.values(), *further[:count]])
             return unit is not None and bool(quotas.over_limit(unit) or claim_of(unit) != claim)
 
-        for equals in islice(specs.values(), _MOST_SERVED_SPECS):
+        for equals in _by_spec(members)[:_MOST_SERVED_SPECS]:
+            if starts_singly and quotas.due_levels_of(needed) and not quotas.due_levels_of(equals[:1]):
+                continue  # a plan might place only this member, and would reclaim by the right of another
             further = [member for member in equals if member.uid not in served]
             count = bisect_left(range(1, len(further) + 1), True, key=partial(are_too_many, further))
             served.update((member.uid, member) for member in further[:count])
         return [member for member in members if member.uid in served]
+
+    def _due_in_place_of(self, needed: Sequence[PodInfo], members: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        """If a group needs only one member, and that is not due, return another one that is."""
+        if len(needed) != 1 or len(members) == 1 or self._quotas.due_levels_of(needed):
+            return ()
+        return next((equals[:1] for equals in _by_spec(members) if self._quotas.due_levels_of(equals[:1])), ())
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         if self._quotas.goes_by_priority(preemptor.pod.pod):
@@ -291,7 +293,8 @@ class QuotaPolicy(PriorityPolicy):
         outranks_hold = is_held(nominated) and against.priority > nominated.priority
         if outranks_hold or (is_held_for_borrower(nominated) and rights.due_levels):
             return False
-        return own is None or other is None or not self._could_reclaim(nominated, own, other, rights)
+        promised = self._unit_of(nominated) if rights.due_levels else None
+        return promised is None or not quotas.could_reclaim(rights.due_levels, promised)
 
     def _would_be_spared(self, nominated: Pod, rights: Rights) -> bool:
         """Say whether `_spare_owned` would protect a pod once it ran. If it lost its room, it would reclaim again."""
@@ -299,13 +302,6 @@ class QuotaPolicy(PriorityPolicy):
         return unit is not None and any(
             _stays_due(unit.demand, exceeded) and self._quotas.is_due(unit, level) for level, exceeded in rights.excess
         )
-
-    def _could_reclaim(self, nominated: Pod, own: QuotaQueue, other: QuotaQueue, rights: Rights) -> bool:
-        """Say whether a pod of the *other* queue could ask back the room of a pod of the queue *own*, once it ran."""
-        giver, taker = self._quotas.branches(own, other)
-        if taker not in rights.due_levels or not (own.spec.is_reclaimable and giver.spec.is_reclaimable):
-            return False
-        return giver not in self._quotas.due_levels(self._unit_of(nominated))
 
     def cache_key(self, pod: Pod) -> Hashable | None:
         quotas = self._quotas
@@ -320,7 +316,10 @@ class QuotaPolicy(PriorityPolicy):
         """Return the rights of a waiting pod, or of the gang that needs it."""
         self._follow_changes()
         if (gang := self._quotas.gang) and gang.has(pod):
-            gang.rights = gang.rights or self._rights_of(self._quotas.unit_of(gang.needed))
+            if gang.rights is None:
+                gang.rights = self._rights_of(self._quotas.unit_of(gang.needed))
+                if self._due_in_place_of(gang.needed, gang.members):
+                    gang.rights = gang.rights._replace(may_reclaim=True)
             return gang.rights
         last = self._last_rights
         version = self._cluster.nominations.version
@@ -362,6 +361,14 @@ class QuotaPolicy(PriorityPolicy):
                 self._exceeded_version += 1
             if exceeded:
                 self._exceeded[queue] = exceeded
+
+
+def _by_spec(members: Sequence[PodInfo]) -> list[list[PodInfo]]:
+    """Group the members by equal specs, in the order in which they are tried."""
+    specs: dict[bytes, list[PodInfo]] = {}
+    for member in members:
+        specs.setdefault(member.spec_template, []).append(member)
+    return list(specs.values())
 
 
 def _stays_due(demand: Demand, exceeded: frozenset[str]) -> bool:

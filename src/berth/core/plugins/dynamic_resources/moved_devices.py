@@ -8,7 +8,6 @@ If n still lacks a GPU and a is its victim, no pod may join the claim of a. That
 kube-scheduler does none of this, so this concerns only the pods of queues, and the stand-ins that keep room.
 """
 
-from berth.core.framework.preemption.eligibility import preemption_condition
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -25,6 +24,7 @@ from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import StandIn, is_held, lends_to
 from berth.core.framework.handle import Handle
+from berth.core.framework.preemption.eligibility import preemption_condition
 from berth.core.plugins.dynamic_resources.allocator import INVALID_POOLS, NO_DEVICES, Allocator
 from berth.core.plugins.dynamic_resources.allocator_types import AllocationError, ClaimRequests
 

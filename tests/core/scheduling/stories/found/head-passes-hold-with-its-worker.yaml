@@ -1,0 +1,22 @@
+features: {"gangs": "volcano", "places": ["b0/r0", "b0/r1", "b0/r0", "b0/r1", "b0/r1", "b0/r0"], "holds": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n3", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 6}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 6}}
+- {"do": "Job", "name": "j00", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 2, "shape": "ray"}
+- {"do": "Job", "name": "j01", "team": "team-a", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 2, "shape": "ray"}
+- {"do": "Job", "name": "j02", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Job", "name": "j03", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "shape": "ray"}
+- {"do": "Job", "name": "j06", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "shape": "ray"}
+- {"do": "Job", "name": "j07", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "shape": "ray"}
+- {"do": "Job", "name": "j08", "team": "free", "asked": {"nvidia.com/gpu": 2, "cpu": 2}, "size": 2, "shape": "ray"}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j10", "team": "team-a", "asked": {"cpu": 1}, "size": 4, "shape": "ray"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j11", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "shape": "ray", "spare": 1}
+- {"do": "Wait", "seconds": 1.0}

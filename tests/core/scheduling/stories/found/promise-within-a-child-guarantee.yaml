@@ -1,0 +1,21 @@
+features: {"quotas": "Volcano"}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 2, "cpu": 16}}
+- {"do": "Queue", "name": "east", "guarantee": {"cpu": 15}}
+- {"do": "Queue", "name": "west", "guarantee": {"cpu": 13}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"cpu": 8}, "parent": "east"}
+- {"do": "Queue", "name": "team-c", "guarantee": {"cpu": 7}, "parent": "east"}
+- {"do": "Queue", "name": "team-b", "guarantee": {"cpu": 6}, "parent": "west"}
+- {"do": "Queue", "name": "team-d", "guarantee": {"cpu": 5}, "parent": "west"}
+- {"do": "Job", "name": "small", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 10, "shape": "service"}
+- {"do": "Job", "name": "large", "team": "team-d", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Job", "name": "j00", "team": "team-a", "asked": {"cpu": 1}, "size": 3}
+- {"do": "Job", "name": "j04", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j08", "team": "team-d", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Job", "name": "j09", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "size": 2, "shape": "service"}
+- {"do": "Job", "name": "j10", "team": "team-a", "asked": {"cpu": 2}, "size": 2}
+- {"do": "Job", "name": "j11", "team": "team-c", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "size": 6, "spare": 3}
+- {"do": "Wait", "seconds": 3.0}
