@@ -69,8 +69,8 @@ def _objection(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promise]) -
 def _below_it(snapshot: Snapshot, unit: Waiting, order: Order) -> list[Pod]:
     if unit.first.queue:
         return pods_of(less_important(snapshot, unit, running_units(snapshot, order)))
-    if unit.first.group and any(pod.has_claim for pod in unit.first.group.members):
-        return []  # only a gang in a queue evicts for devices
+    if any(pod.has_claim for pod in (unit.first.group.members if unit.first.group else unit.pods)):
+        return []  # as in kube-scheduler, it does not evict for devices
     return [pod for pod in snapshot.running if not pod.queue and pod.priority < unit.first.priority]
 
 

@@ -35,7 +35,11 @@ class QuotaRules:
         self.levels = self._quotas.reclaim_levels(unit)
         if self.levels != self.due_levels and self._quotas.over_limit(unit) and not self._for_limits:
             self.levels = self.due_levels  # it awaits the victims for its limits
-        self._to_become_due = None if self.levels == self.due_levels else shortfall_of(cluster, unit, self.levels)
+        self._to_become_due = {
+            level: shortfall_of(cluster, unit, self.levels[:number])
+            for number, level in enumerate(self.levels, 1)
+            if level not in self.due_levels
+        }
         self._leaving = list(filter(None, map(self._quotas.charge_of, cluster.preemptions.leaving)))
         self._gangs: dict[Group, RunningGang] = {}
         self._allowances: dict[QuotaQueue, Allowance] = {}
@@ -107,8 +111,9 @@ class QuotaRules:
         """The guarantee counts as a limit too, if the unit reclaims at a level where it is not due yet."""
         if self._to_become_due:
             givers = {charge.queue for charge in self._new(victims)} - {self._queue}
-            if not all(map(self._is_due_beside, givers)):
-                return self._to_become_due.without(victims)
+            levels = {self._quotas.branches(self._queue, giver)[0] for giver in givers}
+            if highest := next(filter(levels.__contains__, reversed(self._to_become_due)), None):
+                return self._to_become_due[highest].without(victims)
         return self._for_limits.without(victims)
 
     def without_limits(self) -> AbstractContextManager[None]:

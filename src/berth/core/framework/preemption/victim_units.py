@@ -157,7 +157,10 @@ def victim_units(
     *,
     protected: Collection[PodUid] = (),
 ) -> VictimUnits:
-    """Return the units that a policy's *answer* lets go, without the *spared* groups and the *protected* pods."""
+    """Return the units that a policy's *answer* lets go, without the *spared* groups and the *protected* pods.
+
+    With rules, a group counts on the room of its own terminating members, or it would evict others in their place.
+    """
     groups = cluster.groups
     ranked = ranking.evictable(answer, cluster.table.live_rows(), {*cluster.preemptions.stuck, *protected})
     pods = ranked.pods.by_family()
@@ -182,9 +185,10 @@ def victim_units(
     is_complete = cache(partial(_is_complete, cluster, groups))
     allowed = []
     tie_breakers = []  # among equal ranks: gangs that would break, then groups, then larger and older ones
-    for each, owner, at in zip(found, owners, (numbers + 1).tolist(), strict=True):
+    for each, owner, sample, at in zip(found, owners, pods.samples, (numbers + 1).tolist(), strict=True):
         size = sizes.item(at)
-        allowed.append(owner not in spared and is_complete(each.whole, size))
+        is_ending = answer.rules is not None and sample.pod.metadata.deletion_timestamp is not None
+        allowed.append((is_ending or owner not in spared) and is_complete(each.whole, size))
         age = (whole_starts_us.item(at), each.whole.key) if each.whole else (NOT_STARTED, "")
         tie_breakers.append((each.gang is None or each.spare > 0, -each.level, -size, age))
     position_of = {key: position for position, key in enumerate(sorted(set(tie_breakers)))}

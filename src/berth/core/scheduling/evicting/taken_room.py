@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
+from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
@@ -26,6 +27,7 @@ class TakenRoom:
         self._cluster = parts.cluster
         self._mark: Mark | None = None
         self._version = 0
+        self._leaving: set[PodUid] = set()
 
     def changed_nodes(self) -> list[str]:
         """Return the nodes with nominations whose pods or nominations have changed since the last call."""
@@ -35,8 +37,11 @@ class TakenRoom:
         names = nominations.touched_since(self._version)
         self._mark = table.mark()
         self._version = nominations.version
+        changed = self._cluster.preemptions.leaving.keys() ^ self._leaving  # a spared victim changes no row
+        self._leaving ^= changed
         if rows is None or names is None:
             return list(nominations.nodes())
+        names |= {placed.node_name for placed in map(self._cluster.placed, changed) if placed}
         return sorted(nominations.nodes() & names.union(table.name(row) for row in rows if table.live[row]))
 
     def void_on(self, node_names: Iterable[str]) -> Iterator[PodInfo]:
