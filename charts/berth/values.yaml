@@ -61,6 +61,7 @@ podGroups:
 quotas:
   from: ""  # ElasticQuota or Volcano: adds CapacityScheduling in the same way. Volcano implies podGroups.volcano.
   halfLife: ""  # after it, past use counts half in the turn of teams. Empty: 4h. 0s: only the present use counts.
+  modelLabel: ""  # the node label that tells GPU models apart, such as nvidia.com/gpu.product. Quotas can then name a model.
   packing: true  # with quotas, pods with devices fill nodes, so that large jobs find whole ones. Other pods still spread.
   respectPreferences: true  # a pod's soft spread, preferred affinities and firstAvailable come before that packing
   groupPriorityPreempts: true  # false: the priorityClassName of a Volcano PodGroup only orders the waiting groups

@@ -1,9 +1,11 @@
 """The work that a busy GPU cluster does with quotas and without: useful GPUs, destroyed work and waits.
 
-python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 40]
+python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 40] [--models]
 
 Ten teams with equal guarantees submit gangs of 2 to 256 GPUs, which ask for all GPU time of the cluster. An evicted
 gang starts again from zero, as one without checkpoints does. So its wait lasts until the start of its last run.
+With --models, half of the nodes have H100 and half L4, and every second gang that fits one model names one. Guarantees
+for each model are then compared with plain ones.
 """
 
 import argparse
@@ -14,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
+from itertools import cycle
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -29,6 +32,8 @@ MEMBERS: Final = {2: 35, 4: 30, 8: 20, 16: 10, 32: 5}  # with their percentages
 GPUS_PER_MEMBER: Final = (1, 2, 4, 8)
 RUN_S: Final = (600, 34_000)
 LARGE: Final = 32  # GPUs; the waits of larger gangs are printed
+MODEL_LABEL: Final = "nvidia.com/gpu.product"
+MODELS: Final = ("H100", "L4")
 PLUGINS: Final = ({"name": "CapacityScheduling"}, {"name": "DevicePacking", "weight": 100})
 
 
@@ -38,6 +43,7 @@ class Gang(NamedTuple):
     run_s: int
     members: int
     gpus: int  # of each member
+    model: str = ""
 
 
 class Outcome(NamedTuple):
@@ -68,21 +74,35 @@ def drawn_gangs(seed: int, nodes: int, count: int) -> dict[str, Gang]:
     return {f"job-{number}": each for number, each in enumerate(gangs)}
 
 
-def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool) -> JsonObject:
+def naming_models(gangs: dict[str, Gang], seed: int, nodes: int) -> dict[str, Gang]:
+    draw = random.Random(seed)
+    most = nodes * GPUS_PER_NODE // len(MODELS)
+    return {
+        name: gang._replace(model=draw.choice(MODELS)) if number % 2 and gang.members * gang.gpus <= most else gang
+        for number, (name, gang) in enumerate(gangs.items())
+    }
+
+
+def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool, by_model: bool = False) -> JsonObject:
     """Return the run of `berth simulate`."""
     total = nodes * GPUS_PER_NODE
     objects = [a_node(f"n{number}", cpu="96", memory="1Ti") for number in range(nodes)]
-    for node in objects:
+    has_models = any(gang.model for gang in gangs.values())
+    for node, model in zip(objects, cycle(MODELS)):
+        node["metadata"]["labels"][MODEL_LABEL] = model
         node["status"]["allocatable"][GPU] = str(GPUS_PER_NODE)
-    objects += (a_quota(f"team-{number}", total // TEAMS, total) for number in range(TEAMS * has_quotas))
+    names = [f"{GPU}.model.{model}" for model in MODELS] if by_model else [GPU]
+    guarantee = dict.fromkeys(names, total // TEAMS // len(names))
+    config = [{"name": "CapacityScheduling", "args": {"modelLabel": MODEL_LABEL}}] if has_models else []
+    objects += (a_quota(f"team-{number}", guarantee, total) for number in range(TEAMS * has_quotas))
     rows = (
-        f"{name},{it.team},{it.arrival_s}s,{it.run_s}s,{it.members},{8 * it.gpus},64Gi,{it.gpus}\n"
+        f"{name},{it.team},{it.arrival_s}s,{it.run_s}s,{it.members},{8 * it.gpus},64Gi,{it.gpus},{it.model}\n"
         for name, it in gangs.items()
     )
     files = {
         "cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}),
-        "jobs.csv": "name,team,arrival,run time,members,cpu,memory,gpu\n" + "".join(rows),
-        "config.json": json.dumps(with_profile(plugins={"multiPoint": {"enabled": PLUGINS}})),
+        "jobs.csv": "name,team,arrival,run time,members,cpu,memory,gpu,gpu model\n" + "".join(rows),
+        "config.json": json.dumps(with_profile(plugins={"multiPoint": {"enabled": PLUGINS}}, pluginConfig=config)),
     }
     with tempfile.TemporaryDirectory() as folder:
         for name, text in files.items():
@@ -111,11 +131,14 @@ def outcome(gangs: dict[str, Gang], nodes: int, run: JsonObject) -> Outcome:
 
 def lines(options: argparse.Namespace) -> Iterator[str]:
     yield f"{'':16}{'useful GPUs':>12}{'GPU hours destroyed':>22}{f'mean wait above {LARGE} GPUs':>26}"
-    for title, has_quotas in (("with quotas", True), ("without quotas", False)):
+    with_models = ("by model", True, True), ("plain quotas", True, False)
+    plain = ("with quotas", True, False), ("without quotas", False, False)
+    for title, has_quotas, by_model in with_models if options.models else plain:
         outcomes = []
         for seed in options.seeds:
             gangs = drawn_gangs(seed, options.nodes, options.gangs)
-            run = played(gangs, options.nodes, options.hours * 3600, has_quotas=has_quotas)
+            gangs = naming_models(gangs, seed, options.nodes) if options.models else gangs
+            run = played(gangs, options.nodes, options.hours * 3600, has_quotas=has_quotas, by_model=by_model)
             outcomes.append(outcome(gangs, options.nodes, run))
         mean = Outcome(*map(statistics.fmean, zip(*outcomes, strict=True)))
         yield f"{title:16}{mean.useful:>12.1%}{mean.destroyed_h:>22.0f}{mean.large_wait_h:>24.1f} h"
@@ -127,6 +150,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--nodes", type=int, default=50, help=f"each has {GPUS_PER_NODE} GPUs")
     parser.add_argument("--gangs", type=int, default=100, help="that arrive one after the other")
     parser.add_argument("--hours", type=int, default=40, help="that are played")
+    parser.add_argument("--models", action="store_true", help="compare quotas by GPU model with plain ones")
     for line in lines(parser.parse_args(words)):
         print(line, flush=True)
     return 0

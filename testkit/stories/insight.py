@@ -21,6 +21,14 @@ class CoreInsight:
     def nominated(self) -> dict[str, str]:
         return {uid: node for uid in self._uids() if (node := self._core.cluster.nominations.node_of(uid))}
 
+    def held_models(self) -> dict[str, str]:
+        batch = self._core.scheduler._batch
+        members = (member for hold in batch.held_room for member in hold.members if member.asked.get(GPU))
+        found = {member.uid: batch.quotas.models.by_node(member) or "" for member in members}
+        for held in self._core.cluster.attached(HeldQuotas).by_queue.values():
+            found |= held.models
+        return found
+
     def holds(self) -> list[Held]:
         """Return the plans of the holds, and not their stand-ins. So the judge sees if these keep too little."""
         rooms = [("", hold.members, False) for hold in self._core.scheduler._batch.held_room]

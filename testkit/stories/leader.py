@@ -10,6 +10,7 @@ from testkit.stories.insight import CoreInsight
 from testkit.stories.judge.judge import Judge
 from testkit.stories.judge.violation import Violation
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
+from testkit.stories.models import MODELS
 from testkit.stories.story import Features, KillLeader
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section
@@ -88,6 +89,7 @@ class Leader(GroupSimulation):
             judges_turns=not (features.extender_ms or features.other_scheduler),
             has_holds=features.holds,
             has_extender=bool(features.extender_ms),
+            models=MODELS if features.models else ("",),
         )
 
     def _config(self) -> KubeSchedulerConfiguration:

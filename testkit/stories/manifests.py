@@ -19,6 +19,7 @@ DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 PICKY_LABEL: Final = "example.com/picky"  # pods with it stay off nodes with it
 ZONED_LABEL: Final = "example.com/zoned"  # tells the judge that a kubelet may refuse pods of several GPUs
 RUN_ANNOTATION: Final = "example.com/run-s"  # tells the judge that a pod of a stream ends within this time
+MODEL_LABEL: Final = "nvidia.com/gpu.product"
 PLACEHOLDERS: Final = "berth-placeholders"
 
 _FORMS: Final = {"built-in": BuiltInGroups(), "custom": CustomGroups(), "volcano": VolcanoGroups()}
@@ -50,11 +51,12 @@ class Manifests:
         if features.packs_devices:
             users += _PACKING
             args |= _PACKING
-        memory = {"halfLife": "0s"} if features.forgets_use else {}
+        of_quotas = {"halfLife": "0s"} if features.forgets_use else {}
+        of_quotas |= {"modelLabel": MODEL_LABEL} if features.models else {}
         first = _profile(
             SCHEDULERS["first"],
             [*(gangs + quotas if features.gangs_first else quotas + gangs), *users, *self.racks.plugin_args],
-            args | self.racks.plugin_args | {name: {"queuesFrom": features.quotas, **memory} for name in quotas},
+            args | self.racks.plugin_args | {name: {"queuesFrom": features.quotas, **of_quotas} for name in quotas},
         )
         extender = {"urlPrefix": "http://extender.invalid", "filterVerb": "filter"}
         return {
@@ -67,6 +69,7 @@ class Manifests:
         """A node, after the objects that it needs."""
         labels = {PICKY_LABEL: "true"} if node.name == "n0" else {}
         labels |= {ZONED_LABEL: "true"} if self._features.numa_lag_s and node.offered.get(GPU) in ZONES else {}
+        labels |= {MODEL_LABEL: node.model} if node.model else {}
         made = self.racks.node(a_gpu_node(node.name, self._requests(node.offered), labels=labels))
         devices = (f"gpu-{number}" for number in range(node.offered.get(GPU, 0)))
         return [a_device_class(), a_slice(node.name, *devices), made] if self._features.claims else [made]
@@ -106,6 +109,8 @@ class Manifests:
         }
         if self._features.deadlines and job.run_s:
             spec["activeDeadlineSeconds"] = job.run_s + 1
+        if job.model and GPU in role.asked:
+            spec["nodeSelector"] = {MODEL_LABEL: job.model}
         annotations = {volcano.TASK_KEY: role.name} if role.name else {}
         if self._names_queue(job) and not (group and self._features.gangs == "volcano"):
             annotations[volcano.QUEUE_ANNOTATION] = job.team

@@ -39,6 +39,13 @@ FAULTS: Final = (
         "group.scheduled + needed)",
         "group.scheduled + (needed + 1) // 2)",
     ),
+    Fault(
+        "a pod leaves the model that it counts for",
+        "batch/plugins/gpu_models.py",
+        "frozenset([tried]), False",
+        "frozenset(), True",
+    ),
+    Fault("only the first model is tried", "batch/model_cycles.py", "models or list(units)[:1]", "list(units)[:1]"),
     Fault("part of a gang is evicted", "batch/reclaim/running_gang.py", "return bool(short)", "return False"),
     Fault(
         "the end of a pod wakes nobody",

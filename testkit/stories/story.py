@@ -40,6 +40,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         in_parts: True if gangs of three count as large, and so are placed in parts.
         packs_devices: True if DevicePacking is on, as the chart sets it with quotas.
         templates: True if the claim of each pod is made from a template.
+        models: True if quotas tell the models of GPUs apart.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -60,6 +61,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     in_parts: bool = False
     packs_devices: bool = False
     templates: bool = False
+    models: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
@@ -67,10 +69,11 @@ class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fiel
 
 
 class Node(_Step, frozen=True):
-    """A node joins."""
+    """A node joins, or gets the label of another GPU *model*."""
 
     name: str
     offered: Counts
+    model: str = ""
 
 
 class NodeGoes(_Step, frozen=True):
@@ -110,6 +113,7 @@ class Job(_Step, frozen=True):
         restarts: True if all pods are deleted and created again when one is lost, as in a JobSet.
         replaces_after_s: the time from the loss of a pod to its replacement.
         pod_run_s: makes the job a *stream*: each pod ends within this time, and another follows. It needs *run_s*.
+        model: the GPU model that its pods with GPUs select.
     """
 
     name: str
@@ -136,6 +140,7 @@ class Job(_Step, frozen=True):
     restarts: bool = False
     replaces_after_s: int = 0
     pod_run_s: int = 0
+    model: str = ""
 
 
 class End(_Step, frozen=True):

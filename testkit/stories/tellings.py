@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 from testkit.stories.drawing import a_story
+from testkit.stories.models import with_models
 from testkit.stories.numa import with_zones
 from testkit.stories.racks import on_racks
 from testkit.stories.services import with_services
@@ -12,6 +13,7 @@ from testkit.stories.story import Job, Step, Story
 from testkit.stories.streams import a_stream_story
 
 STREAM_PERIOD: Final = 7  # a stream costs as much as three other stories
+MODEL_PERIOD: Final = 3  # such a story has twice the nodes, and is judged once for each model
 _WITHOUT_LAUNCHER: Final = ("batch", "deployment", "master")
 
 
@@ -61,5 +63,7 @@ def stories_of(seed: int, *, racks_only: bool = False, all_in_parts: bool = Fals
         yield f"{name}-parts", in_parts(story)
     if not racks_only and has_services(seed):
         yield f"{seed}-services", service_story(seed)
+    if not racks_only and seed % MODEL_PERIOD == 1:
+        yield f"{seed}-models", with_models(a_story(seed), seed)
     if not racks_only and seed % STREAM_PERIOD == 0:
         yield f"{seed}-stream", a_stream_story(seed)

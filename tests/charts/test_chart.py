@@ -211,6 +211,13 @@ def test_values_bring_back_the_rules_of_an_earlier_release(render):
     assert not config.profiles[0].args_by_plugin()["CapacityScheduling"].group_priority_preempts
 
 
+def test_the_label_for_models_reaches_every_profile(render):
+    values = {"volcanoProfile": True, "quotas": {"from": "Volcano", "modelLabel": "example.com/model"}}
+    config = decoded(yaml.safe_load(objects(render(values))["ConfigMap", "berth"]["data"]["config.yaml"]))
+    labels = [profile.args_by_plugin()["CapacityScheduling"].model_label for profile in config.profiles]
+    assert labels == ["example.com/model"] * 2
+
+
 def test_one_value_turns_on_the_score_for_devices(render: Any) -> None:
     config = yaml.safe_load(objects(render({"packing": {"score": True}}))["ConfigMap", "berth"]["data"]["config.yaml"])
     assert config["profiles"][0]["plugins"] == {"multiPoint": {"enabled": [{"name": "DevicePacking", "weight": 100}]}}

@@ -215,6 +215,7 @@ tolerations:
 {{- if eq $from "Volcano" }}{{ $_ := set $args "queuesFrom" $from }}{{ end -}}
 {{- with (.Values.quotas).halfLife }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "halfLife" . }}{{ end }}{{ end -}}
 {{- if and (eq (toString (.Values.quotas).groupPriorityPreempts) "false") (include "berth.queuesOfProfiles" $config.profiles) }}{{ $_ := set $args "groupPriorityPreempts" false }}{{ end -}}
+{{- with (.Values.quotas).modelLabel }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "modelLabel" . }}{{ end }}{{ end -}}
 {{- $network := dict -}}
 {{- with (.Values.topology).levels }}{{ $_ := set $network "levels" . }}{{ end -}}
 {{- $packing := empty $packsForQuotas | ternary dict (dict "onlyPodsWithDevices" true) -}}

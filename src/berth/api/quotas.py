@@ -8,10 +8,13 @@ from typing import Any, Final
 import msgspec
 
 from berth.api.meta import ApiStruct, ObjectMeta
-from berth.api.requests import DEVICE_CLASS_PREFIX
+from berth.api.requests import DEVICE_CLASS_PREFIX, is_extended
+from berth.api.selectors import label_value_fault
 
 _VOLCANO_CLASS_PREFIX: Final = "deviceclass/"
 CLASS_RESOURCE_SUFFIX: Final = ".deviceclass.resource.k8s.io/devices"
+_MODEL_INFIX: Final = ".model."
+_OTHER_MODELS: Final = " of other models"  # with spaces, so that no quota can name it
 
 Quantities = dict[str, Any]
 """Amounts as users wrote them. Any value is decoded, so that a bad one can be reported with its field."""
@@ -41,3 +44,37 @@ def quota_resource(name: str) -> str:
     """Return the name under which quotas count a resource. It differs only for other names of a device class."""
     prefix = next(filter(name.startswith, (DEVICE_CLASS_PREFIX, _VOLCANO_CLASS_PREFIX)), None)
     return name if prefix is None else class_resource(name.removeprefix(prefix))
+
+
+def model_resource(resource: str, model: str) -> str:
+    """Return the name under which a resource counts on the nodes of one model."""
+    return f"{resource}{_MODEL_INFIX}{model}"
+
+
+def of_other_models(resource: str) -> str:
+    """Return the name under which a resource counts on the nodes of all models that no queue is guaranteed."""
+    return resource + _OTHER_MODELS
+
+
+def written_resource(name: str) -> str:
+    """Return the name that a quota has for a counted resource. It undoes `of_other_models`."""
+    return name.removesuffix(_OTHER_MODELS)
+
+
+def model_in(name: str) -> str:
+    """Return the model in a name of the form RESOURCE.model.VALUE, or else an empty string."""
+    return name.partition("/")[2].partition(_MODEL_INFIX)[2]
+
+
+def plain_resource(name: str) -> str:
+    """Return the resource that pods request, for any name under which it counts."""
+    model = model_in(name)
+    return name.removesuffix(_MODEL_INFIX + model) if model else written_resource(name)
+
+
+def is_by_model(name: str) -> bool:
+    return plain_resource(name) != name
+
+
+def is_valid_for_model(name: str) -> bool:
+    return is_extended(plain_resource(name)) and not label_value_fault(model_in(name))

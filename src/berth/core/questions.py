@@ -33,6 +33,8 @@ from berth.core.framework.unfinished import Progress
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.attempt import Attempt as RunningAttempt
+from berth.core.scheduling.attempt import Unfit
 from berth.core.scheduling.extenders.consultation import interested
 from berth.core.scheduling.groups.commit import failed_members
 from berth.core.scheduling.groups.decision import Cause, RootDecision
@@ -203,18 +205,21 @@ class Questions:
                 if attempt := self._try_group(info, preempt):
                     return attempt
                 with self._with_own_room(pod):
-                    return self._passing_holds(self.queue.get(pod.key), partial(self._try_alone, info, preempt))
+                    return self._run_cycles(
+                        QueueEntry(info.key, (info,), self.now_s), partial(self._try_alone, info, preempt)
+                    )
             except CycleError as fault:
                 return Attempt(error(str(fault)))
             except QuantityError as fault:
                 return Attempt(error(f"pod {pod.key}: {fault}"))
 
-    def _passing_holds(self, entry: QueueEntry | None, cycle: Callable[[], Attempt]) -> Attempt:
-        """Run a cycle, and run it again if its failure lets the entry pass held room."""
-        attempt = cycle()
-        holds = self._batch.holds_to_pass(entry, attempt.victims) if entry and attempt.status.rejected else ()
+    def _run_cycles(self, entry: QueueEntry, cycle: Callable[[], Attempt]) -> Attempt:
+        """Run the cycles of an entry, and run them again if their failure lets it pass held room."""
+        run = partial(self._batch.run_cycles, RunningAttempt(entry, 0.0, 0.0, Progress((), {})), cycle, _unfit)
+        attempt = run()
+        holds = self._batch.holds_to_pass(entry, attempt.victims) if attempt.status.rejected else ()
         self.queue.rooms.let_pass(holds)
-        return cycle() if holds else attempt
+        return run() if holds else attempt
 
     def _try_alone(self, pod: PodInfo, preempt: bool) -> Attempt:
         finder = self.finder(pod.pod)
@@ -254,7 +259,7 @@ class Questions:
             new = {pod.uid: pod}
             entry.members = tuple(new.get(it.uid, it) for it in entry.members)
             entry.by_leaf = {key: tuple(new.get(it.uid, it) for it in pods) for key, pods in entry.by_leaf.items()}
-            return self._passing_holds(entry, lambda: _attempt_of_member(pod, *self._decide(entry, preempt)))
+            return self._run_cycles(entry, lambda: _attempt_of_member(pod, *self._decide(entry, preempt)))
 
     def _decide(self, entry: GroupEntry, preempt: bool) -> tuple[RootDecision, GroupPostFilterResult | None]:
         leaves = leaves_of(self._parts, entry)
@@ -275,11 +280,12 @@ class Questions:
     def _with_own_room(self, pod: Pod) -> Iterator[None]:
         """Open the room that is held for a pod or its group, as its attempt would."""
         entry = self.queue.groups.entry_of(pod) or self.queue.get(pod.key)
-        if entry is None or not self.held_room:
+        if not self.held_room:
             yield
             return
         with self._restoring(self.cluster.groups):
-            self._batch.open_room(entry, True)
+            if entry is not None:
+                self._batch.open_room(entry, True)
             try:
                 yield
             finally:
@@ -301,6 +307,10 @@ class Questions:
                     nominations.delete(pod.uid)
                 for pod, node_name in before:
                     nominations.add(pod, node_name)
+
+
+def _unfit(attempt: Attempt) -> Unfit | None:
+    return Unfit(attempt.victims, attempt.violations) if attempt.status.rejected else None
 
 
 def _attempt_of_member(pod: PodInfo, decision: RootDecision, result: GroupPostFilterResult | None) -> Attempt:

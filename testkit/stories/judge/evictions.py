@@ -107,4 +107,4 @@ def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violati
 
 def _role(pod: Pod) -> object:
     """The facts that tell members apart. Without `minTaskMember`, Berth cannot know what a task means."""
-    return pod.task if pod.group and pod.group.tasks else "", frozenset(pod.demand.items())
+    return pod.task if pod.group and pod.group.tasks else "", pod.demand["cpu"], pod.demand[GPU]

@@ -28,4 +28,7 @@ class Insight(Protocol):
     def nominated(self) -> Mapping[str, str]:
         """Return the nodes that are promised to preemptors, by uid."""
 
+    def held_models(self) -> Mapping[str, str]:
+        """Return the GPU models of which quota or room is held, by uid."""
+
     def holds(self) -> Sequence[Held]: ...

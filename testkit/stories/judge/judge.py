@@ -12,8 +12,8 @@ Q8  At rest, the use in a queue's status is the sum of its pods.
 Besides, no node is overfilled, and gangs and segments start and go whole. On racks, no hard limit is broken, and "fits"
 means within the limits. A hold keeps its room or quota, and a guarantee goes first to the job for which its queue holds
 room. No victim could be put back, held room justifies none in another queue, and no budget is broken without need.
-No promise outlives its reason. `deadlines.py`, `shares.py`, `kept_room.py` and `rounds.py` have further rules of
-safety, each with its exceptions.
+No promise outlives its reason. `deadlines.py`, `shares.py`, `kept_room.py`, `models.py` and `rounds.py` have further
+rules of safety, each with its exceptions.
 
 The rules of *quality* say that no better order or plan exists. They may fail at a low rate:
 
@@ -28,7 +28,7 @@ What is promised to others is subtracted before a unit is said to fit. `Excuses`
 
 import math
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final
 
@@ -39,6 +39,7 @@ from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.holds import judge_hold, judge_kept_out, judge_size
 from testkit.stories.judge.insight import Insight
 from testkit.stories.judge.kept_room import KeptRooms
+from testkit.stories.judge.models import count_models, judge_model
 from testkit.stories.judge.order import Failure, GangStarts, judge_guarantee_first, judge_turn
 from testkit.stories.judge.parts import Act, Chapter
 from testkit.stories.judge.promises import Promises, placed_ahead
@@ -86,7 +87,9 @@ class Judge:
         judges_turns: bool,
         has_holds: bool,
         has_extender: bool,
+        models: Sequence[str] = ("",),
     ) -> None:
+        self._models = models
         self.violations: list[Violation] = []
         self.excuses = Excuses()
         self.chapters = [Chapter()]
@@ -102,6 +105,7 @@ class Judge:
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
         self._before_marks: Snapshot | None = None
+        self._before_by_model: list[Snapshot] = []  # the same with the further GPU models
         self._preemptions: dict[str, Preemption] = {}  # those under way, by the uid of the preemptor
         self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died
@@ -130,15 +134,21 @@ class Judge:
         elif list(violations):
             self.excuses.of_writes[excuse] += 1
 
-    def snapshot(self) -> Snapshot:
-        return Snapshot(self._objects, self._admitted)
+    def snapshot(self, model: str = "", nodes: Mapping[str, str] | None = None) -> Snapshot:
+        """Waiting pods that may have any GPU model count for this one, or for that of their *nodes*."""
+        snapshot = Snapshot(self._objects, self._admitted)
+        if any(self._models):
+            nodes = {**self.insight.nominated(), **self.insight.placed(), **(nodes or {})}
+            count_models(snapshot, model or self._models[0], nodes, self.insight.held_models())
+        return snapshot
 
     # -- the scheduler's writes -----------------------------------------------------------------------------------
 
     def binding(self, uid: str, node: str) -> None:
         self._end_preemptions()
-        snapshot = self.snapshot()
+        snapshot = self.snapshot(nodes={uid: node})
         pod = snapshot.pods[uid]
+        self.note(judge_model(pod))
         may_be_late = self._clock() < self._changed_s + self.lag_s
         self._admitted[uid] = self._former.get(uid, pod.queue) if may_be_late and pod.queue == REFUSED else pod.queue
         self.note(judge_limits(snapshot, pod, node))
@@ -182,6 +192,7 @@ class Judge:
         """A preemption is judged by the state before its first write, which may end the nomination of another pod."""
         if self._before_marks is None:
             self._before_marks = self.snapshot()
+            self._before_by_model = list(map(self.snapshot, self._models[1:]))
             self._placed_before_marks = self.insight.placed()
 
     def marking(self, uid: str) -> None:
@@ -269,8 +280,10 @@ class Judge:
         self._failures.clear()
 
     def _add_victim(self, uid: str, preemptor: str) -> None:
-        before = self._before_marks
-        if preemptor not in self._preemptions:
+        if preemptor in self._preemptions:
+            before = self._preemptions[preemptor].before
+        else:
+            before = self._on_model_of(uid)
             takers = [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)]
             decided = max((self._bound_at_failure.get(pod.uid, 0) for pod in takers), default=0)
             bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
@@ -288,13 +301,19 @@ class Judge:
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
 
+    def _on_model_of(self, victim: str) -> Snapshot:
+        """A preemptor without a GPU, such as a driver, reclaims for its `minResources` on the model of its victim."""
+        further = dict(zip(self._models[1:], self._before_by_model, strict=True))
+        marked = (self._before_marks.pods[uid].model for uid in (victim, *sorted(self._marked)))
+        return further.get(next(filter(None, marked), ""), self._before_marks)
+
     def _end_preemptions(self) -> None:
         all_victims = [victim for it in self._preemptions.values() for victim in it.victims]
         for it in self._preemptions.values():
             if not it.takers or any(victim.is_leaving for victim in it.victims):
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            self.note(judge_preemption(it, all_victims))
+            self.note(judge_preemption(it, [it.before.pods[victim.uid] for victim in all_victims]))
             self._judge_choice(it)
             if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):
@@ -370,7 +389,8 @@ class Judge:
         yield from self._short_gangs.at_rest(snapshot, excuses)
         yield from self._segments.unfinished()
         yield from judge_reported_use(snapshot)
-        yield from judge_waiting(snapshot, self._promises, excuses)
+        for assumed in (snapshot, *map(self.snapshot, self._models[1:])):
+            yield from judge_waiting(assumed, self._promises, excuses)
 
 
 def _unfinished(marked: Iterable[Pod]) -> Violation:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from testkit.stories.judge.limits import Place
 from testkit.stories.judge.racks import keeps_limits, places_of_members
-from testkit.stories.judge.snapshot import REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
+from testkit.stories.judge.snapshot import MODEL, REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
 from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of, with_segments
 
 
@@ -85,7 +85,8 @@ def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue, without: Collect
     used = total(snapshot.below(at, counted)) + unused_room(snapshot, at, running, unit.first.group)
     if is_named(unit.older, at.guarantee) and is_within(unit.older, at.guarantee):
         used += Amounts({name: unit.older[name] for name in unit.demand})
-    return is_named(total(unit.pods), at.guarantee) and is_within(used + unit.demand, at.guarantee)
+    bounds = {name: most for name, most in at.guarantee.items() if unit.demand[name] or not name.startswith(MODEL)}
+    return is_named(total(unit.pods), bounds) and is_within(used + unit.demand, bounds)
 
 
 def idle_reserves(snapshot: Snapshot, level: Queue | None, own: str, staying: Sequence[Pod]) -> Amounts:
@@ -161,5 +162,5 @@ def _can_place(
         )
         for index, (node, left) in list(enumerate(free.items()))[start:]
         if pod.demand <= left and not (pod.is_picky and node.refuses_picky) and keeps_limits(pod, node.place, members)
-        if node.is_sure_for(pod, left) and nodes.get(pod.uid, node.name) == node.name
+        if node.is_sure_for(pod, left) and nodes.get(pod.uid, node.name) == node.name and pod.model in ("", node.model)
     )

@@ -11,10 +11,12 @@ from testkit.stories.judge.limits import Limits, Place, limits_of, place_of
 from berth.api.json_objects import JsonObject, items, section
 
 GPU: Final = "nvidia.com/gpu"
+MODEL: Final = f"{GPU}.model."
 CRITICAL: Final = 2_000_000_000
 REFUSED: Final = "(refused)"  # in place of a queue that is missing, or that the pod's namespace may not use
 
 _DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
+_PRODUCT: Final = "nvidia.com/gpu.product"
 _ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
 _NOT_YET: Final = "9999"  # sorts after all times
@@ -31,6 +33,7 @@ class Node:
     refuses_picky: bool
     place: Place
     has_zones: bool
+    model: str = ""
 
     def is_sure_for(self, pod: "Pod", left: Amounts) -> bool:
         """Say whether a NUMA zone surely has room for a pod. A node with zones has two of equal size."""
@@ -118,6 +121,7 @@ class Pod:
     is_picky: bool
     limits: Limits
     joined_gpus: int = 0
+    model: str = ""
 
     @property
     def runs(self) -> bool:
@@ -268,6 +272,7 @@ class Snapshot:
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
             is_picky=_PICKY in meta["labels"],
             limits=limits_of(obj, group.manifest) if group else Limits(),
+            model=section(spec, "nodeSelector").get(_PRODUCT, ""),
         )
         if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
             pod.queue = ""
@@ -291,13 +296,20 @@ def _key(obj: JsonObject, name: str) -> str:
 def _amounts(quantities: Mapping[str, str]) -> Amounts:
     """Read whole numbers. A GPU counts alike, whether a claim or a request asks for it."""
     known = ((GPU if name == _DEVICES else name, each) for name, each in quantities.items())
-    return Amounts({name: int(each) for name, each in known if name in ("cpu", GPU)})
+    return Amounts({name: int(each) for name, each in known if name == "cpu" or name.startswith(GPU)})
 
 
 def _node(obj: JsonObject) -> Node:
     meta = obj["metadata"]
     offered = _amounts(obj["status"]["allocatable"])
-    return Node(meta["name"], offered, _PICKY in meta["labels"], place_of(obj), _ZONED in meta["labels"])
+    return Node(
+        meta["name"],
+        offered,
+        _PICKY in meta["labels"],
+        place_of(obj),
+        _ZONED in meta["labels"],
+        meta["labels"].get(_PRODUCT, ""),
+    )
 
 
 def _elastic_quota(obj: JsonObject) -> Queue:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from testkit.stories.judge.snapshot import GPU, Amounts, Group, Pod, Queue, Snapshot, total
+from testkit.stories.judge.snapshot import GPU, MODEL, Amounts, Group, Pod, Queue, Snapshot, total
 
 Order = Callable[[Pod], Any]
 """The sort key of pods. The first gets the guarantee first."""
@@ -74,10 +74,14 @@ def running_minimum(group: Group, pods: Sequence[Pod], order: Order) -> list[Pod
         if (
             pod.controller != "Pod"
             and not has_other_devices
-            and is_covered(total(more), total(needed), group.min_resources)
+            and is_covered(total(more), total(needed), _plain(group.min_resources))
         ):
             needed += more
     return sorted(needed, key=order)
+
+
+def _plain(amounts: Amounts) -> Mapping[str, int]:
+    return {name: amount for name, amount in amounts.items() if not name.startswith(MODEL)}
 
 
 def with_segments(pods: Iterable[Pod], among: Sequence[Pod]) -> list[Pod]:

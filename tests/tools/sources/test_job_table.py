@@ -4,6 +4,8 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 import pytest
+from testkit.builders.config import with_profile
+from testkit.live.quotas import a_gpu_node, quota_profile
 from testkit.simulations import printed, simulated
 
 from berth.api.quantity import parse_quantity
@@ -230,6 +232,15 @@ def test_a_team_is_held_to_its_quota_by_the_configured_scheduler(table, api, mem
     config = table(json.dumps({**head, "profiles": [profile]}), "config.json")
     path = table(f"team,arrival,run time,gpu,members\nVision,0s,1h,1,{members}\nVision,1m,1h,1,{members}\n")
     assert starts(f"{path} --config {config}", queue if api == "Volcano" else quota) == sorted([0, HOUR_S] * members)
+
+
+@pytest.mark.parametrize(("label", "started", "note"), [("model", 2, "gpu model 'H100'"), ("", 3, "is ignored")])
+def test_a_job_selects_its_gpu_model_if_the_configuration_has_the_label(table, label, started, note):
+    config = table(json.dumps(with_profile(**quota_profile(modelLabel=label))), "config.json")
+    path = table("arrival,run time,gpu,GPU model\n0s,1h,1,nvidia l4\n0s,1h,1,H100\n0s,1h,1,\n")
+    simulation = simulated(f"{path} --config {config}", a_gpu_node("n", labels={"model": "NVIDIA-L4"}))
+    assert len(simulation.runs[0].bound) == started
+    assert note in " ".join(simulation.notes)
 
 
 def test_waits_have_their_percentile_in_json_text_and_plot(table):

@@ -7,6 +7,7 @@ module. They are never turned off again, because their state must run out.
 import math
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import TypeVar
 
 from berth.api.meta import PodUid
 from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
@@ -17,6 +18,7 @@ from berth.core.batch.holds.life_cycle import LifeCycle
 from berth.core.batch.holds.on_nodes import RoomHolding
 from berth.core.batch.holds.on_quota import QuotaHolding
 from berth.core.batch.holds.passed_holds import passed_holds
+from berth.core.batch.model_cycles import ModelCycles
 from berth.core.batch.order.fair_order import FairOrder, Turn
 from berth.core.batch.quotas.quota_status import QuotaReport, QuotaStatus
 from berth.core.batch.quotas.quotas import quotas_of
@@ -32,10 +34,13 @@ from berth.core.queueing.queue_rules import Departure
 from berth.core.queueing.reports import Senders
 from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
 from berth.core.scheduling.reasons import UNSCHEDULABLE, reason_by_pre_filter
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
+
+T = TypeVar("T")
 
 
 class Batch:
@@ -59,6 +64,7 @@ class Batch:
         life_cycle = LifeCycle(parts, self.held_room, budgets)
         self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
         self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.first_refusals)
+        self._model_cycles = ModelCycles(parts)
         self._status = QuotaStatus(parts)
         self.delay_evictions = self._delay.of_group
         self.reasons_of_members = self._reasons.of_members
@@ -92,6 +98,7 @@ class Batch:
         if half_life_s != self.quotas.history.half_life_s:
             self._fair_order = partial(self._fair_order)  # another function, so that the queue sorts anew
         self.quotas.set_half_life(half_life_s)
+        self.quotas.set_model_label(args.model_label if args else "")
         self.quotas.switch(READERS[args.queues_from] if args else None, strict=bool(args and args.strict))
         self._choose_order()
 
@@ -153,7 +160,14 @@ class Batch:
         if not self._is_on:
             return ()
         room = self._room_holding
-        return self.held_room.review, self._over_quota.wake_due_pods, room.review, self._quota_holding.review
+        return (
+            self.held_room.review,
+            self._over_quota.wake_due_pods,
+            room.review,
+            self._quota_holding.review,
+            self._model_cycles.review,
+            self._status.warn_of_models,
+        )
 
     @property
     def next_timer_s(self) -> float:
@@ -180,6 +194,9 @@ class Batch:
         self._backlog.leave(uid)
         self._has_departures = bool(self.held_room)
 
+    def run_cycles(self, attempt: Attempt, cycle: Callable[[], T], unfit: Callable[[T], Unfit | None]) -> T:
+        return self._model_cycles.run(attempt, cycle, unfit) if self._is_on and self.quotas.models else cycle()
+
     def holds_to_pass(self, entry: QueueEntry, victims: Sequence[PodInfo]) -> Sequence[Room]:
         return passed_holds(self._parts, self.held_room, entry, victims) if self.quotas.is_on else ()
 
@@ -189,6 +206,7 @@ class Batch:
         self._room_holding.forget(entry)
         self._quota_holding.forget(entry)
         self._delay.forget(entry)
+        self._model_cycles.forget(entry)
         for pod in entry.members:
             self._budget.remove(pod.uid)
         self._backlog.leave(entry.uid)

@@ -44,6 +44,8 @@ class Follower(Protocol):
 
     def pending_changed(self, old: Pod | None, new: Pod | None) -> None: ...
 
+    def node_changed(self, name: str, old: Node | None) -> None: ...
+
     def annotations_for(self, pod: Pod) -> dict[str, str]:
         """Return the annotations that a pod's binding must set, so that the next leader counts it alike."""
 
@@ -183,8 +185,9 @@ class Cluster:
         Raises:
             QuantityError: an allocatable amount is no quantity; nothing is changed then.
         """
+        old = self.node(node.metadata.name)
         self.table.set_node(node)
-        self.nodes_version += 1
+        self._node_changed(node.metadata.name, old)
 
     def remove_node(self, name: str) -> None:
         """Remove a node. Its pods stay, because the node may come back.
@@ -192,11 +195,17 @@ class Cluster:
         Raises:
             CacheError: there is no such node.
         """
+        old = self.node(name)
         try:
             self.table.remove_node(name)
         except KeyError as error:
             raise CacheError(f"node {name} is not found") from error
+        self._node_changed(name, old)
+
+    def _node_changed(self, name: str, old: Node | None) -> None:
         self.nodes_version += 1
+        for follower in self.followers:
+            follower.node_changed(name, old)
 
     def assume(self, info: PodInfo, node_name: str) -> None:
         """Count a pod on the node that it was just placed on.

@@ -6,7 +6,7 @@ values, so plugins can trust them. The docstrings of the fields become the docum
 Source: k8s staging/src/k8s.io/kube-scheduler/config/v1/types_pluginargs.go.
 """
 
-from typing import Annotated
+from typing import Annotated, Final
 
 import msgspec
 
@@ -63,6 +63,9 @@ class ScoringStrategy(ArgsStruct, frozen=True):
     """The line for `RequestedToCapacityRatio`. Not allowed with the other types."""
 
 
+MODEL_FILTER: Final = "GpuModels"  # the plugin that a `modelLabel` adds to each profile
+
+
 class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """The arguments of CapacityScheduling. They must be equal in all profiles."""
 
@@ -76,6 +79,8 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     group_priority_preempts: bool = True
     """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
     waiting groups."""
+    model_label: str = ""
+    """The node label that tells GPU models apart. Quotas can then name one model as `RESOURCE.model.VALUE`."""
 
 
 class NetworkTopologyArgs(ArgsStruct, frozen=True):

@@ -61,6 +61,8 @@ def _capacity_scheduling(args: CapacitySchedulingArgs, path: str) -> list[Fault]
         faults.append(not_supported(f"{path}.queuesFrom", args.queues_from, QUEUE_SOURCES))
     if args.half_life.ns < 0:
         faults.append(invalid(f"{path}.halfLife", str(args.half_life), "must not be negative"))
+    if args.model_label and (fault := label_key_fault(args.model_label)):
+        faults.append(invalid(f"{path}.modelLabel", args.model_label, fault))
     return faults
 
 

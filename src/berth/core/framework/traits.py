@@ -19,6 +19,7 @@ class Checks(enum.Enum):
 
     OTHER = enum.auto()  # the core assumes nothing
     NODE = enum.auto()  # the node's name, labels or cordon
+    MODEL = enum.auto()  # the GPU model that this cycle tries
     TAINTS = enum.auto()
     RESOURCES = enum.auto()
     HOST_PORTS = enum.auto()
@@ -27,7 +28,7 @@ class Checks(enum.Enum):
     SPREAD = enum.auto()
 
 
-SPEC_CHECKS: Final = (Checks.NODE, Checks.TAINTS, Checks.RESOURCES, Checks.HOST_PORTS)
+SPEC_CHECKS: Final = (Checks.NODE, Checks.MODEL, Checks.TAINTS, Checks.RESOURCES, Checks.HOST_PORTS)
 """The rules that give the same result for pods with equal specs. More pods on a node never lift their rejections."""
 
 ROOM_CHECKS: Final = (*SPEC_CHECKS, Checks.DEVICES)

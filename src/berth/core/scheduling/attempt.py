@@ -1,9 +1,11 @@
 """`Attempt`: one try to schedule a pod or a group, from leaving the queue to the decision."""
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
+from berth.core.cluster.pods import PodInfo
 from berth.core.config.types import Extender
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.queueing.entries import QueueEntry
@@ -11,6 +13,13 @@ from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.groups.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
+
+
+class Unfit(NamedTuple):
+    """A cycle has found no free room. Its preemption would evict the *victims*, with *violations* of budgets."""
+
+    victims: Sequence[PodInfo] = ()
+    violations: int = 0
 
 
 class Attempt(msgspec.Struct, eq=False):
@@ -22,6 +31,7 @@ class Attempt(msgspec.Struct, eq=False):
         has_slice: True if the present run uses a slice of its namespace; see `WaitingAttempts`.
         rest: if some members of its group have their nodes, the others for which they wait.
         passed_holds: the held room that its first cycle has earned it the right to use.
+        model, failures: the GPU model of its present cycle, and the results on those that it has tried.
         line: the key of the line in which it has waited last.
         consultation: the questions to extenders so far, and their answers.
         consulted_with: the profile and the extenders for which these answers hold.
@@ -35,9 +45,16 @@ class Attempt(msgspec.Struct, eq=False):
     has_slice: bool = False
     rest: Rest | None = None
     passed_holds: tuple[Room, ...] = ()
+    model: str = ""
+    failures: dict[str, Unfit] = {}
     line: Hashable = None
     consultation: Consultation | None = None
     consulted_with: tuple[NodeFinder, tuple[Extender, ...]] | None = None
+
+    def use_model(self, model: str) -> None:
+        if model != self.model:
+            self.model = model
+            self.consultation = None  # the extenders have not seen these nodes
 
     @property
     def has_parts(self) -> bool:

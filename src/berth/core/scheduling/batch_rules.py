@@ -1,7 +1,7 @@
 """`BatchRules`: the door through which queue and loop reach the rules for teams, in ``core/batch/``."""
 
-from collections.abc import Sequence
-from typing import Protocol
+from collections.abc import Callable, Sequence
+from typing import Protocol, TypeVar
 
 from berth.api.meta import PodUid
 from berth.core.cluster.groups import Group
@@ -11,13 +11,19 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.queue_rules import QueueRules
 from berth.core.queueing.rooms.rooms import Room
+from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.decision import RootDecision
 from berth.core.scheduling.reasons import Reason, Rejected
 
+T = TypeVar("T")
+
 
 class BatchRules(QueueRules, Protocol):
     """Hears how each attempt ends. A failure comes back with the remarks that explain it."""
+
+    def run_cycles(self, attempt: Attempt, cycle: Callable[[], T], unfit: Callable[[T], Unfit | None]) -> T:
+        """Run a *cycle*, and return its outcome. With quotas by GPU model, run it for each while it is *unfit*."""
 
     def holds_to_pass(self, entry: QueueEntry, victims: Sequence[PodInfo]) -> Sequence[Room]:
         """Return the held room that a failed cycle must pass in a second run, in place of evicting its *victims*."""

@@ -9,7 +9,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.feeds import Change, Feed
 from berth.core.cluster.objects import Follow, Kind
 from berth.core.config.faults import ConfigError, Fault, other, refuse
-from berth.core.config.plugin_args import CapacitySchedulingArgs
+from berth.core.config.plugin_args import MODEL_FILTER, CapacitySchedulingArgs
 from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerProfile, PluginEntry
 from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
@@ -183,11 +183,20 @@ def _with_quotas(config: KubeSchedulerConfiguration, spec: KubeSchedulerProfile)
     """Add the check of limits to a profile if another one has it, because any tenant may name any profile."""
     enabled = (it for each in config.profiles for it in each.plugin_config if it.name in each.enabled_names())
     quotas = next((each for each in enabled if isinstance(each.args, CapacitySchedulingArgs)), None)
-    if quotas is None or quotas.name in spec.enabled_names():
+    if quotas is None:
         return spec
+    if quotas.name not in spec.enabled_names():
+        spec = replace(_with_pre_filter(spec, quotas.name), plugin_config=(*spec.plugin_config, quotas))
+    if quotas.args.model_label and MODEL_FILTER not in spec.enabled_names():
+        spec = _with_pre_filter(spec, MODEL_FILTER)
+    return spec
+
+
+def _with_pre_filter(spec: KubeSchedulerProfile, name: str) -> KubeSchedulerProfile:
     own = spec.plugins["preFilter"]
-    plugins = {**spec.plugins, "preFilter": replace(own, enabled=(*own.enabled, PluginEntry(name=quotas.name)))}
-    return replace(spec, plugins=plugins, plugin_config=(*spec.plugin_config, quotas))
+    return replace(
+        spec, plugins={**spec.plugins, "preFilter": replace(own, enabled=(*own.enabled, PluginEntry(name=name)))}
+    )
 
 
 @runtime_checkable

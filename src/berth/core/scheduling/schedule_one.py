@@ -11,18 +11,18 @@ Source: k8s pkg/scheduler/schedule_one.go, ``ScheduleOne``; schedule_one_podgrou
 """
 
 import logging
-from collections.abc import Sequence
-from typing import cast
+from collections.abc import Callable
+from functools import partial
+from typing import TypeVar, cast
 
 from berth.api.quantity import QuantityError
-from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import error
 from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.log_lines import schedule_one as log_lines
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.attempt import Attempt, NeedsSlice
+from berth.core.scheduling.attempt import Attempt, NeedsSlice, Unfit
 from berth.core.scheduling.batch_rules import BatchRules
 from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingResize
 from berth.core.scheduling.evicting.evictions import Evictions
@@ -30,13 +30,15 @@ from berth.core.scheduling.evicting.group_evictions import GroupEvictions
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
 from berth.core.scheduling.failures import Failure, failed_scheduling, handle_failure
 from berth.core.scheduling.groups.commit import GroupCommits
-from berth.core.scheduling.groups.group_cycle import GroupCycles
+from berth.core.scheduling.groups.group_cycle import GroupCycles, GroupOutcome
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
 from berth.core.scheduling.reports.ignored_groups import warn_of_ignored_groups
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 from berth.core.scheduling.waiting.waiting_attempts import WaitingAttempts
+
+T = TypeVar("T")
 
 _LOG = logging.getLogger(__name__)
 
@@ -158,25 +160,24 @@ class Attempts:
                 return True
         return attempt.entry.is_group and self._budgets.is_used_up(attempt.namespace)
 
-    def _passes_holds(self, attempt: Attempt, victims: Sequence[PodInfo]) -> bool:
-        """Let a failed attempt pass held room, if the rules for teams say so. It must then run its cycle again."""
-        if holds := self._rules.holds_to_pass(attempt.entry, victims):
+    def _decide(self, attempt: Attempt, cycle: Callable[[], T], unfit: Callable[[T], Unfit | None]) -> T:
+        """Run the cycles of an attempt, and run them again if their failure lets it pass held room."""
+        outcome = self._rules.run_cycles(attempt, cycle, unfit)
+        failure = unfit(outcome)
+        if failure is not None and (holds := self._rules.holds_to_pass(attempt.entry, failure.victims)):
             self._queue.rooms.let_pass(holds)
             attempt.passed_holds += tuple(holds)
             attempt.consultation = None  # the extenders have not seen these nodes
-        return bool(holds)
+            outcome = self._rules.run_cycles(attempt, cycle, unfit)
+        if attempt.passed_holds:
+            self._queue.rooms.close()
+        return outcome
 
     # -- a pod: cycle, then bind or fail --------------------------------------------------------------------------
 
     def _schedule_pod(self, attempt: Attempt) -> None:
         entry = attempt.entry
-        outcome = self._pod_cycle(attempt)
-        if isinstance(outcome, Failure) and self._passes_holds(
-            attempt, outcome.eviction.victims if outcome.eviction else ()
-        ):
-            outcome = self._pod_cycle(attempt)
-        if attempt.passed_holds:
-            self._queue.rooms.close()
+        outcome = self._decide(attempt, partial(self._pod_cycle, attempt), _unfit_pod)
         if isinstance(outcome, AssumedPod):
             self._rules.placed(entry)
             self._observer.algorithm_finished(self._observer.stopwatch() - attempt.start_s)
@@ -237,11 +238,8 @@ class Attempts:
 
     def _schedule_group(self, attempt: Attempt) -> None:
         entry = cast("GroupEntry", attempt.entry)
-        decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
-        if decision.status.rejected and self._passes_holds(attempt, preemption.victims if preemption else ()):
-            decision, preemption = self._group_cycles.run(attempt, entry, self.recorder)
-        if attempt.passed_holds:
-            self._queue.rooms.close()
+        cycle = partial(self._group_cycles.run, attempt, entry, self.recorder)
+        decision, preemption = self._decide(attempt, cycle, _unfit_group)
         if decision.rest is not None:
             self.group_commits.add_part(entry, decision, attempt.start_s)
             attempt.rest = decision.rest
@@ -285,6 +283,19 @@ class Attempts:
         except Exception:  # noqa: BLE001 - one pod must not stop the others
             _LOG.exception("pod %s could not be requeued; the self-audit will find it", entry.key)
             self._queue.done(entry.uid)
+
+
+def _unfit_pod(outcome: CycleOutcome) -> Unfit | None:
+    if not isinstance(outcome, Failure):
+        return None
+    return Unfit(outcome.eviction.victims, outcome.eviction.violations) if outcome.eviction else Unfit()
+
+
+def _unfit_group(outcome: GroupOutcome) -> Unfit | None:
+    decision, preemption = outcome
+    if not decision.status.rejected:
+        return None
+    return Unfit(preemption.victims, preemption.violations) if preemption else Unfit()
 
 
 def _log_failure(entry: QueueEntry, failure: Failure) -> None:

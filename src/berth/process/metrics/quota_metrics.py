@@ -16,7 +16,7 @@ OTHER: Final = "(other)"
 """Stands for the queues beyond the bounds. No queue can have this name."""
 
 _MOST_QUEUES: Final = 1000  # with gauges; the largest number that is benchmarked
-_MOST_RESOURCES: Final = 8  # of one queue: CPU, memory and some models of GPUs
+_MOST_RESOURCES: Final = 16  # of one queue: CPU, memory and a dozen models of GPUs
 _MOST_COUNTED: Final = 400  # label sets of a counter or a histogram; pairs of queues could be a million
 
 

@@ -10,8 +10,10 @@ from msgspec.structs import replace
 
 from berth.api.meta import ObjectReference
 from berth.api.requests import PODS
-from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.model_warnings import model_warnings
+from berth.core.batch.quotas.quotas import Quotas, quotas_of
 from berth.core.batch.quotas.summary import QueueSummary, summarize
+from berth.core.cluster.cache import Cluster
 from berth.core.questions import Questions, Turn
 from berth.tools.explain.document import Part
 from berth.tools.explain.words import amount_text, counted, duration_text, listed, unit_text
@@ -107,7 +109,7 @@ def describe_queues(questions: Questions, order: Sequence[Turn] | None) -> Queue
         for each in summarize(quotas)
     )
     faults = (QuotaFault(object_title(each.source), each.field, each.message) for each in quotas.faults())
-    notes = list(_overpromises(quotas))
+    notes = [*_overpromises(quotas), *model_warnings(questions.cluster)]
     if order is None:
         notes.append(_UNSORTED)
     elif "" in turns:
@@ -115,9 +117,14 @@ def describe_queues(questions: Questions, order: Sequence[Turn] | None) -> Queue
     return Queues(QUEUES_VERSION, tuple(queues), tuple(faults), tuple(notes))
 
 
-def quota_notes(quotas: Quotas) -> list[str]:
-    """Return a sentence for each bad value, and for each resource whose guarantees exceed the cluster."""
-    return [*(f"{object_title(each.source)}: {each.message}." for each in quotas.faults()), *_overpromises(quotas)]
+def quota_notes(cluster: Cluster) -> list[str]:
+    """Return a sentence for each bad value, and for each quota that does not match the nodes."""
+    quotas = quotas_of(cluster)
+    return [
+        *(f"{object_title(each.source)}: {each.message}." for each in quotas.faults()),
+        *_overpromises(quotas),
+        *model_warnings(cluster),
+    ]
 
 
 def object_title(source: ObjectReference) -> str:

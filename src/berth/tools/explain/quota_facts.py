@@ -76,8 +76,12 @@ def reclaim_failure(questions: Questions, pod: Pod, attempt: Attempt) -> str:
     if not questions.quotas.is_on or attempt.victims or not attempt.post_filter:
         return ""
     preemptor = Preemptor.of_group(questions.needed_with(pod), now_s=questions.now_s)
-    text = questions.cluster.preemptions.policy.explain_failure(preemptor).text
-    return text if text in attempt.post_filter else ""
+    for models in [unit.models for unit in questions.quotas.units_by_model(preemptor.members).values()] or [{}]:
+        with questions.quotas.models.trying(models):
+            text = questions.cluster.preemptions.policy.explain_failure(preemptor).text
+        if text in attempt.post_filter:
+            return text
+    return ""
 
 
 def reclaim_success(questions: Questions, pod: Pod, attempt: Attempt) -> str:
@@ -96,7 +100,8 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
         return None
     quotas = questions.quotas
     line = unit.queue.path
-    uses = tuple(filter(None, (_use_text(each, unit) for each in line)))
+    asked = [name for own in quotas.units_by_model(unit.pods).values() for name in own.demand]
+    uses = tuple(filter(None, (_use_text(level, unit, dict.fromkeys(asked)) for level in line)))
     faults = tuple(f"{each.name} has a bad value, {it.message}" for each in line for it in quotas.faults_of(each))
     found = QuotaPlace(unit.queue.name, bool(quotas.due_levels(unit)), uses, faults)
     if (place := Place.among(turns, questions.key_in_queue(pod))) is None:
@@ -105,10 +110,10 @@ def quota_place(questions: Questions, pod: Pod, viewer: Viewer, turns: Sequence[
     return replace(found, place=place.number, turn=len(place.ahead) + 1, order=order)
 
 
-def _use_text(queue: QuotaQueue, unit: Unit) -> str:
-    """Word the use of the resources that the unit asks for, and that the queue names."""
+def _use_text(queue: QuotaQueue, unit: Unit, asked: Iterable[str]) -> str:
+    """Word the use of the resources that the unit has *asked* for on any GPU model, and that the queue names."""
     parts = []
-    for name in (each for each in unit.demand if each in queue.guarantee or each in queue.spec.limit):
+    for name in (each for each in asked if each in queue.guarantee or each in queue.spec.limit):
         bounds = (("guaranteed", queue.guarantee.get(name)), ("limit", queue.spec.limit.get(name)))
         numbers = ", ".join(f"{noun} {quantity_text(name, amount)}" for noun, amount in bounds if amount is not None)
         parts.append(f"{amount_text(name, queue.use.amounts.get(name, 0))} ({numbers})")

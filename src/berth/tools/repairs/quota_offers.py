@@ -12,9 +12,9 @@ from typing import Final, NamedTuple
 
 from berth.api.json_objects import JsonObject, replaced, section
 from berth.api.pod import Pod
-from berth.api.quotas import quota_resource
+from berth.api.quotas import plain_resource, quota_resource, written_resource
 from berth.core.batch.quotas.limits import refusal_of
-from berth.core.batch.quotas.quotas import QuotaQueue, Quotas
+from berth.core.batch.quotas.quotas import QuotaQueue, Quotas, Unit
 from berth.core.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.queues import object_title
@@ -36,16 +36,26 @@ _FIELDS: Final = {"ElasticQuota": _Fields("min", "max"), "Queue": _Fields("deser
 
 def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted: Sequence[Pod]) -> Iterator[Offer]:
     """Yield the offers for a pod. The largest sizes let all of the *wanted* pods in."""
-    unit = waiting_unit(questions, pod)
-    if unit is None:
+    if (first := waiting_unit(questions, pod)) is None:
         return
+    offers: dict[str, Offer] = {}
+    for model, unit in questions.quotas.units_by_model(first.pods).items():
+        with questions.quotas.models.trying({**{other.uid: model for other in wanted if unit.models}, **unit.models}):
+            offers |= {offer.subject: offer for offer in _offers_for(world, questions, pod, wanted, unit)}
+    yield from offers.values()
+
+
+def _offers_for(
+    world: SimulatedCluster, questions: Questions, pod: Pod, wanted: Sequence[Pod], unit: Unit
+) -> Iterator[Offer]:
     quotas = questions.quotas
     of_all = quotas.demand_of(map(questions.info, wanted))
     total = {name: max(amount, of_all.get(name, 0)) for name, amount in unit.demand.items()}
     refusal = refusal_of(quotas, unit.pods)
     if excess := refusal and refusal.excess:
-        largest = max(each.asked.get(excess.resource, 0) for each in unit.pods)
-        yield from request_offer(pod, excess.resource, largest, len(unit.pods) > 1, "it still waits")
+        resource = plain_resource(excess.resource)
+        largest = max(each.asked.get(resource, 0) for each in unit.pods)
+        yield from request_offer(pod, resource, largest, len(unit.pods) > 1, "it still waits")
     for queue in unit.queue.path:
         for name in (each for each in total if each in queue.spec.limit):
             old = queue.spec.limit[name]
@@ -56,7 +66,11 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
         old = queue.guarantee.get(name, 0)
         needed = queue.use.amounts.get(name, 0) + total[name] - old
         most = min(needed, _spare(quotas, queue, name))
-        yield from _raising(world, queue, "guarantee", name, old, most, is_meant=_lacks_its_part(quotas, queue, name))
+        if (written := written_resource(name)) != name:  # a plain guarantee includes those of models
+            old = sum(amount for other, amount in queue.guarantee.items() if plain_resource(other) == written)
+        yield from _raising(
+            world, queue, "guarantee", written, old, most, is_meant=_lacks_its_part(quotas, queue, name)
+        )
 
 
 def _part_of_cluster(quotas: Quotas, resource: str, asked: int) -> float:
@@ -78,7 +92,14 @@ def _lacks_its_part(quotas: Quotas, queue: QuotaQueue, resource: str) -> bool:
 
 def _spare(quotas: Quotas, queue: QuotaQueue, resource: str) -> int:
     """Return how much more a queue can be guaranteed, within the guarantee above it or else within the cluster."""
-    above = next((each for each in queue.path[1:] if resource in each.spec.guarantee), None)
+    above = next(
+        (
+            each
+            for each in queue.path[1:]
+            if written_resource(resource) in each.spec.guarantee and resource in each.guarantee
+        ),
+        None,
+    )
     if above is None:
         return quotas.total(resource) - quotas.root.guarantee.get(resource, 0)
     return above.guarantee[resource] - above.children_guarantee.get(resource, 0)

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import rfc3339
 from berth.api.pod import Pod
-from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.config.effective import EffectiveConfig
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -74,7 +73,7 @@ def run_simulation(
         notes += (*play.world.notes, *play.notes, *run.not_created, *_overfull(run))
         notes += daemon_sets_without_nodes(play.world, snapshot.objects)
         notes += suspended_jobs(play.world)
-        notes += quota_notes(quotas_of(play.world.cluster))
+        notes += quota_notes(play.world.cluster)
         pods = (*play.world.waiting(), *(each.info.pod for each in play.world.cluster.placed_pods()))
         notes += network_notes(play.world.scheduler.questions(), pods)
     simulation = Simulation(

@@ -1,13 +1,16 @@
 """The Jobs that stand for the rows of a table: fits them to the scheduler and the queues of a simulation."""
 
+import re
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final
 
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, replaced, without
+from berth.api.json_objects import JsonObject, replaced, section, without
 from berth.api.volcano import QUEUE_ANNOTATION
 from berth.core.config.effective import EffectiveConfig
+from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.apiserver.kinds.catalogue import built_in
 from berth.simulated.worlds.loading import gates_in_use
@@ -15,7 +18,9 @@ from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.words import listed
 
 FROM_TABLE: Final = "berth.dev/from-table"  # a label
+GPU_MODEL: Final = "berth.dev/gpu-model"  # an annotation with the text of the cell
 _ANNOTATIONS: Final = ("spec", "template", "metadata", "annotations")
+_LONGEST_LABEL: Final = 63
 
 
 def is_from_table(obj: JsonObject) -> bool:
@@ -27,6 +32,36 @@ def with_gates_for_gangs(snapshot: Snapshot) -> Snapshot:
     """Turn on the feature gates that the gangs of a table need, also if the source's scheduler has them off."""
     groups = [each for each in snapshot.objects if each["kind"] == "PodGroup" and is_from_table(each)]
     return replace(snapshot, gates={**snapshot.gates, **gates_in_use(Snapshot(groups))})
+
+
+class _Models:
+    """Finds the nodes' label for the GPU model in a cell. Case does not matter, and a space stands for a hyphen."""
+
+    def __init__(self, snapshot: Snapshot, configs: Sequence[EffectiveConfig]) -> None:
+        profiles = (profile for effective in configs for profile in effective.config.profiles)
+        given = (args for profile in profiles for args in profile.args_by_plugin().values())
+        labels = (args.model_label for args in given if isinstance(args, CapacitySchedulingArgs))
+        self._label = next(filter(None, labels), "")
+        self._objects = snapshot.objects
+        self.notes: dict[str, None] = {}
+
+    @cached_property
+    def _values(self) -> dict[str, str]:
+        labels = (section(obj["metadata"], "labels") for obj in self._objects if obj["kind"] == "Node")
+        return {_as_label(str(value)).lower(): value for own in labels if (value := own.get(self._label))}
+
+    def selector_for(self, cell: str) -> dict[str, str]:
+        if cell and not self._label:
+            self.notes["The column gpu model is ignored, because CapacityScheduling has no modelLabel."] = None
+        if not (cell and self._label):
+            return {}
+        if (value := self._values.get(_as_label(cell).lower())) is None:
+            self.notes[f"No node has the gpu model {cell!r:.80} of the table as its label {self._label}."] = None
+        return {self._label: value or _as_label(cell)}
+
+
+def _as_label(text: str) -> str:
+    return re.sub(r"[^A-Za-z0-9_.]+", "-", text)[:_LONGEST_LABEL].strip("-_.")
 
 
 def with_fitted_jobs(snapshot: Snapshot, configs: Sequence[EffectiveConfig]) -> Snapshot:
@@ -42,6 +77,7 @@ def with_fitted_jobs(snapshot: Snapshot, configs: Sequence[EffectiveConfig]) -> 
     queues = {each["metadata"].get("name") for each in of_volcano if each["kind"] == "Queue"}
     has_groups = any(each.kind == "PodGroup" for each in built_in(configs[0].row.minor, pod_groups=True))
     unknown: dict[str, None] = {}
+    models = _Models(snapshot, configs)
 
     def fitted(job: JsonObject) -> JsonObject:
         annotations = job["spec"]["template"]["metadata"]["annotations"]
@@ -50,11 +86,13 @@ def with_fitted_jobs(snapshot: Snapshot, configs: Sequence[EffectiveConfig]) -> 
             job = replaced(job, _ANNOTATIONS, without(annotations, QUEUE_ANNOTATION))
         spec = job["spec"]["template"]["spec"]
         spec = spec if has_groups else without(spec, "schedulingGroup")
+        if selector := models.selector_for(annotations.get(GPU_MODEL, "")):
+            spec = {**spec, "nodeSelector": selector}
         return replaced(job, ("spec", "template", "spec"), {**spec, "schedulerName": scheduler})
 
     played = [each for each in snapshot.objects if has_groups or each["kind"] != "PodGroup" or not is_from_table(each)]
     objects = [fitted(each) if each["kind"] == "Job" and is_from_table(each) else each for each in played]
-    notes = list(snapshot.notes)
+    notes = [*snapshot.notes, *models.notes]
     if len(played) < len(snapshot.objects):
         notes.append(
             "This version of Kubernetes has no PodGroups, so the members of a table's jobs are placed one by one. "

@@ -14,7 +14,7 @@ from berth.api.volcano import QUEUE_ANNOTATION
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.tools.explain.words import counted, listed
-from berth.tools.simulate.table_jobs import FROM_TABLE, is_from_table
+from berth.tools.simulate.table_jobs import FROM_TABLE, GPU_MODEL, is_from_table
 from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table
 from berth.tools.sources.table_values import TableValues
 
@@ -23,7 +23,7 @@ _MOST_DEVICES: Final = 10**9  # some extended resources count bytes or thousandt
 _LONGEST_NAME: Final = 63  # of a namespace, and of a Job, whose name becomes a label
 _NAME_ROOM: Final = 45  # leaves room for what makes a name unique
 _NOTHING: Final = ("", "-", "n/a", "na", "none", "null", "unknown")  # as exports write an empty cell
-_NAMES: Final = ("name", "team", "queue")
+_NAMES: Final = ("name", "team", "queue", "gpu model")
 
 
 class _Times(NamedTuple):
@@ -145,6 +145,8 @@ def _manifests(
         policy = {"schedulingPolicy": {"gang": {"minCount": members}}}
         yield {"apiVersion": "scheduling.k8s.io/v1beta1", "kind": "PodGroup", "metadata": meta, "spec": policy}
     annotations = {RUNS_FOR: f"{runs_for_s:.3f}s"} | ({QUEUE_ANNOTATION: queue} if queue else {})
+    if devices and not _is_empty(row.get("gpu model")):
+        annotations[GPU_MODEL] = row["gpu model"].text
     template = {"metadata": {"annotations": annotations}, "spec": spec}
     job = {"parallelism": members, "completions": members, "backoffLimit": 2**31 - 1, "template": template}
     yield {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": job}

@@ -13,7 +13,7 @@ from berth.simulated.worlds.snapshot import InputError
 
 GPU: Final = "nvidia.com/gpu"
 TIMES: Final = ("arrival", "run time", "start", "end")
-OTHERS: Final = ("name", "team", "queue", "members")  # all further columns are resources
+OTHERS: Final = ("name", "team", "queue", "members", "gpu model")  # all further columns are resources
 _NAMES: Final = {
     "arrival": "arrival arrivaltime arrives arrivesafter arrived submit submitted submittedat submittime submission "
     "submissiontime created createdat creationtime creationtimestamp",
@@ -24,6 +24,7 @@ _NAMES: Final = {
     "team": "team namespace",
     "queue": "queue",
     "members": "members pods replicas workers",
+    "gpu model": "gpumodel",
     "cpu": "cpu cpus cores vcpu vcpus cpucores cpurequest numcpu numcpus",
     "memory": "memory mem ram memoryrequest",
     GPU: "gpu gpus gpurequest gpucount numgpu numgpus",

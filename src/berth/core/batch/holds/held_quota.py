@@ -17,6 +17,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pod_ends import longest_run_s, seconds_of
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.tried_models import ModelsOfPods
 from berth.core.queueing.rooms.room_texts import name_for
 from berth.core.queueing.rooms.rooms import Precedence
 
@@ -44,6 +45,7 @@ class HeldQuota(NamedTuple):
     precedence: Precedence
     lent_until_s: float | None
     overtaking: Overtaking
+    models: ModelsOfPods
     is_of_guarantee: bool = False
 
 
@@ -70,7 +72,8 @@ class HeldQuotas:
         return uid in self._queue_of
 
     def put(self, at: QuotaQueue, held: HeldQuota) -> None:
-        if at not in self.by_queue or self.by_queue[at].is_of_guarantee != held.is_of_guarantee:
+        old = self.by_queue.get(at)
+        if old is None or (old.is_of_guarantee, old.models) != (held.is_of_guarantee, held.models):
             self.changed[at] = None
             self._queue_of.update((pod.uid, at) for pod in held.pods)
         self.by_queue[at] = held
@@ -91,14 +94,24 @@ class HeldQuotas:
 
     def refusal(self, pods: Sequence[PodInfo], now_s: float) -> Refusal | None:
         """Return a refusal if one pod, or the needed members of a gang, would take quota that is held."""
-        unit = self._quotas.unit_of(pods) if self.by_queue else None
-        if unit is None:
+        if not self.by_queue:
             return None
+        refusal = None
+        for unit in self._quotas.units_by_model(pods).values():
+            own = self.refusal_of_unit(unit, now_s)
+            if own is None and (refusal is None or self._quotas.is_allowed(unit)):
+                return None
+            refusal = refusal or own
+        return refusal and refusal._replace(pods=pods)
+
+    def refusal_of_unit(self, unit: Unit, now_s: float) -> Refusal | None:
+        pods = unit.pods
         for at in unit.queue.path:
             held = self.by_queue.get(at)
             if held is None or self._may_pass(unit, held, now_s):
                 continue
-            amounts = self.unpromised_demand(held.pods)
+            with self._quotas.models.trying(held.models):
+                amounts = self.unpromised_demand(held.pods)
             for name, limit in bounds_of(at, is_of_guarantee=held.is_of_guarantee).items():
                 used = at.booked.amounts.get(name, 0) + amounts.get(name, 0)
                 if name in amounts and 0 < (asked := unit.demand.get(name, 0)) <= limit < used + asked:

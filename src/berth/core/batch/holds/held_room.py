@@ -44,6 +44,7 @@ class HoldWait(msgspec.Struct):
         first_held_s: the start of its first hold.
         is_searching: its search pauses for other pods.
         has_paused: its search has paused, and goes on at the next step.
+        model: the GPU model of its last hold. The next search begins there, so that gathered room is kept.
     """
 
     since_s: float
@@ -53,6 +54,7 @@ class HoldWait(msgspec.Struct):
     first_held_s: float = math.inf
     is_searching: bool = False
     has_paused: bool = False
+    model: str | None = None
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:

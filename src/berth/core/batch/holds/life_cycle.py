@@ -11,7 +11,7 @@
 
 import logging
 import math
-from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, Protocol
 
 from berth.api.meta import PodUid
@@ -21,6 +21,7 @@ from berth.core.batch.holds.overtaking import Overtaking
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.pod_ends import latest_end_s, may_end
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.tried_models import ModelsOfPods
 from berth.core.config.types import HeldRoomSettings
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.framework.status import PluginError
@@ -58,6 +59,11 @@ class Plan(NamedTuple):
     members: Sequence[PodInfo]
     awaited: Sequence[PodInfo]
     is_of_guarantee: bool = False  # see `HeldQuota`
+
+
+class _Place(NamedTuple):
+    key: Hashable
+    models: ModelsOfPods
 
 
 class HoldKind(Protocol):
@@ -114,17 +120,24 @@ class LifeCycle:
         if now_s < max(ready_s, wait.search_at_s) or wait.is_searching:
             return
         try:
-            place = kind.place_for(job)
-            rival = None if place is None else kind.hold_at(place)
-            if (
-                place is None
-                or (rival and rival.entry is not job.entry and not self._goes_before(job, rival))
-                or (self._may_search(job, when_ready) and not self._search(kind, job, place))
-            ):
+            places = dict(self._open_places(kind, job))
+            if not places or (self._may_search(job, when_ready) and not self._search(kind, job, places)):
                 kind.release(job.entry)
         except (CycleError, PluginError, QuantityError) as fault:
             _LOG.warning("%s: nothing is held for it, because the search failed: %s", job.entry.key, fault)
             kind.release(job.entry)
+
+    def _open_places(self, kind: HoldKind, job: WaitingJob) -> Iterator[tuple[str, _Place]]:
+        """Yield the hold that a job may have on each GPU model. Without models, there is one at most."""
+        quotas = quotas_of(self._parts.cluster)
+        units = quotas.units_by_model(job.pods) if quotas.models else {}
+        for model in sorted(units, key=lambda name: name != job.wait.model) or [""]:
+            models = units[model].models if units else {}
+            with quotas.models.trying(models):
+                place = kind.place_for(job)
+            rival = None if place is None else kind.hold_at(place)
+            if place is not None and (not rival or rival.entry is job.entry or self._goes_before(job, rival)):
+                yield model, _Place(place, models)
 
     def _goes_before(self, job: WaitingJob, rival: Hold) -> bool:
         quotas = quotas_of(self._parts.cluster)
@@ -172,18 +185,23 @@ class LifeCycle:
             wait.has_paused = True
         then()
 
-    def _search(self, kind: HoldKind, job: WaitingJob, place: Hashable) -> bool:
+    def _search(self, kind: HoldKind, job: WaitingJob, places: Mapping[str, _Place]) -> bool:
         """Search, and start or renew a hold. Returns False if the job must have none."""
         stopwatch = self._parts.observer.stopwatch
-        start_s = stopwatch()
         job.wait.has_paused = False
         period_s = (self._tasks.now_s - job.wait.since_s) * _PERIOD_SHARE
         job.wait.search_at_s = self._tasks.now_s + min(max(period_s, SHORTEST_PERIOD_S), _LONGEST_PERIOD_S)
         self._stuck = set(filter(self._parts.cluster.placed, self._stuck))
-        plan = kind.search(job, place, self._stuck)
-        if (spent_s := stopwatch() - start_s) > QUICK_S:
-            self._budgets.charge(job.entry.pod.metadata.namespace, spent_s)
-        return plan is not None and self._hold(kind, job, place, plan)
+        for model, (place, models) in places.items():
+            with quotas_of(self._parts.cluster).models.trying(models):
+                start_s = stopwatch()
+                plan = kind.search(job, place, self._stuck)
+                if (spent_s := stopwatch() - start_s) > QUICK_S:
+                    self._budgets.charge(job.entry.pod.metadata.namespace, spent_s)
+                if plan is not None:
+                    job.wait.model = model
+                    return self._hold(kind, job, place, plan)
+        return False
 
     # -- holding and giving up ------------------------------------------------------------------------------------
 

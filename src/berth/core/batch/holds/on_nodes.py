@@ -187,7 +187,8 @@ class RoomHolding:
             return self._plan(entry, place, stuck)
         spec = entry.pod.spec
         is_namespaced = entry.info.volumes or spec.resource_claims or spec.affinity or spec.topology_spread_constraints
-        key = entry.info.spec_template, entry.pod.metadata.namespace if is_namespaced else ""
+        model = quotas_of(self._cluster).models.tried.get(entry.info.uid)
+        key = entry.info.spec_template, model, entry.pod.metadata.namespace if is_namespaced else ""
         if now_s < self._searched_in_vain.get(key, 0.0):
             return None
         plan = self._plan(entry, place, stuck)

@@ -20,7 +20,7 @@ from weakref import WeakKeyDictionary
 import numpy as np
 
 from berth.api.meta import PodUid
-from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX, is_by_model
 from berth.core.batch.holds.held_quota import HeldQuota, HeldQuotas, bounds_of
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
@@ -72,7 +72,12 @@ class QuotaHolding:
         """Advance the wait of an entry that has failed on the nodes, unless held room will do, or is for another."""
         self._drop_ended()
         queue = self._quotas.queue_of(entry.pod)
-        if queue and queue.guarantee and entry in self._held_room.waits and self.hold_at(queue) is None:
+        if (
+            queue
+            and (queue.guarantee or self._quotas.models)
+            and entry in self._held_room.waits
+            and self.hold_at(queue) is None
+        ):
             room = self._held_room.in_queue(queue.name)
             awaited = (self._quotas.queue_of(pod.pod) for pod in room.awaited) if room else ()
             if room is None or (room.entry is entry and any(other is not queue for other in awaited)):
@@ -172,6 +177,7 @@ class QuotaHolding:
             hold.precedence,
             lent_until_s,
             hold.overtaking,
+            self._quotas.models.tried,
             plan.is_of_guarantee,
         )
         self._held.put(at, held)
@@ -203,6 +209,6 @@ class QuotaHolding:
         def weigh(pod: PodInfo) -> int:
             return self._quotas.demand_of((pod,)).get(resource, 0)
 
-        if resource.endswith(CLASS_RESOURCE_SUFFIX):  # pods of one family may have different claims
+        if resource.endswith(CLASS_RESOURCE_SUFFIX) or is_by_model(resource):  # these differ within a family
             return np.array([weigh(pods.pod(index)) for index in range(len(pods))], dtype=np.int64)
         return pods.weights(weigh, by_family=True)

@@ -20,9 +20,17 @@ def passed_holds(parts: Parts, held: HeldRoom, entry: QueueEntry, victims: Seque
     quotas = quotas_of(parts.cluster)
     rooms = parts.queue.rooms
     closed = [hold for hold in held if hold not in rooms.opened and hold.stand_ins]
-    unit = quotas.unit_of(parts.queue.needed_pods(entry)) if closed else None
-    if unit is None:
-        return []
+    passed: list[Hold] = []
+    if closed:
+        for unit in quotas.units_by_model(parts.queue.needed_pods(entry)).values():
+            with quotas.models.trying(unit.models):
+                passed += _passed_by(parts, unit, [hold for hold in closed if hold not in passed], victims)
+    return passed
+
+
+def _passed_by(parts: Parts, unit: Unit, closed: Sequence[Hold], victims: Sequence[PodInfo]) -> list[Hold]:
+    quotas = quotas_of(parts.cluster)
+    rooms = parts.queue.rooms
     reclaims = any(quotas.queue_of(victim.pod) is not unit.queue for victim in victims if quotas.is_running(victim.uid))
     if not (reclaims or quotas.reclaim_levels(unit)):
         return []

@@ -138,7 +138,8 @@ class CapacityScheduling:
         if self._cluster.in_question or not self._quotas.has_limits:
             return refusal_of(self._quotas, (pod,))
         mark = self._quotas.mark()
-        refusal = None if self._checks.passed.get(pod.uid) == mark else refusal_of(self._quotas, (pod,))
+        has_passed = self._checks.passed.get(pod.uid) == mark and pod.uid not in self._quotas.models.tried
+        refusal = None if has_passed else refusal_of(self._quotas, (pod,))
         if refusal is None:
             self._checks.passed[pod.uid] = mark
         return refusal

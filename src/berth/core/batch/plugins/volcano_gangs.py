@@ -111,7 +111,10 @@ class VolcanoGangs(CustomGangs):
         if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:
             return gaps
         own = unused.get(queue, Counter())
-        if not is_covered(wanted, queue.guarantee, Counter(queue.use.amounts) + own, wanted, quotas.root.guarantee):
+        model = quotas.models.of_pod(members[0])
+        demand = quotas.models.demand_on(model, wanted)
+        used = Counter(queue.use.amounts) + Counter(quotas.models.demand_on(model, own))
+        if not is_covered(demand, queue.guarantee, used, demand, quotas.root.guarantee):
             return gaps
         lent = reclaimable_now(quotas, self._cluster.table, unit, self._clock())
         return _described(

@@ -10,9 +10,11 @@ from typing import Any, Final
 
 from berth.api.dra import DeviceClass, ResourceClaim
 from berth.api.meta import PodUid
+from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import Loads
 from berth.core.batch.quotas.ledger import Ledger
+from berth.core.batch.quotas.models import Models
 from berth.core.batch.quotas.ownership import Ownership
 from berth.core.batch.quotas.routes import PodIndex, Routes, link_key, namespace_key
 from berth.core.batch.quotas.specs import Fault, QueueSpec, Reader
@@ -45,11 +47,12 @@ class Accounts:
         self.spec_changes = Feed(lambda: (queue.spec for queue in self._tree.by_name.values()))
         self.fault_changes = Feed(self.faults)
         self._cache = cache
-        self._tree = QueueTree()
+        self.models = Models(cache)
+        self._tree = QueueTree(self.models.guarantee_of)
         self._routes = Routes(cache.objects, self._tree)
         self._loads = Loads(cache.objects, cache.device_claims, cache.device_classes)
         self.history = UsageHistory(self._tree, total)
-        self._ledger = Ledger(cache, self._tree, self._routes, self._loads, self.history)
+        self._ledger = Ledger(cache, self._tree, self._routes, self._loads, self.history, self.models)
         self.ownership = Ownership(self._tree, self._ledger, cache.groups)
         self._ledger.changed = self.ownership.charge_changed
         self._reserves = Reserves(self._tree)
@@ -88,6 +91,13 @@ class Accounts:
             self.history.set_half_life(half_life_s)
             self._count_all()
 
+    def set_model_label(self, label: str) -> None:
+        """Tell GPU models apart by this label of nodes, or not at all if it is empty."""
+        if self.models.configure(label, (queue.spec for queue in self._tree.by_name.values())):
+            for queue in self._tree.by_name.values():
+                self._tree.update(queue.spec)
+            self._count_all()
+
     def advance(self, now_s: float) -> None:
         """Move the time on. Call it before each event."""
         self.history.advance(now_s)
@@ -107,6 +117,10 @@ class Accounts:
 
     def pod_changed(self, uid: PodUid) -> None:
         self._ledger.pod_changed(uid)
+
+    def node_changed(self, name: str, old: Node | None) -> None:
+        if self.models and self.models.of_node(old) != self.models.of_node(self._cache.node(name)):
+            self._ledger.node_changed(name)
 
     def annotations_for(self, pod: Pod) -> dict[str, str]:
         return self._routes.annotations_for(pod)
@@ -204,6 +218,7 @@ class Accounts:
         elif old != new:
             self._tree.update(new)
         if old != new:
+            self.set_model_label(self.models.label)
             self.ownership.forget()
             self._reserves.queue_changed(name)
             self.history.touch(self._tree.by_name.get(name))

@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 
 from berth.api.dra import ALL, DeviceRequest, DeviceSubRequest, ExactDeviceRequest, ResourceClaim
 from berth.api.pod import Pod
-from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource, quota_resource
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource, plain_resource, quota_resource
 from berth.api.requests import PODS, is_extended
 from berth.core.batch.quotas.node_sizes import NodeSizes
 from berth.core.batch.quotas.tally import ClaimKey, Demand, Load, add
@@ -37,7 +37,7 @@ Choice = Collection[Option]
 
 
 def is_device(resource: str) -> bool:
-    return resource.endswith(CLASS_RESOURCE_SUFFIX) or is_extended(resource)
+    return resource.endswith(CLASS_RESOURCE_SUFFIX) or is_extended(plain_resource(resource))
 
 
 def claim_keys(pod: Pod) -> list[ClaimKey]:

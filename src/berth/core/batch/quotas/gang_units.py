@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from berth.api.meta import PodUid
+from berth.api.quotas import is_by_model, plain_resource
 from berth.api.volcano import task_of
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.ledger import Charge
@@ -78,7 +79,9 @@ def _requests(charges: Sequence[Charge]) -> Counter[str]:
 
 def _devices(charge: Charge) -> int:
     demands = charge.load.own, *charge.load.claims.values()
-    return sum(amount for demand in demands for name, amount in demand.items() if is_device(name))
+    return sum(
+        amount for demand in demands for name, amount in demand.items() if is_device(name) and not is_by_model(name)
+    )
 
 
 def _smaller_first(charges: list[Charge]) -> list[Charge]:
@@ -92,7 +95,8 @@ def _smaller_first(charges: list[Charge]) -> list[Charge]:
         return charges
     queue = charges[0].queue
     named = sorted(
-        {name for level in queue.path for name in level.guarantee}, key=lambda name: (not is_device(name), name)
+        {plain_resource(name) for level in queue.path for name in level.guarantee},
+        key=lambda name: (not is_device(name), name),
     )
 
     def size(charge: Charge) -> tuple[int, ...]:
@@ -126,4 +130,8 @@ def last_to_go(needed: Sequence[Charge], further: Sequence[Charge]) -> list[PodU
 def role_of(charge: Charge) -> Hashable:
     """Return a key that is equal for the members of a job that can stand in for each other."""
     meta = charge.info.pod.metadata
-    return task_of(meta), meta.controller_uid, frozenset(charge.load.own.items())
+    return (
+        task_of(meta),
+        meta.controller_uid,
+        frozenset(item for item in charge.load.own.items() if not is_by_model(item[0])),
+    )

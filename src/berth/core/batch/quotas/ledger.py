@@ -14,6 +14,7 @@ from typing import NamedTuple
 from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError
 from berth.core.batch.quotas.demand import Loads, claim_keys
+from berth.core.batch.quotas.models import Models
 from berth.core.batch.quotas.routes import PodIndex, Routes
 from berth.core.batch.quotas.tally import ClaimKey, Load, Stage, Tally
 from berth.core.batch.quotas.tree import QueueTree, QuotaQueue
@@ -43,7 +44,10 @@ class Ledger:
         changed: is called with the old and the new charge of a pod.
     """
 
-    def __init__(self, pods: Cluster, tree: QueueTree, routes: Routes, loads: Loads, history: UsageHistory) -> None:
+    def __init__(
+        self, pods: Cluster, tree: QueueTree, routes: Routes, loads: Loads, history: UsageHistory, models: Models
+    ) -> None:
+        self._models = models
         self._pods = pods
         self._history = history
         self._tree = tree
@@ -78,11 +82,18 @@ class Ledger:
         info, stage = self._present(uid)
         old = self.charges.get(uid)
         is_new_stage = old is None or stage is not old.stage or stage is Stage.TERMINATING  # its grace may shrink
-        if old is None or info is None or is_new_stage or not _counts_alike(old.info, info):
+        if old is None or info is None or is_new_stage or not _counts_alike(old.info, info) or self._has_moved(info):
             self._count(uid, info, stage)
         else:
             new = self.charges[uid] = Charge(info, old.queue, old.load, stage, old.is_lasting)
             self.changed(old, new)
+
+    def _has_moved(self, info: PodInfo) -> bool:
+        return bool(self._models) and info.uid not in self.index.under(_node_key(self._models.node_name_of(info)))
+
+    def node_changed(self, name: str) -> None:
+        for uid in list(self.index.under(_node_key(name))):
+            self.count(uid)
 
     def count(self, uid: PodUid) -> None:
         """Count a pod as the cache and the present objects show it."""
@@ -100,6 +111,8 @@ class Ledger:
             pod = info.pod
             leaf = self._routes.leaf_of(pod)
             keys = self._routes.keys_of(pod, leaf)
+            if self._models:
+                keys += (_node_key(self._models.node_name_of(info)),)
             self.index.put(uid, (*keys, *dict.fromkeys(claim_keys(pod))) if pod.spec.resource_claims else keys, None)
             new = self._charge(info, self._routes.queue_named(leaf, pod), stage)
         self._book(uid, new)
@@ -123,7 +136,10 @@ class Ledger:
         """Count the present devices of a claim. Its pods' other claims are not read: there may be thousands."""
         users = self._charges_under(key)
         first = next(users, None)
-        if first is None or (devices := self._loads.devices(key)) == first.load.claims[key]:
+        if first is None:
+            return
+        devices = self._models.demand_on(self._models.by_node(first.info), self._loads.devices(key))
+        if devices == first.load.claims[key]:
             return
         charges = [first, *users]
         for charge in charges:
@@ -177,10 +193,18 @@ class Ledger:
         return info if counts else None, Stage.PROMISED
 
     def _charge(self, info: PodInfo, queue: QuotaQueue | None, stage: Stage) -> Charge | None:
+        if queue is None:
+            return None
         try:
-            return None if queue is None else Charge(info, queue, self._loads.of(info), stage, not may_end(info.pod))
+            load = self._loads.of(info)
         except QuantityError:  # such a pod is only nominated; its attempt reports the fault
             return None
+        if self._models:
+            model = self._models.by_node(info)
+            if model is None and stage is Stage.PROMISED:
+                return None  # its node is gone, so it must pass the limit of whichever model it gets
+            load = self._models.load_on(model, load)
+        return Charge(info, queue, load, stage, not may_end(info.pod))
 
     def _book(self, uid: PodUid, new: Charge | None) -> None:
         old = self.charges.pop(uid, None)
@@ -207,6 +231,11 @@ class Ledger:
         self._tree.touch(leaf)
         if stage is not Stage.TERMINATING:
             self._history.count(leaf, info.pod.metadata.namespace, load, sign)
+
+
+def _node_key(name: str) -> Hashable:
+    """Return the key in the index for the pods on a node. Those of claims are pairs."""
+    return (name,)
 
 
 def _counts_alike(old: PodInfo, new: PodInfo) -> bool:

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import Loads
+from berth.core.batch.quotas.models import Models
 from berth.core.batch.quotas.routes import Routes
 from berth.core.batch.quotas.tally import Load
 from berth.core.batch.quotas.tree import QuotaQueue
@@ -31,7 +32,8 @@ class _Job(NamedTuple):
 class OlderJobs:
     """Finds each queue's job again after the nominations have changed."""
 
-    def __init__(self, cache: Cluster, routes: Routes, loads: Loads) -> None:
+    def __init__(self, cache: Cluster, routes: Routes, loads: Loads, models: Models) -> None:
+        self._models = models
         self._cache = cache
         self._routes = routes
         self._loads = loads
@@ -62,8 +64,8 @@ class OlderJobs:
 
     def _job_of(self, queue: QuotaQueue) -> _Job | None:
         nominations = self._cache.nominations
-        if self._version != nominations.version:
-            self._version = nominations.version
+        if self._version != (version := nominations.version + self._models.version):
+            self._version = version
             self._jobs.clear()
         if queue not in self._jobs:
             held = [pod for pod in nominations.pods() if is_held(pod.pod) and self._routes.queue_of(pod.pod) is queue]
@@ -72,7 +74,8 @@ class OlderJobs:
 
     def _job(self, stand_ins: Sequence[PodInfo]) -> _Job:
         newest = max((pod.pod for pod in stand_ins), key=_created)
-        return _Job(newest, frozenset(pod.key for pod in stand_ins), list(map(self._loads.of, stand_ins)))
+        loads = [self._models.load_on(self._models.by_node(pod), self._loads.of(pod)) for pod in stand_ins]
+        return _Job(newest, frozenset(pod.key for pod in stand_ins), loads)
 
 
 def _created(pod: Pod) -> str:

@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from berth.api.meta import PodUid
+from berth.api.quotas import is_by_model
 from berth.api.volcano import is_unpreemptable
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.gang_units import divide_gang, last_to_go, role_of
@@ -99,12 +100,14 @@ def is_covered(demand: Demand, guarantee: Demand, used: Demand, added: Demand, c
 
     A resource that the guarantee does not name neither helps nor harms. But who asks for a device that is *contested*,
     since some queue is guaranteed it, needs a guarantee of devices. Otherwise a guarantee of one CPU would let a team
-    keep the GPUs of another.
+    keep the GPUs of another. A contested model needs a guarantee of its own.
     """
     named = demand.keys() & guarantee.keys()
     for name in named:
         if used.get(name, 0) + added.get(name, 0) > guarantee[name]:
             return False
+    if any(name in contested and name not in guarantee and is_by_model(name) for name in demand):
+        return False
     return any(map(is_device, named)) or (bool(named) and not any(map(is_device, demand.keys() & contested.keys())))
 
 

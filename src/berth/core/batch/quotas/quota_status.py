@@ -14,7 +14,9 @@ from typing import Any, Final
 
 from berth.api.json_objects import parse_time
 from berth.api.quantity import QuantityError, nano_value
+from berth.api.quotas import written_resource
 from berth.api.requests import CPU, PODS, amount, quantity_text
+from berth.core.batch.quotas.model_warnings import model_warnings
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.specs import Fault, Reader
 from berth.core.batch.quotas.tree import QuotaQueue
@@ -56,6 +58,8 @@ class QuotaStatus:
         self._written: dict[str, Mapping[str, str]] = {}  # by the uid of the object
         self._write_at_s = -math.inf
         self._has_warned = False
+        self._model_warnings: set[str] = set()
+        self._models_version = -1
         self._quotas.fault_changes.follow(self._fault_changed)
 
     def follow_use(self) -> None:
@@ -82,6 +86,16 @@ class QuotaStatus:
             with suppress(ValueError):  # the time is absent, or of the year 0
                 waited_s = self._tasks.now_s - parse_time(pod.pod.metadata.creation_timestamp or "").timestamp()
                 self._parts.observer.quota_waited(unit.queue.name, self._quotas.is_due(unit), max(0.0, waited_s))
+
+    def warn_of_models(self) -> None:
+        """Log each new way in which the quotas by GPU model do not match the nodes."""
+        models = self._quotas.models
+        if models and models.version != self._models_version:
+            self._models_version = models.version
+            texts = set(model_warnings(self._cluster))
+            for text in sorted(texts - self._model_warnings):
+                self._warnings.warn("%s", text)
+            self._model_warnings = texts
 
     def report_fault(self, fault: Fault) -> None:
         source = fault.source
@@ -149,7 +163,11 @@ def _used(queue: QuotaQueue, *, with_pods: bool) -> dict[str, int]:
     By the number of pods, Volcano's webhook tells a busy Queue, which must get no children.
     """
     placed = queue.placed.amounts
-    in_use = (name for name, amount in placed.items() if amount and (with_pods or name != PODS))
+    in_use = (
+        name
+        for name, amount in placed.items()
+        if amount and name == written_resource(name) and (with_pods or name != PODS)
+    )
     return {name: placed.get(name, 0) for name in (*queue.spec.guarantee, *queue.spec.limit, *in_use)}
 
 

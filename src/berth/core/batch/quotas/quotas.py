@@ -10,8 +10,9 @@ A terminating pod counts for limits until it is gone or overdue, since it takes 
 import enum
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from types import MappingProxyType
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -21,12 +22,13 @@ from berth.api.meta import PodUid
 from berth.api.past_use import Means
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX, is_by_model, model_in, of_other_models, plain_resource
 from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.accounts import Accounts
 from berth.core.batch.quotas.demand import Choice, Option, is_device
 from berth.core.batch.quotas.gang_minimum import GangMinimum
 from berth.core.batch.quotas.ledger import Charge
+from berth.core.batch.quotas.model_options import ModelOptions
 from berth.core.batch.quotas.older_jobs import OlderJobs
 from berth.core.batch.quotas.ownership import PlacedUnit, fits, is_covered
 from berth.core.batch.quotas.tally import Demand, Load, Stage, Tally, add, demand_of
@@ -38,6 +40,7 @@ from berth.core.cluster.device_claims import DeviceQuota
 from berth.core.cluster.groups import Form
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.tried_models import ModelsOfPods
 
 __all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "quotas_of"]
 
@@ -50,6 +53,7 @@ class Unit(NamedTuple):
 
     Attributes:
         rest: the part of `minResources` that no limit counts. A guarantee does, since the gang is reclaimed with it.
+        models: the GPU model for which each waiting pod counts.
     """
 
     queue: QuotaQueue
@@ -57,6 +61,7 @@ class Unit(NamedTuple):
     loads: list[Load]
     demand: Demand
     rest: Demand
+    models: ModelsOfPods = MappingProxyType({})
 
 
 class Rule(enum.Enum):
@@ -104,7 +109,8 @@ class Quotas(Accounts):
         self.root = self._tree.root
         self._allocatable: dict[str, int] = {}
         self._nodes_version = -1  # of that sum
-        self._older_jobs = OlderJobs(cache, self._routes, self._loads)
+        self._older_jobs = OlderJobs(cache, self._routes, self._loads, self.models)
+        self.model_options = ModelOptions(cache, self.models, self._loads)
         self.has_limits = True
         self.gang: GangMinimum | None = None
 
@@ -169,13 +175,21 @@ class Quotas(Accounts):
             if group and is_counted and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
                 add(rest, loads[0].own)
                 loads[0] = Load(rest, loads[0].claims)
+        if self.models:
+            return [self.models.load_on(self.models.of_pod(pod), load) for pod, load in zip(pods, loads, strict=True)]
         return loads
 
     def unit_of(self, pods: Sequence[PodInfo], choice: Choice | None = None) -> Unit | None:
         """Return the unit of the *pods* that are in the queue of the first.
 
         It is None if that has no queue, or if a request is no quantity. The attempt reports that, and places nothing.
+        Unless a GPU model is being tried, the unit asks for the first of `units_by_model`.
         """
+        if self.models and pods and pods[0].uid not in self.models.tried and not pods[0].pod.spec.node_name:
+            return next(iter(self.units_by_model(pods, choice=choice).values()), None)
+        return self._unit_of(pods, choice)
+
+    def _unit_of(self, pods: Sequence[PodInfo], choice: Choice | None) -> Unit | None:
         queue = self._routes.queue_of(pods[0].pod) if pods else None
         if queue is None:
             return None
@@ -186,9 +200,41 @@ class Quotas(Accounts):
             return None
         demand = demand_of(loads)
         group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
-        return Unit(
-            queue, members, loads, demand, rest_of_min_resources(group, members, lambda: demand) if group else {}
-        )
+        rest = rest_of_min_resources(group, members, lambda: demand) if group else {}
+        if (model := self.models.tried.get(pods[0].uid)) is None:
+            return Unit(queue, members, loads, demand, rest)
+        return Unit(queue, members, loads, demand, self.models.demand_on(model, rest), self.models.tried)
+
+    def units_by_model(
+        self, pods: Sequence[PodInfo], further: Sequence[PodInfo] = (), choice: Choice | None = None
+    ) -> dict[str, Unit]:
+        """Return the unit of some pods on each GPU model that they can use, the one with the best right first.
+
+        The *further* members of their group get models too. If models do not concern the pods, there is one unit.
+        """
+        options: Mapping[str, ModelsOfPods] = {}
+        if self.models and pods and pods[0].uid not in self.models.tried and (queue := self.queue_of(pods[0].pod)):
+            with suppress(QuantityError):  # the attempt reports that
+                options = self.model_options.of(queue, [*{pod.uid: pod for pod in (*pods, *further)}.values()])
+        units = {}
+        for model, models in options.items() or [("", self.models.tried)]:
+            with self.models.trying(models):
+                if unit := self._unit_of(pods, choice):
+                    units[model] = unit
+        if len(units) <= 1:
+            return units
+        return dict(sorted(units.items(), key=lambda item: self.right_of(item[1]), reverse=True))
+
+    def right_of(self, unit: Unit) -> tuple[int, ...]:
+        """Return a key that is greatest for the choice within the limits that has the best right to reclaim.
+
+        Of those that exceed a limit, the first is one for which evictions help.
+        """
+        levels = len(self.due_levels(unit)), len(self.reclaim_levels(unit))
+        if self.is_allowed(unit):
+            return True, True, *levels
+        gone = self._placed_among(pod.uid for placed in self.less_important(unit) for pod in placed.pods)
+        return False, not self._over_limit(unit, gone), *levels, _part_of_limits(unit.queue, unit.demand) <= 1
 
     def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
         """Return lists of the members' sizes: in each resource that their quota names, and as a part of its limits."""
@@ -196,7 +242,7 @@ class Quotas(Accounts):
         if queue is None:
             return []
         demands = [demand_of([self._loads.of(member)]) for member in members]
-        named = {name for level in queue.path for name in (*level.spec.limit, *level.guarantee)}
+        named = {plain_resource(name) for level in queue.path for name in (*level.spec.limit, *level.guarantee)}
         asked = {name for demand in demands for name in demand}
         by_resource = ([demand.get(name, 0) for demand in demands] for name in sorted(named & asked))
         return [*by_resource, [_part_of_limits(queue, demand) for demand in demands]]
@@ -286,6 +332,7 @@ class Quotas(Accounts):
         used, added = self._booked_with(unit, self.root, self._placed_among(without))
         for name, asked in added.items():
             is_unknown_upstream = name == PODS or name.endswith(CLASS_RESOURCE_SUFFIX)
+            is_unknown_upstream |= bool(self.models and model_in(name)) or name in self.models.divided
             total = self.root.guarantee.get(name, None if is_unknown_upstream else 0)
             if total is not None and used.get(name, 0) + asked > total:
                 return Excess(self.root, name, used.get(name, 0), asked, total, Rule.TOTAL)
@@ -347,7 +394,9 @@ class Quotas(Accounts):
         return [placed for placed in self.ownership.units(unit.queue) if placed.priority < priority]
 
     def may_evict(self, unit: Unit) -> bool:
-        return bool(self.due_levels(unit) or self.less_important(unit))
+        with self.models.trying({}):
+            units = self.units_by_model(unit.pods).values() if unit.models else [unit]
+        return any(map(self.due_levels, units)) or bool(self.less_important(unit))
 
     def crowds_out(self, rival: Unit, unit: Unit, others: Sequence[Unit]) -> bool:
         for level in set(unit.queue.path).intersection(rival.queue.path):
@@ -391,7 +440,7 @@ class Quotas(Accounts):
             return None
         if (gang := self.gang) and gang.has(pod.pod):
             gang.choice = self._choices(gang.needed)[1] if gang.choice is None else gang.choice
-            if gang.choice and (not self.has_limits or self._is_allowed(self.unit_of([pod], gang.choice))):
+            if gang.choice and (not self.has_limits or self.is_allowed(self.unit_of([pod], gang.choice))):
                 best = gang.choice
         idle = allowed if may_borrow and self.has_limits else best
         return DeviceQuota(self._loads.ceilings(pod.pod, idle), self._loads.ceilings(pod.pod, best))
@@ -404,29 +453,16 @@ class Quotas(Accounts):
         units = {option: unit for option in self.options(pods) if (unit := self.unit_of(pods, [option]))}
         if not units:
             return (), ()
-        rights = {
-            option: (len(self.due_levels(unit)), len(self.reclaim_levels(unit))) for option, unit in units.items()
-        }
-        allowed = [option for option, unit in units.items() if self._is_allowed(unit)]
-        if not allowed:
-            lesser = self.less_important(next(iter(units.values())))
-            gone = self._placed_among(pod.uid for placed in lesser for pod in placed.pods)
-            first = max(
-                units,
-                key=lambda option: (
-                    not self._over_limit(units[option], gone),
-                    rights[option],
-                    _part_of_limits(units[option].queue, units[option].demand) <= 1,
-                ),
-            )
+        rights = {option: self.right_of(unit) for option, unit in units.items()}
+        first = max(rights, key=rights.__getitem__)
+        if not (allowed := [option for option, (is_allowed, *_) in rights.items() if is_allowed]):
             return [first], [first]
-        first = max(allowed, key=rights.__getitem__)
         best = [option for option in allowed if rights[option] == rights[first]]
-        if all(self._is_allowed(self.unit_of(pods, choice)) for choice in (allowed, best)):
+        if all(self.is_allowed(self.unit_of(pods, choice)) for choice in (allowed, best)):
             return allowed, best
         return [first], [first]  # the options of several requests add up
 
-    def _is_allowed(self, unit: Unit | None) -> bool:
+    def is_allowed(self, unit: Unit | None) -> bool:
         if unit is None or (self._over_limit(unit, []) and self._over_limit(unit, self.outranked(unit))):
             return False
         return not self.over_total(unit) or self.is_due(unit)
@@ -524,12 +560,13 @@ class Quotas(Accounts):
         return self._sum_allocatable().get(resource) or self.root.guarantee.get(resource, 0)
 
     def _sum_allocatable(self) -> dict[str, int]:
-        if self._nodes_version != self._cache.nodes_version:
-            self._nodes_version = self._cache.nodes_version
+        if self._nodes_version != self.models.version:
+            self._nodes_version = self.models.version
             table = self._cache.table
             sums = table.allocatable.sum(axis=1, dtype=np.float64).tolist()  # int64 could overflow
             amounts = dict(zip(table.resources(), sums, strict=False))
             amounts[PODS] = table.allowed_pods.sum(dtype=np.float64)
+            amounts.update(self.models.sums(table.allocatable))
             allocatable = {name: int(amount) for name, amount in amounts.items() if amount > 0}
             if allocatable != self._allocatable:
                 self._allocatable = allocatable
@@ -596,6 +633,8 @@ class Quotas(Accounts):
     def requested(self, resource: str) -> int:
         """Return what all pods on nodes take of a resource, also those without a queue."""
         table = self._cache.table
+        if self.models and is_by_model(resource):
+            return self.models.sums(table.requested)[resource]
         index = table.resource_index(resource)
         return int((table.pod_count if index is None else table.requested[index]).sum(dtype=np.float64))
 
@@ -613,6 +652,8 @@ class Quotas(Accounts):
         A team that neither has a guarantee nor uses such a resource is measured by all, or its weight would do nothing.
         """
         contested = used & self.root.guarantee.keys()
+        if self.models.divided:
+            contested.update(filter(self.total, used.intersection(map(of_other_models, self.models.divided))))
         if contested or (queue and queue.guarantee and self.root.guarantee):
             return contested
         return (used & self._sum_allocatable().keys()) - {PODS}

@@ -7,8 +7,8 @@ import msgspec
 from berth.api.meta import ObjectReference
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError, nano_value
-from berth.api.quotas import Quantities, quota_resource
-from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, amount, is_scalar, quantity_text
+from berth.api.quotas import Quantities, is_by_model, is_valid_for_model, model_in, quota_resource
+from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, amount, is_extended, is_scalar, quantity_text
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.tally import Demand
 from berth.core.cluster.objects import ApiObject, Kind
@@ -144,6 +144,8 @@ class Fields:
 
 
 def _is_known(resource: str) -> bool:
+    if is_by_model(resource):
+        return is_extended(resource) or (bool(model_in(resource)) and is_valid_for_model(resource))
     return resource in (CPU, MEMORY, EPHEMERAL_STORAGE, PODS) or is_device(resource) or is_scalar(resource)
 
 

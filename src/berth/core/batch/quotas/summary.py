@@ -3,7 +3,9 @@
 import msgspec
 
 from berth.api.meta import ObjectReference
+from berth.api.quotas import of_other_models, plain_resource, written_resource
 from berth.api.requests import CPU, MEMORY, PODS
+from berth.core.batch.quotas.models import Models
 from berth.core.batch.quotas.quotas import Quotas
 from berth.core.batch.quotas.tally import Demand, add
 from berth.core.batch.quotas.tree import QuotaQueue
@@ -58,20 +60,23 @@ def _summary(quotas: Quotas, queue: QuotaQueue, waiting_pods: int) -> QueueSumma
     promised = _less(queue.booked.amounts, queue.placed.amounts)
     above = _less(used, queue.guarantee)
     guaranteed = quotas.root.guarantee
+    borrowed = {name: amount for name, amount in above.items() if amount > 0 and _is_shared(name, guaranteed)}
+    for name in map(of_other_models, quotas.models.divided):
+        add(borrowed, {name: max(0, above.get(name, 0)) - borrowed.get(name, 0)})
     return QueueSummary(
         name=queue.name,
         parent=queue.parent.name if queue.parent else "",
         depth=len(queue.path) - 1,
         source=spec.source,
         weight=spec.weight,
-        resources=_resources(queue, guaranteed),
-        guarantee=dict(queue.guarantee),
+        resources=_resources(queue, guaranteed, quotas.models),
+        guarantee=_with_plain_sums(queue.guarantee, quotas.models),
         limit=dict(spec.limit),
         reserved=dict(spec.reserved),
         used=dict(used),
         promised=promised,
         terminating=_less(queue.booked.amounts, used),
-        borrowed={name: amount for name, amount in above.items() if amount > 0 and _is_shared(name, guaranteed)},
+        borrowed=_with_plain_sums(borrowed, quotas.models),
         share=quotas.share_of(queue),
         past_share=quotas.past_share((queue.name, "")) if quotas.history.half_life_s else None,
         running_pods=used.get(PODS, 0) - promised.get(PODS, 0),
@@ -86,9 +91,20 @@ def _is_shared(resource: str, guaranteed: Demand) -> bool:
     return resource in guaranteed if guaranteed else resource != PODS
 
 
-def _resources(queue: QuotaQueue, guaranteed: Demand) -> tuple[str, ...]:
-    used = (name for name in queue.use.amounts if _is_shared(name, guaranteed))
-    names = {*queue.guarantee, *queue.spec.limit, *used}
+def _with_plain_sums(amounts: Demand, models: Models) -> Demand:
+    """Give each resource that is guaranteed by model the sum of its models."""
+    shown = dict(amounts)
+    for name, amount in amounts.items():
+        if (plain := plain_resource(name)) in models.divided:
+            shown[plain] = shown.get(plain, 0) + amount
+    return shown
+
+
+def _resources(queue: QuotaQueue, guaranteed: Demand, models: Models) -> tuple[str, ...]:
+    used = (
+        name for name in queue.use.amounts if _is_shared(name, guaranteed) or plain_resource(name) in models.resources
+    )
+    names = set(map(written_resource, (*_with_plain_sums(queue.guarantee, models), *queue.spec.limit, *used)))
     return tuple(sorted(names, key=lambda name: ("/" not in name, name not in (CPU, MEMORY), name)))
 
 

@@ -3,7 +3,7 @@
 A queue whose parent is missing, or leads into a cycle or too deep, stands below the root. So it keeps its own limit.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Final
 
@@ -72,7 +72,8 @@ class QueueTree:
         mark: the end of the log.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, read_guarantee: Callable[[Demand], Demand] = dict) -> None:
+        self._read_guarantee = read_guarantee
         self._numbers = count()
         self.root: Final = QuotaQueue(QueueSpec(name=""), next(self._numbers))
         self.root.guarantee = self.root.children_guarantee
@@ -192,10 +193,11 @@ class QueueTree:
         if queue is self.root:
             return
         before = queue.guarantee
-        guarantee = queue.guarantee = {**queue.children_guarantee, **queue.spec.guarantee}
+        guarantee = {**queue.children_guarantee, **queue.spec.guarantee}
         for name, amount in queue.spec.reserved.items():
             guarantee[name] = max(amount, guarantee.get(name, 0))
+        queue.guarantee = self._read_guarantee(guarantee)
         if queue.parent is not None:
             add(queue.parent.children_guarantee, before, -1)
-            add(queue.parent.children_guarantee, guarantee)
+            add(queue.parent.children_guarantee, queue.guarantee)
             self._sum_guarantees(queue.parent)

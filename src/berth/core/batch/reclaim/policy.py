@@ -29,6 +29,7 @@ import numpy as np
 
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
+from berth.api.quotas import plain_resource, written_resource
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.gang_minimum import Rights
 from berth.core.batch.quotas.quotas import Demand, QuotaQueue, Unit, quotas_of
@@ -53,6 +54,7 @@ from berth.core.cluster.preemption_policy import (
 )
 from berth.core.cluster.slots import free_amounts
 from berth.core.cluster.stand_ins import StandIn, is_held, is_held_for_borrower, is_yielded
+from berth.core.cluster.topology.segments import with_whole_segments
 
 # The units of other queues have the ranks below this one, and the pods of the own queue those from 0 on. It is far
 # above the least rank, so that the sum of ranks still prefers fewer victims.
@@ -75,7 +77,7 @@ class QuotaPolicy(PriorityPolicy):
         self._tree_version = 0
         self._exceeded: dict[QuotaQueue, frozenset[str]] = {}  # the resources of which a queue borrows
         self._exceeded_version = 0
-        self._last_rights: tuple[Pod, int, Rights] | None = None  # one pod meets all nominations in a row
+        self._last_rights: tuple[Pod, object, Rights] | None = None  # one pod meets all nominations in a row
 
     @property
     def has_queues(self) -> bool:
@@ -87,13 +89,15 @@ class QuotaPolicy(PriorityPolicy):
     def reclaims(self, preemptors: Sequence[PodInfo], victims: Sequence[PodInfo]) -> dict[PodUid, Reclaim | None]:
         if not self._quotas.is_on:
             return {}
-        taker = self._quotas.unit_of(preemptors)
+        takers = self._quotas.units_by_model(preemptors)
+        used = (takers.get(self._quotas.models.by_node(victim) or "") for victim in victims)
+        taker = next(filter(None, (*used, *takers.values())), None)
         return {victim.uid: reclaim_texts.reclaim_of(taker, self._quotas.unit_of([victim])) for victim in victims}
 
     def counted_work(self, victim: PodInfo) -> Iterator[tuple[str, str, int]]:
         if unit := self._quotas.unit_of([victim]):
             for name, amount in unit.demand.items():
-                if name in self._quotas.root.guarantee or is_device(name):
+                if name == written_resource(name) and (name in self._quotas.root.guarantee or is_device(name)):
                     yield unit.queue.name, name, amount
 
     # -- victims ----------------------------------------------------------------------------------------------------
@@ -197,7 +201,8 @@ class QuotaPolicy(PriorityPolicy):
         starts_singly = len(needed) == 1 and group is not None and not group.missing
 
         def are_too_many(further: list[PodInfo], count: int) -> bool:
-            unit = quotas.unit_of([*served.values(), *further[:count]])
+            chosen = [*served.values(), *further[:count]]
+            unit = quotas.unit_of(with_whole_segments(group, members, chosen) if group else chosen)
             return unit is not None and bool(quotas.over_limit(unit) or claim_of(unit) != claim)
 
         for equals in _by_spec(members)[:_MOST_SERVED_SPECS]:
@@ -274,7 +279,10 @@ class QuotaPolicy(PriorityPolicy):
         is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
         demand = Counter(unit.demand) + Counter(unit.rest)
-        return {name: is_unsure | (free_amounts(table, name, rows) < float(amount)) for name, amount in demand.items()}
+        return {
+            name: is_unsure | (free_amounts(table, plain_resource(name), rows) < float(amount))
+            for name, amount in demand.items()
+        }
 
     # -- nominations ------------------------------------------------------------------------------------------------
 
@@ -322,7 +330,7 @@ class QuotaPolicy(PriorityPolicy):
                     gang.rights = gang.rights._replace(may_reclaim=True)
             return gang.rights
         last = self._last_rights
-        version = self._cluster.nominations.version
+        version = self._cluster.nominations.version, self._quotas.models.tried.get(pod.uid)
         if last is None or last[0] is not pod or last[1] != version or pod.spec.resource_claims:
             last = self._last_rights = pod, version, self._rights_of(self._unit_of(pod))
         return last[2]

@@ -8,7 +8,7 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
-from berth.api.quotas import CLASS_RESOURCE_SUFFIX
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX, model_in
 from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.quotas import Demand, Unit
@@ -23,7 +23,8 @@ def not_due(unit: Unit) -> str:
     if exceeded := exceeded_by(unit, queue):
         amounts = _amounts(queue.guarantee, exceeded)
         return f"Queue {queue.name} would exceed its guarantee of {amounts}, so it cannot ask room back"
-    asked = min(filter(is_device, unit.demand), key=len, default="the requested resources")
+    models = [name for name in unit.demand if unit.models and model_in(name) and name not in queue.guarantee]
+    asked = min(models or filter(is_device, unit.demand), key=len, default="the requested resources")
     return f"Queue {queue.name} has no guarantee of {asked}, so only its own borrowed pods can be evicted"
 
 

@@ -81,4 +81,5 @@ class DuePods:
         levels = [level for level in queue.path if among is None or level in among] if queue else []
         if not levels or self._cluster.nominations.node_of(pod.uid):
             return False
-        return not set(levels).isdisjoint(quotas.reclaim_levels(quotas.unit_of([pod])))
+        units = quotas.units_by_model([pod]).values()
+        return any(level in levels for unit in units for level in quotas.reclaim_levels(unit))

@@ -74,7 +74,7 @@ def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: A
 
 def _lacks_only_room(profile: Profile, rejecting: AbstractSet[str]) -> bool:
     """A user's plugin for preemption may treat any two pods differently."""
-    by_room = profile.checking(Checks.NODE, Checks.TAINTS, Checks.RESOURCES)
+    by_room = profile.checking(Checks.NODE, Checks.MODEL, Checks.TAINTS, Checks.RESOURCES)
     if profile.quota_plugin is None:
         return False
     preempting = (*profile.post_filter, *profile.pod_group_post_filter)

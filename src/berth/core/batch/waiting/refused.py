@@ -122,8 +122,11 @@ class RefusedUnits:
         self._recheck(self._batches.values())
 
     def follow_cluster(self) -> None:
-        """Check the batches that a bound of the whole cluster refuses. Pods without a queue count for it too."""
-        self._recheck(self._by_queue.get(self._quotas.root, ()))
+        """Check the batches that a bound of the whole cluster refuses. Pods without a queue count for it too.
+
+        With GPU models, check all batches: any node and any limit above a queue may open another model.
+        """
+        self._recheck(self._batches.values() if self._quotas.models else self._by_queue.get(self._quotas.root, ()))
 
     def follow_hold(self, queue: QuotaQueue) -> None:
         """Follow the start or the end of a hold. Its unit leaves the batch of its equals, which now wait for it."""
@@ -182,8 +185,9 @@ class RefusedUnits:
         demand = frozenset(self._quotas.demand_of(refusal.pods).items())
         shared = (claim.resource_claim_name for pod in refusal.pods for claim in pod.pod.spec.resource_claims)
         run_s = max(longest_run_s(pod.pod) for pod in refusal.pods)  # a short run may use held quota
-        options = tuple(self._quotas.options(refusal.pods))
-        return pod.metadata.namespace, self._quotas.queue_of(pod), demand, options, frozenset(shared), run_s
+        options = *self._quotas.options(refusal.pods), self._quotas.model_options.key_of(refusal.pods)
+        priority = self._quotas.priority_of(pod)  # a higher one passes held and promised quota
+        return pod.metadata.namespace, self._quotas.queue_of(pod), priority, demand, options, frozenset(shared), run_s
 
     def _watch(self, batch: _Batch, refusal: Refusal) -> None:
         """Note how far the use must fall before the batch is worth another look."""
@@ -196,8 +200,8 @@ class RefusedUnits:
                 batch.most_booked = math.inf  # other promises are booked, but do not count for it
             if len(refusal.pods) == 1 and (group := self._cluster.group_of(refusal.pods[0].pod)) and group.missing:
                 batch.most_booked = math.inf  # it counts with `minResources` only until its gang starts
-            if self._quotas.options(refusal.pods):
-                batch.most_booked = math.inf  # devices of another class may do
+            if self._quotas.models or self._quotas.options(refusal.pods):
+                batch.most_booked = math.inf  # devices of another class or model may do
             if excess.rule is Rule.RESERVED and excess.queue.path:
                 batch.most_booked = math.inf  # the bound rises when a sibling uses its reserve
         else:

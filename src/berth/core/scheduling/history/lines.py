@@ -4,6 +4,7 @@ Users have stored these lines, so a field may be added, but never renamed or rem
 seconds since 1970. The lines of a captured state have no time.
 """
 
+from collections.abc import Mapping
 from typing import Annotated, Any, Final, Generic, Literal, TypeVar
 
 import msgspec
@@ -198,6 +199,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
         paused: those in it after too many rounds without a start.
         awaiting_reports: those in it until their nodes have reported the end of the victims.
         shared_devices, collided: see `DeviceClaims`.
+        models: see `TriedModels`.
     """
 
     t: Time
@@ -221,6 +223,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
     awaiting_reports: tuple[PodKey, ...] = ()
     shared_devices: bool = False
     collided: tuple[str, ...] = ()
+    models: Mapping[PodUid, str] = {}
     group: GroupInputs | None = None
     extenders: ExtenderAnswers | None = None
 

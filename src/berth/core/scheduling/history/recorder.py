@@ -13,6 +13,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.kinds import NODE, POD, RESOURCE_SLICE
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.tried_models import TriedModels
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Status
 from berth.core.framework.unfinished import CUT_SHORT, Progress
@@ -177,6 +178,7 @@ class Recorder:
             awaiting_reports=tuple(pod.key for pod in pods if pod.uid in backoff.awaiting_reports) if backoff else (),
             shared_devices=claims.are_shared() and self._cluster.objects.version(RESOURCE_SLICE) > 0,
             collided=tuple(sorted(claims.collided)),
+            models=self._cluster.attached(TriedModels).by_pod,
             extenders=None if extenders is None else _answers_of(extenders),
         )
 

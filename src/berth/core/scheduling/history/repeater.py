@@ -20,6 +20,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS, MOST_ROUNDS, Round, Streak
+from berth.core.cluster.tried_models import TriedModels
 from berth.core.framework.group_interface import PreemptionRound
 from berth.core.framework.interface import Victims
 from berth.core.scheduling.assembly import Parts
@@ -105,10 +106,11 @@ class Repeater:
         self._cluster.device_claims.are_shared = lambda: line.shared_devices
         self._cluster.device_claims.collided = set(line.collided)
         try:
-            if line.group is None:
-                self._repeat_pod(line)
-            else:
-                self._repeat_group(line, line.group)
+            with self._cluster.attached(TriedModels).trying(line.models):
+                if line.group is None:
+                    self._repeat_pod(line)
+                else:
+                    self._repeat_group(line, line.group)
         except Unanswered:
             raise NotRepeatableError(_NO_ANSWER) from None
         if self._repetition.decision.cut_short:

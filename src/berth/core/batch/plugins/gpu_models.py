@@ -1,0 +1,92 @@
+"""GpuModels: keeps the pods of a queue on the nodes of the GPU model that their cycle tries.
+
+Each profile gets it as its last filter if CapacityScheduling has a `modelLabel`. So it rejects only nodes that fit
+otherwise, and all other nodes keep their true reasons.
+"""
+
+from collections.abc import Hashable, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.cluster.node_view import NodeView
+from berth.core.cluster.pods import PodInfo
+from berth.core.config.plugin_args import MODEL_FILTER
+from berth.core.framework.cycle_state import CycleState, StateKey
+from berth.core.framework.events import Action, ClusterEvent, Registration, Resource
+from berth.core.framework.handle import Handle
+from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
+from berth.core.framework.status import Status, unresolvable
+from berth.core.framework.traits import Checks, Traits
+from berth.core.plugins.helpers.hints import assigned_pod, for_all_pods
+
+_OTHER_MODEL, _NO_LABEL = range(1, 3)
+_REJECTIONS: Final = {
+    _OTHER_MODEL: unresolvable("node(s) had a GPU model that the pod's quota or gang rules out"),
+    _NO_LABEL: unresolvable("node(s) had no label for their GPU model"),
+}
+
+
+class _Allowed(NamedTuple):
+    """The *models* that a pod may use, or all but these if it *is_inverse*."""
+
+    models: frozenset[str]
+    is_inverse: bool
+    needs_label: bool
+
+    def code_of(self, model: str | None) -> int:
+        if self.needs_label and not model:
+            return _NO_LABEL
+        return _OTHER_MODEL if ((model or "") in self.models) == self.is_inverse else 0
+
+
+_STATE: Final = StateKey[_Allowed](MODEL_FILTER)
+
+
+class GpuModels:
+    """Reads one label of nodes."""
+
+    name = MODEL_FILTER
+    scope = Scope.NODE
+    traits = Traits(checks=Checks.MODEL, implied_points=("preFilter", "filter"))
+
+    def __init__(self, handle: Handle) -> None:
+        self._table = handle.cluster.table
+        self._assigned_pod = assigned_pod(handle.behaviours)
+        self._quotas = quotas_of(handle.cluster)
+
+    def events_to_register(self) -> Sequence[Registration]:
+        """A gang's failure names the filters of one model, so this plugin stands for those of the others."""
+        changes = Action.ADD | Action.UPDATE_NODE_LABEL | Action.UPDATE_NODE_TAINT | Action.UPDATE_NODE_ALLOCATABLE
+        events = ClusterEvent(Resource.NODE, changes), ClusterEvent(self._assigned_pod, Action.DELETE)
+        return [for_all_pods(event, lambda _old, _new: True) for event in events]
+
+    def sign(self, pod: PodInfo) -> Hashable:
+        return self._allowed(pod) or ()
+
+    def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
+        if (allowed := self._allowed(pod)) is None:
+            return SKIP_FILTER
+        state.write(_STATE, allowed)
+        return ALL_NODES
+
+    def filter(self, state: CycleState, pod: PodInfo, nodes: NodeView) -> Rejections:
+        del pod
+        column = self._table.label(self._quotas.models.label)
+        return column.numbers(state.read(_STATE).code_of, nodes.rows).astype(np.int16)
+
+    def rejection(self, code: int) -> Status:
+        return _REJECTIONS[code]
+
+    def _allowed(self, pod: PodInfo) -> _Allowed | None:
+        """Outside an attempt, as for the verdicts of an explanation, only the limits rule out a model."""
+        quotas = self._quotas
+        queue = quotas.queue_of(pod.pod) if quotas.models else None
+        if queue is None or not quotas.model_options.asked(pod):
+            return None
+        needs_label = quotas.model_options.needs_label(queue, pod)
+        if (tried := quotas.models.tried.get(pod.uid)) is not None:
+            return _Allowed(frozenset([tried]), False, needs_label)
+        refused = (model for model, unit in quotas.units_by_model([pod]).items() if not quotas.is_allowed(unit))
+        return _Allowed(frozenset(refused), True, needs_label)

@@ -1,0 +1,55 @@
+"""Lets the other rules judge quotas by GPU model: each model is one more resource, which only its nodes offer.
+
+A waiting pod that names no model is judged once for each. There are two models, so a plain guarantee beside one for
+H100 is a guarantee of L4.
+"""
+
+from collections.abc import Iterator, Mapping
+
+from testkit.stories.judge.snapshot import GPU, MODEL, Pod, Snapshot
+from testkit.stories.judge.violation import Violation
+
+_NAMES = (f"{MODEL}H100", f"{MODEL}L4")
+
+
+def count_models(snapshot: Snapshot, assumed: str, nodes: Mapping[str, str], held: Mapping[str, str]) -> None:
+    """A pod counts for the model of its node, also one in *nodes*, or the one *held* for it, or else the *assumed*."""
+    if not any(name in _NAMES for queue in snapshot.queues.values() for name in (*queue.limit, *queue.guarantee)):
+        return
+    for node in snapshot.nodes.values():
+        node.offered[MODEL + node.model] = node.offered[GPU]
+    _divide_guarantees(snapshot)
+    with_gpus = [pod for pod in snapshot.pods.values() if pod.demand[GPU]]
+    for pod in with_gpus:
+        if node := snapshot.nodes.get(pod.node or nodes.get(pod.uid) or pod.nominated):
+            pod.model = node.model
+    of_gangs = {pod.group: pod.model for pod in with_gpus if pod.model and _is_in_gang(pod) and not pod.is_leaving}
+    of_holders = {pod.owner: held[pod.uid] for pod in snapshot.pods.values() if held.get(pod.uid)}
+    for pod in with_gpus:
+        pod.model = pod.model or of_gangs.get(pod.group) or of_holders.get(pod.owner) or assumed
+        pod.demand[MODEL + pod.model] = pod.demand[GPU]
+    for group in snapshot.groups.values():
+        if gpus := group.min_resources[GPU]:
+            model = next((pod.model for pod in group.members if pod.model), of_holders.get(group.uid, assumed))
+            group.min_resources[MODEL + model] = gpus
+
+
+def _divide_guarantees(snapshot: Snapshot) -> None:
+    queues = snapshot.queues.values()
+    promised = [name for name in _NAMES if any(queue.guarantee.get(name) for queue in queues)]
+    for queue in queues if promised else ():
+        amounts = dict(queue.guarantee)
+        rest = max(0, amounts.pop(GPU, 0) - sum(amounts.get(name, 0) for name in _NAMES))
+        queue.guarantee = {name: 0 if name in promised else rest for name in _NAMES} | amounts
+
+
+def _is_in_gang(pod: Pod) -> bool:
+    return bool(pod.queue and pod.group and pod.group.minimum > 1)
+
+
+def judge_model(pod: Pod) -> Iterator[Violation]:
+    """Judge a pod that counts for the node to which it is being bound."""
+    if MODEL + pod.model in pod.demand and _is_in_gang(pod):
+        others = {member.model for member in pod.group.running} - {"", pod.model}
+        if others:
+            yield Violation("mixed models", f"{pod.name} gets {pod.model}, but its gang runs on {min(others)}")

@@ -1,0 +1,219 @@
+"""Quotas by GPU model, on the whole core. The nodes h0, h1 and so on have H100, and l0, l1 and so on L4."""
+
+import msgspec
+import pytest
+from testkit.drivers.reclaiming_teams import Teams
+from testkit.drivers.recordings import Tape
+from testkit.live.pod_groups import VolcanoGroups
+from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespace, quota_profile, team_pods
+
+from berth.api.json_objects import merge_patch
+from berth.api.pod import Pod
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.tools.explain.queues import describe_queues
+
+LABEL = "nvidia.com/gpu.product"
+H100 = f"{GPU}.model.H100"
+L4 = f"{GPU}.model.L4"
+
+
+def a_model_node(name, model, gpus=4):
+    return a_gpu_node(name, gpus, labels={LABEL: model})
+
+
+def cluster(*quotas, h100=1, l4=1, **args):
+    teams = Teams(profile=quota_profile("VolcanoGangs", **{"modelLabel": LABEL, **args}))
+    teams.put(*(a_model_node(f"h{number}", "H100") for number in range(h100)))
+    teams.put(*(a_model_node(f"l{number}", "L4") for number in range(l4)), *quotas)
+    return teams
+
+
+def on(model):
+    return {"nodeSelector": {LABEL: model}}
+
+
+def models_of(teams, prefix):
+    """The first letter of each pod's node, or a hyphen."""
+    teams.cluster.validate()
+    pods = (pod for name, pod in teams.listed("pods").items() if name.startswith(prefix))
+    return "".join(sorted(pod["spec"].get("nodeName", "-")[0] for pod in pods))
+
+
+def queues(teams):
+    return describe_queues(teams.scheduler.questions(), [])
+
+
+def condition(teams, pod):
+    return teams.status(pod)["conditions"][0]
+
+
+@pytest.mark.parametrize("guarantee", [None, {GPU: 4}, {L4: 4}, {"cpu": 8}])
+def test_a_team_gets_its_model_back_whatever_else_the_borrower_is_guaranteed(guarantee):
+    teams = cluster(a_quota("a", guarantee), a_quota("b", {H100: 4}))
+    teams.arrive(a_team_pod("a", "loan", {GPU: 4, "cpu": 1}, **on("H100")))
+    assert teams.arrive(a_team_pod("b", "due", 4, **on("H100"))).evicted == ["loan"]
+    assert models_of(teams.end_victims(), "due") == "h"
+
+
+def test_a_plain_guarantee_covers_the_models_that_nobody_is_guaranteed():
+    teams = cluster(a_quota("a", 4), a_quota("b", {H100: 4})).arrive(*team_pods("b", 2, 4))
+    teams.arrive(a_team_pod("a", "due", 4)).end_victims()
+    assert (models_of(teams, "due"), models_of(teams, "b")) == ("l", "h")
+
+
+def test_what_a_team_borrows_of_one_model_does_not_spend_its_guarantee_of_another():
+    teams = cluster(a_quota("a"), a_quota("b", {GPU: 4, H100: 4}))
+    teams.arrive(a_team_pod("a", "loan", 4, **on("H100")), a_team_pod("b", "small", 4, **on("L4")))
+    assert teams.arrive(a_team_pod("b", "due", 4)).evicted == ["loan"]
+
+
+def test_pods_that_name_no_model_keep_off_one_with_a_limit_of_0():
+    teams = cluster(a_quota("a", None, {H100: 0}), h100=2).arrive(*team_pods("a", 5))
+    assert models_of(teams, "a") == "-llll"
+    assert "2 node(s) had a GPU model that the pod's quota or gang rules out" in condition(teams, "a-4")["message"]
+
+
+def test_a_pod_counts_for_the_plain_limit_too():
+    teams = cluster(a_quota("a", None, {GPU: 3, H100: 2})).arrive(*team_pods("a", 4))
+    assert models_of(teams, "a") == "-hhl"
+    assert condition(teams, "a-3")["reason"] == "WaitingForQuota"
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_the_guaranteed_model_comes_first(strict):
+    teams = cluster(a_quota("a", {L4: 2}), h100=2, strict=strict).arrive(*team_pods("a", 3))
+    assert models_of(teams, "a") == ("-ll" if strict else "hll")
+
+
+def test_idle_room_of_another_model_comes_before_an_eviction():
+    teams = cluster(a_quota("a"), a_quota("b", {H100: 4})).arrive(a_team_pod("a", "loan", 4, **on("H100")))
+    assert teams.arrive(a_team_pod("b", "first", 4)).evicted == []
+    assert teams.arrive(a_team_pod("b", "second", 4)).evicted == ["loan"]
+
+
+def test_a_preferred_affinity_chooses_among_models_with_equal_rights():
+    term = {"weight": 1, "preference": {"matchExpressions": [{"key": LABEL, "operator": "In", "values": ["L4"]}]}}
+    affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}
+    teams = cluster(a_quota("a", None, {H100: 8}), h100=2).arrive(a_team_pod("a", "pod", affinity=affinity))
+    assert models_of(teams, "pod") == "l"
+
+
+@pytest.mark.parametrize(
+    ("minimum", "l4", "models"),
+    [
+        pytest.param(3, 1, "---", id="it waits although both models together have room"),
+        pytest.param(3, 2, "lll", id="it leaves its guaranteed model if that is too small"),
+        pytest.param(2, 1, "-hh", id="further members follow the others"),
+        pytest.param(1, 1, "hhl", id="a minimum of 1 ties no members"),
+    ],
+)
+def test_a_gang_gets_one_model(minimum, l4, models):
+    teams = cluster(a_quota("a", {H100: 8}), l4=l4)
+    teams.arrive(*teams.gang("a", "gang", minimum, 3, 2)).settle(15)
+    assert models_of(teams, "gang") == models
+
+
+def test_members_that_name_a_model_keep_it():
+    teams = cluster(a_quota("a", None, {H100: 2}))
+    group, first, *others = teams.gang("a", "gang", 3, 3, 2)
+    teams.arrive(group, merge_patch(first, {"spec": on("H100")}), *others)
+    assert models_of(teams, "gang") == "hll"
+
+
+def test_a_driver_counts_on_the_guaranteed_model_for_its_executors():
+    teams = cluster(a_quota("a"), a_quota("b", {L4: 4})).arrive(*team_pods("a", 2, 4))
+    form = VolcanoGroups()
+    group = in_namespace("b", form.group("job", 1, minResources={GPU: "4", "cpu": "1"}))
+    teams.arrive(group, form.join(a_team_pod("b", "driver", {"cpu": 1}), "job"))
+    assert models_of(teams, "driver") != "-"
+    teams.arrive(form.join(a_team_pod("b", "executor", 4), "job")).end_victims().settle(5)
+    assert models_of(teams, "executor") == "l"
+
+
+def test_a_higher_priority_evicts_for_the_limit_of_a_model():
+    teams = cluster(a_quota("a", None, {H100: 0, L4: 2})).arrive(a_team_pod("a", "low", 2))
+    teams.arrive(a_team_pod("a", "high", 2, priority=9)).end_victims()
+    assert (teams.evicted, models_of(teams, "high")) == (["low"], "l")
+
+
+def test_a_preemptor_whose_node_is_gone_passes_no_limit_of_another_model():
+    teams = cluster(a_quota("a"), a_quota("b", {L4: 4}, {H100: 0})).arrive(a_team_pod("a", "loan", 4, **on("L4")))
+    teams.arrive(a_team_pod("b", "due", 4)).delete(a_model_node("l0", "L4"))
+    assert models_of(teams.settle(15), "due") == "-"
+
+
+@pytest.mark.parametrize("limit", [{H100: 4, L4: 0}, {H100: 8, L4: 0}], ids=["quota", "room"])
+def test_small_pods_do_not_starve_a_gang_that_names_no_model(limit):
+    teams = cluster(a_quota("a", None, limit))
+    small = team_pods("a", 4, prefix="old")
+    teams.arrive(*small).arrive(*teams.gang("a", "gang", 2, 2, 2))
+    for _ in range(20):
+        teams.settle(30)
+    teams.arrive(*team_pods("a", 4, prefix="new"))
+    for pod in small:
+        teams.delete(pod)
+        teams.settle(15)
+    assert (models_of(teams, "gang"), models_of(teams, "new")) == ("hh", "----")
+
+
+def test_only_pods_within_the_limit_ask_for_the_first_nodes_of_a_model():
+    teams = cluster(a_quota("a", None, {H100: 4}), h100=0).arrive(*team_pods("a", 2, 4, **on("H100")))
+    assert [condition(teams, pod)["reason"] for pod in ("a-0", "a-1")] == ["Unschedulable", "WaitingForQuota"]
+
+
+# -- labels ---------------------------------------------------------------------------------------------------------
+
+
+def test_a_queue_with_a_limit_per_model_waits_for_the_label_of_a_node():
+    teams = cluster(a_quota("a", None, {H100: 0}), a_quota("b"), l4=0, h100=0)
+    teams.arrive(
+        a_gpu_node("new"), a_team_pod("a", "gpu"), a_team_pod("a", "cpu", {"cpu": 1}), a_team_pod("b", "other")
+    )
+    assert [models_of(teams, pod) for pod in ("gpu", "cpu", "other")] == ["-", "n", "n"]
+    assert queues(teams).notes[:2] == (
+        f"Quotas name H100, but no node with {GPU} has that {LABEL}.",
+        f"The label {LABEL} is missing on new. Queues with a limit per model keep off.",
+    )
+    assert models_of(teams.arrive(a_model_node("new", "L4")).settle(5), "gpu") == "n"
+
+
+def test_a_new_label_counts_the_pods_again_and_evicts_none():
+    teams = cluster(a_quota("a", {L4: 4}, {H100: 0, L4: 4}), l4=2).arrive(*team_pods("a", 2, 4))
+    teams.arrive(a_model_node(teams.listed("pods")["a-0"]["spec"]["nodeName"], "H100")).settle(5)
+    assert (teams.evicted, models_of(teams, "a")) == ([], "ll")
+    assert quotas_of(teams.cluster).get("a").use.amounts.items() >= {H100: 4, L4: 4, GPU: 8}.items()
+
+
+def test_the_longest_value_of_a_label_works():
+    model = "A.model." + "x" * 55
+    teams = cluster(a_quota("a", None, {f"{GPU}.model.{model}": 1}), a_model_node("x", model), h100=0, l4=0)
+    assert models_of(teams.arrive(*team_pods("a", 2)), "a") == "-x"
+    assert queues(teams).faults == ()
+
+
+def test_without_the_setting_a_model_counts_nothing_until_a_reload():
+    teams = cluster(a_quota("a", None, {H100: 0}), l4=0, modelLabel="").arrive(a_team_pod("a", "a-0"))
+    assert "has no modelLabel" in queues(teams).notes[0]
+    teams.reload(profiles=[quota_profile(modelLabel=LABEL)])
+    assert models_of(teams.arrive(a_team_pod("a", "a-1")), "a") == "-h"
+
+
+def test_queues_show_each_model_and_the_sum():
+    teams = cluster(a_quota("a", {GPU: 3, H100: 2})).arrive(*team_pods("a", 8))
+    rows = [(row.resource, row.guaranteed, row.used, row.borrowed) for row in queues(teams).queues[0].resources]
+    assert rows == [(GPU, 3, 8, 5), (H100, 2, 4, 2), (L4, None, 4, 0)]
+    assert set(teams.settle(5).listed("elasticquotas")["quota"]["status"]["used"]) == {GPU, H100, L4}
+
+
+def test_a_question_tries_the_models_as_an_attempt_does():
+    teams = cluster(a_quota("a", {H100: 8})).arrive(a_team_pod("a", "first", 4))
+    pod = msgspec.convert(a_team_pod("a", "second", 4, schedulerName="default-scheduler"), Pod)
+    assert teams.scheduler.questions().attempt(pod).node_name == "l0"
+
+
+def test_a_recording_replays_the_cycle_of_each_model():
+    teams = cluster(a_quota("a"), a_quota("b", {H100: 4})).settle(1)
+    tape = Tape(teams.scheduler)
+    teams.arrive(*team_pods("a", 2, 4)).arrive(*teams.gang("b", "gang", 2, 2, 2)).end_victims()
+    assert models_of(teams, "gang") == "hh"
+    tape.check()
