@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from berth.core.batch.plugins.capacity_scheduling import CapacityScheduling
-from berth.core.batch.plugins.gpu_models import GpuModels
+from berth.core.batch.plugins.gpu_models import CapacitySchedulingModels
 from berth.core.batch.plugins.volcano_gangs import VolcanoGangs
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import Plugin
@@ -59,7 +59,7 @@ IN_TREE: Final[PluginRegistry] = {
     DeferredPodScheduling.name: _without_arguments(DeferredPodScheduling),
     DynamicResources.name: DynamicResources,
     GangScheduling.name: _without_arguments(GangScheduling),
-    GpuModels.name: _without_arguments(GpuModels),
+    CapacitySchedulingModels.name: _without_arguments(CapacitySchedulingModels),
     ImageLocality.name: _without_arguments(ImageLocality),
     InterPodAffinity.name: InterPodAffinity,
     KueueGangs.name: _without_arguments(KueueGangs),

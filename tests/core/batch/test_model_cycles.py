@@ -120,6 +120,35 @@ def test_members_that_name_a_model_keep_it():
     assert models_of(teams, "gang") == "hll"
 
 
+def among(*models):
+    term = {"matchExpressions": [{"key": LABEL, "operator": "In", "values": models}]}
+    return {
+        "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
+    }
+
+
+def test_roles_with_other_lists_of_models_choose_apart_and_share_min_resources():
+    limit = {H100: 4, L4: 0, f"{GPU}.model.A100": 0, f"{GPU}.model.T4": 4}
+    teams = cluster(a_quota("a", None, limit), a_model_node("a0", "A100"), a_model_node("t0", "T4"))
+    form = VolcanoGroups()
+    pods = a_team_pod("a", "gang-0", 4, **among("A100", "H100")), a_team_pod("a", "gang-1", 4, **among("L4", "T4"))
+    teams.arrive(
+        in_namespace("a", form.group("gang", 2, minResources={GPU: "8"})), *(form.join(pod, "gang") for pod in pods)
+    )
+    assert models_of(teams, "gang") == "ht"
+
+
+def test_a_listed_model_without_nodes_asks_for_one():
+    teams = cluster(a_quota("a", None, {H100: 0}), l4=0).arrive(a_team_pod("a", "pod", **among("H100", "L4")))
+    assert condition(teams, "pod")["reason"] == "Unschedulable"
+
+
+def test_the_least_important_victim_of_all_models_goes():
+    teams = cluster(a_quota("a", None, {H100: 8}))
+    teams.arrive(a_team_pod("a", "middle", 4, priority=5, **on("H100")), a_team_pod("a", "low", 4, **on("L4")))
+    assert teams.arrive(a_team_pod("a", "high", 4, priority=9)).evicted == ["low"]
+
+
 def test_a_driver_counts_on_the_guaranteed_model_for_its_executors():
     teams = cluster(a_quota("a"), a_quota("b", {L4: 4})).arrive(*team_pods("a", 2, 4))
     form = VolcanoGroups()

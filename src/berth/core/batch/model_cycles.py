@@ -5,6 +5,7 @@ cycle on L4 finds free room, the job starts there. Otherwise the cycle on H100 r
 Only a summary of each failure is kept, because an attempt may wait for an extender between two cycles.
 """
 
+import math
 from collections.abc import Callable, Hashable, Sequence
 from typing import TypeVar
 from weakref import WeakKeyDictionary
@@ -49,7 +50,7 @@ class ModelCycles:
         def next_model() -> str:
             untried = (model for model in models if model not in failures)
             first = next(untried, None)
-            return min(models, key=lambda model: self._harm(failures[model])) if first is None else first
+            return min(models, key=lambda model: self._harm(entry, failures[model])) if first is None else first
 
         while True:
             model = next_model()
@@ -64,10 +65,13 @@ class ModelCycles:
                 failures.clear()
                 return outcome
 
-    def _harm(self, failure: Unfit) -> tuple[bool, int, bool]:
-        """A plan beats none, then one that keeps the budgets wins, and then one that only awaits ending pods."""
-        evicts = any(self._quotas.is_running(victim.uid) for victim in failure.victims)
-        return not failure.victims, failure.violations, evicts
+    def _harm(self, entry: QueueEntry, failure: Unfit) -> tuple[float, ...]:
+        """Compare the plans of different models by the first of the preferences that hold within one."""
+        quotas = self._quotas
+        evicted = [victim.pod for victim in failure.victims if quotas.is_running(victim.uid)]
+        takes_own = quotas.queue_of(entry.pod) in map(quotas.queue_of, evicted)
+        highest = max(map(quotas.priority_of, evicted), default=-math.inf)
+        return not failure.victims, failure.violations, takes_own, highest, len(evicted)
 
     def _is_held(self, unit: Unit) -> bool:
         group = self._cluster.group_of(unit.pods[0].pod)

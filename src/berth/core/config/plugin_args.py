@@ -63,7 +63,7 @@ class ScoringStrategy(ArgsStruct, frozen=True):
     """The line for `RequestedToCapacityRatio`. Not allowed with the other types."""
 
 
-MODEL_FILTER: Final = "GpuModels"  # the plugin that a `modelLabel` adds to each profile
+MODEL_FILTER: Final = "CapacitySchedulingModels"  # the plugin that a `modelLabel` adds to each profile
 
 
 class CapacitySchedulingArgs(ArgsStruct, frozen=True):

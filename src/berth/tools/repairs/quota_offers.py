@@ -39,8 +39,10 @@ def quota_offers(world: SimulatedCluster, questions: Questions, pod: Pod, wanted
     if (first := waiting_unit(questions, pod)) is None:
         return
     offers: dict[str, Offer] = {}
-    for model, unit in questions.quotas.units_by_model(first.pods).items():
-        with questions.quotas.models.trying({**{other.uid: model for other in wanted if unit.models}, **unit.models}):
+    for unit in questions.quotas.units_by_model(first.pods).values():
+        with questions.quotas.models.trying(
+            {**{other.uid: unit.models[pod.uid] for other in wanted if unit.models}, **unit.models}
+        ):
             offers |= {offer.subject: offer for offer in _offers_for(world, questions, pod, wanted, unit)}
     yield from offers.values()
 

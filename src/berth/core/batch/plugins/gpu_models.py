@@ -1,4 +1,4 @@
-"""GpuModels: keeps the pods of a queue on the nodes of the GPU model that their cycle tries.
+"""CapacitySchedulingModels: keeps the pods of a queue on the GPU model that their cycle tries.
 
 Each profile gets it as its last filter if CapacityScheduling has a `modelLabel`. So it rejects only nodes that fit
 otherwise, and all other nodes keep their true reasons.
@@ -44,7 +44,7 @@ class _Allowed(NamedTuple):
 _STATE: Final = StateKey[_Allowed](MODEL_FILTER)
 
 
-class GpuModels:
+class CapacitySchedulingModels:
     """Reads one label of nodes."""
 
     name = MODEL_FILTER

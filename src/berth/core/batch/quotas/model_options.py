@@ -1,17 +1,18 @@
 """`ModelOptions`: lists the GPU models that waiting pods can run on, whatever the use of their queue.
 
-A pod *names* a model if its node selector and its required affinity leave it only nodes of one. For example, a gang has
-trainers that select an H100 pool, and workers that select nothing. It has two options: in both, the trainers get H100,
-and all workers get either H100 or L4. Once a worker runs or is promised a node, only its model is left.
+The members of a gang whose node selectors leave them the same models get one of these together. For example, trainers
+select an H100 pool, and workers select nothing. The gang has two options: in both, the trainers get H100, and all
+workers get either H100 or L4. Once a worker runs or is promised a node, only its model is left.
 """
 
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain
-from typing import NamedTuple
+from itertools import islice, product
+from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
+from berth.api.meta import PodUid
 from berth.api.quotas import model_in, plain_resource
 from berth.api.selectors import SelectorError
 from berth.core.batch.quotas.demand import Loads
@@ -26,12 +27,17 @@ from berth.core.cluster.tried_models import ModelsOfPods
 from berth.core.plugins.helpers.node_selection import allowed_rows, preferred_weights
 from berth.core.plugins.taint_toleration import has_untolerated_taint
 
+_MOST_OPTIONS: Final = 32  # each costs a cycle; few clusters have as many models
+
 
 class _Usable(NamedTuple):
-    """The *models* that suit a pod, the preferred ones first. There are none if it asks for no GPU."""
+    """The *models* that suit a pod, the preferred ones first, and those that it has *selected*. Empty without GPUs."""
 
     models: Sequence[str] = ()
-    names_none: bool = False
+    selected: frozenset[str] = frozenset()
+
+
+_Peers = tuple[Group | None, frozenset[str]]  # the gang, and the selected models
 
 
 class ModelOptions:
@@ -57,32 +63,44 @@ class ModelOptions:
 
     def of(self, queue: QuotaQueue, pods: Sequence[PodInfo]) -> dict[str, ModelsOfPods]:
         """Return the options for pods that are tried together. Each has the model of each pod."""
-        gangs = [self._gang_of(pod) for pod in pods]
-        of_gangs = {gang: self._model_of_gang(gang, pods) for gang in set(gangs) if gang}
-        lists = []
-        together = []
-        for pod, gang in zip(pods, gangs, strict=True):
-            models, names_none = self._usable(pod)
-            given = self._models.by_node(pod) if models else None
-            if gang and names_none and given is None:
-                given = of_gangs[gang]
-            if given is not None:
-                models = (given,)
-            elif len(models) > 1 and UNLABELLED in models and self.needs_label(queue, pod):
-                models = [model for model in models if model]
-            lists.append(models)
-            if gang and names_none:
-                together.append(models)
-        every = list(dict.fromkeys(chain.from_iterable(lists))) or self._for_later_members(pods[0])
+        peers: dict[_Peers, list[PodInfo]] = {}
+        for pod in pods:
+            if (usable := self._usable(pod)).models:
+                peers.setdefault((self._gang_of(pod), usable.selected), []).append(pod)
+        if not (self._tells_apart(queue) or any(gang for gang, _ in peers)):
+            return {}  # so the scores choose among the nodes of all models
+        own = {pod.uid: self._open_to(queue, pod) for members in peers.values() for pod in members}
+        lists = [self._of_peers(key, members, own) for key, members in peers.items()]
         options: dict[str, ModelsOfPods] = {}
-        for model in [model for model in every if all(model in models for models in together)] or every:
-            option = {
-                pod.uid: model if model in models or not models else models[0]
-                for pod, models in zip(pods, lists, strict=True)
-            }
-            if option not in options.values():
-                options[model] = option
+        for chosen in islice(product(*lists or [self._for_later_members(pods[0])]), _MOST_OPTIONS):
+            option = {pod.uid: chosen[0] for pod in pods}
+            for model, members in zip(chosen, peers.values(), strict=False):
+                option.update((pod.uid, model if model in own[pod.uid] else own[pod.uid][0]) for pod in members)
+            options["+".join(chosen)] = option
         return options
+
+    def _tells_apart(self, queue: QuotaQueue) -> bool:
+        names = (name for level in queue.path for name in (*level.spec.limit, *level.guarantee))
+        return bool(self._models.divided) or any(map(model_in, names))
+
+    def _open_to(self, queue: QuotaQueue, pod: PodInfo) -> Sequence[str]:
+        if (promised := self._models.by_node(pod)) is not None:
+            return [promised]
+        models = self._usable(pod).models
+        if len(models) > 1 and UNLABELLED in models and self.needs_label(queue, pod):
+            return [model for model in models if model]
+        return models
+
+    def _of_peers(self, key: _Peers, waiting: Sequence[PodInfo], own: Mapping[PodUid, Sequence[str]]) -> list[str]:
+        """If no one model can serve a gang's members, each gets one that suits it."""
+        gang, selected = key
+        every = list(dict.fromkeys(model for pod in waiting for model in own[pod.uid]))
+        if gang is None or len(every) == 1:
+            return every
+        common = [model for model in every if all(model in own[pod.uid] for pod in waiting)] or every
+        running = (member for leaf in self._cache.groups.leaves(gang) for member in leaf.scheduled_members())
+        in_use = {self._models.by_node(member) for member in running if self._usable(member).selected == selected}
+        return [model for model in common if model in in_use] or common
 
     def key_of(self, pods: Sequence[PodInfo]) -> Hashable:
         """Return a key that is equal for units without a promise that will always have the same options."""
@@ -103,13 +121,6 @@ class ModelOptions:
         ancestors = reversed(self._cache.groups.ancestry(group)) if group else ()
         return next((above for above in ancestors if above.spec.is_gang and above.spec.min_count > 1), None)
 
-    def _model_of_gang(self, gang: Group, waiting: Sequence[PodInfo]) -> str | None:
-        running = (member for leaf in self._cache.groups.leaves(gang) for member in leaf.scheduled_members())
-        for member in chain(running, (pod for pod in waiting if self._gang_of(pod) is gang)):
-            if self._usable(member).names_none and (model := self._models.by_node(member)) is not None:
-                return model
-        return None
-
     # -- one spec -----------------------------------------------------------------------------------------------------
 
     def _usable(self, pod: PodInfo) -> _Usable:
@@ -125,29 +136,26 @@ class ModelOptions:
         table = self._cache.table
         rows = self._models.offering(dict.fromkeys(asked, 1))
         selected = self._models.split(rows[allowed_rows(table, pod, rows)])
-        if not selected:
-            return _Usable(self._of_future_nodes(pod, asked))
+        future = [model for model in self._listed(pod) if model not in selected]  # their limits bound a scale-up
         rows = self._models.offering(asked)
         is_tainted = table.taints.mask(lambda taints: has_untolerated_taint(pod.tolerations, taints, True), rows)
         usable = self._models.split(rows[allowed_rows(table, pod, rows) & ~is_tainted]) or selected
         order = sorted(
             usable, key=lambda model: (-self._preference(pod, usable[model]), not model, -len(usable[model]))
         )
-        return _Usable(order, len(selected.keys() - {UNLABELLED}) > 1)
+        return _Usable([*order, *future] or [UNLABELLED], frozenset((*selected, *future)))
 
     def _preference(self, pod: PodInfo, rows: Rows) -> int:
         with suppress(SelectorError):  # the pod's attempt reports that
             return int(preferred_weights(self._cache.table, pod.preferred_node_affinity, rows).max())
         return 0
 
-    def _of_future_nodes(self, pod: PodInfo, asked: Demand) -> list[str]:
-        """Return the models that a pod without nodes selects by their label. Their limits bound a scale-up."""
+    def _listed(self, pod: PodInfo) -> list[str]:
+        """Return the values of the label that a pod's node selector or affinity lists."""
         label = self._models.label
         required = pod.required_node_affinity
         if model := dict(required.labels).get(label):
             return [model]
         terms = required.selector.terms if required.selector else ()
         rules = (rule for term in terms for rule in term.labels if rule.key == label and rule.operator == "In")
-        listed = {value for rule in rules for value in rule.values}
-        named = {model_in(name) for name in self._models.named if plain_resource(name) in asked}
-        return sorted(listed) if listed and listed <= named else [UNLABELLED]
+        return sorted({value for rule in rules for value in rule.values})[:_MOST_OPTIONS]

@@ -130,6 +130,11 @@ class Models:
                 counted[of_other_models(resource)] = demand[resource]
         return counted
 
+    def rest_for(self, member: PodInfo, rest: Demand) -> Demand:
+        """Count the rest of a gang's `minResources` for its model. If it has several, the rest's model is unknown."""
+        is_known = rest and member.uid in self.tried and len(set(self.tried.values())) == 1
+        return self.demand_on(self.tried[member.uid], rest) if is_known else rest
+
     def load_on(self, model: str | None, load: Load) -> Load:
         claims = {key: self.demand_on(model, devices) for key, devices in load.claims.items()}
         return Load(self.demand_on(model, load.own), claims)

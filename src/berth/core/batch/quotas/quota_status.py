@@ -88,9 +88,9 @@ class QuotaStatus:
                 self._parts.observer.quota_waited(unit.queue.name, self._quotas.is_due(unit), max(0.0, waited_s))
 
     def warn_of_models(self) -> None:
-        """Log each new way in which the quotas by GPU model do not match the nodes."""
+        """Log each new way in which the quotas by GPU model do not match the nodes. A copy has notes for that."""
         models = self._quotas.models
-        if models and models.version != self._models_version:
+        if models and self._parts.settings.shares_nodes and models.version != self._models_version:
             self._models_version = models.version
             texts = set(model_warnings(self._cluster))
             for text in sorted(texts - self._model_warnings):

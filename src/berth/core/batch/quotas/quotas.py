@@ -169,14 +169,15 @@ class Quotas(Accounts):
         loads = [self._loads.of(pod, choice or ()) for pod in pods]
         if choice is None and any(load.claims for load in loads) and (best := self._choices(pods)[1]):
             loads = [self._loads.of(pod, best) for pod in pods]
+        if self.models:
+            loads = [self.models.load_on(self.models.of_pod(pod), load) for pod, load in zip(pods, loads, strict=True)]
         if pods and self.reader and not pods[0].pod.spec.node_name:
             group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
             is_counted = group and (self.reader.link_kind or group.form is Form.VOLCANO)  # not in scheduler-plugins
             if group and is_counted and (rest := rest_of_min_resources(group, pods, lambda: demand_of(loads))):
-                add(rest, loads[0].own)
-                loads[0] = Load(rest, loads[0].claims)
-        if self.models:
-            return [self.models.load_on(self.models.of_pod(pod), load) for pod, load in zip(pods, loads, strict=True)]
+                own = dict(self.models.rest_for(pods[0], rest))
+                add(own, loads[0].own)
+                loads[0] = Load(own, loads[0].claims)
         return loads
 
     def unit_of(self, pods: Sequence[PodInfo], choice: Choice | None = None) -> Unit | None:
@@ -201,9 +202,9 @@ class Quotas(Accounts):
         demand = demand_of(loads)
         group = self._cache.groups.of(pods[0].pod) if self._cache.groups.is_on else None
         rest = rest_of_min_resources(group, members, lambda: demand) if group else {}
-        if (model := self.models.tried.get(pods[0].uid)) is None:
+        if pods[0].uid not in self.models.tried:
             return Unit(queue, members, loads, demand, rest)
-        return Unit(queue, members, loads, demand, self.models.demand_on(model, rest), self.models.tried)
+        return Unit(queue, members, loads, demand, self.models.rest_for(pods[0], rest), self.models.tried)
 
     def units_by_model(
         self, pods: Sequence[PodInfo], further: Sequence[PodInfo] = (), choice: Choice | None = None
