@@ -4,8 +4,8 @@ python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 
 
 Ten teams with equal guarantees submit gangs of 2 to 256 GPUs, which ask for all GPU time of the cluster. An evicted
 gang starts again from zero, as one without checkpoints does. So its wait lasts until the start of its last run.
-With --models, half of the nodes have H100 and half L4, and every second gang that fits one model names one. Guarantees
-for each model are then compared with plain ones.
+With --models, half of the nodes have H100 and half L4, every second gang names one, and none is larger than one model.
+Guarantees for each model are then compared with plain ones.
 """
 
 import argparse
@@ -78,7 +78,7 @@ def naming_models(gangs: dict[str, Gang], seed: int, nodes: int) -> dict[str, Ga
     draw = random.Random(seed)
     most = nodes * GPUS_PER_NODE // len(MODELS)
     return {
-        name: gang._replace(model=draw.choice(MODELS)) if number % 2 and gang.members * gang.gpus <= most else gang
+        name: gang._replace(members=min(gang.members, most // gang.gpus), model=draw.choice(MODELS) * (number % 2))
         for number, (name, gang) in enumerate(gangs.items())
     }
 

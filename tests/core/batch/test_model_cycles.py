@@ -10,6 +10,7 @@ from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespa
 from berth.api.json_objects import merge_patch
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import quotas_of
+from berth.tools.explain.explanation import explain
 from berth.tools.explain.queues import describe_queues
 
 LABEL = "nvidia.com/gpu.product"
@@ -222,7 +223,7 @@ def test_the_longest_value_of_a_label_works():
 
 def test_without_the_setting_a_model_counts_nothing_until_a_reload():
     teams = cluster(a_quota("a", None, {H100: 0}), l4=0, modelLabel="").arrive(a_team_pod("a", "a-0"))
-    assert "has no modelLabel" in queues(teams).notes[0]
+    assert "only with a modelLabel" in queues(teams).notes[0]
     teams.reload(profiles=[quota_profile(modelLabel=LABEL)])
     assert models_of(teams.arrive(a_team_pod("a", "a-1")), "a") == "-h"
 
@@ -246,3 +247,22 @@ def test_a_recording_replays_the_cycle_of_each_model():
     teams.arrive(*team_pods("a", 2, 4)).arrive(*teams.gang("b", "gang", 2, 2, 2)).end_victims()
     assert models_of(teams, "gang") == "hh"
     tape.check()
+
+
+def why(teams, name):
+    return explain(teams.scheduler.questions(), msgspec.convert(teams.listed("pods")[name], Pod))
+
+
+def test_an_explanation_names_the_limit_that_keeps_a_pod_off_free_nodes():
+    teams = cluster(a_quota("a", {L4: 4}, {H100: 0})).arrive(a_team_pod("a", "first", 4), a_team_pod("a", "next", 4))
+    assert f"would exceed its limit of 0 {H100}" in why(teams, "next").cause
+
+
+def test_an_explanation_names_a_missing_label():
+    teams = cluster(a_quota("a", None, {H100: 0}), a_gpu_node("bare", 4), h100=0, l4=0).arrive(a_team_pod("a", "p", 4))
+    assert f"lack the label {LABEL}" in why(teams, "p").cause
+
+
+def test_a_model_that_no_guarantee_covers_is_shown_as_borrowed():
+    teams = cluster(a_quota("a", {H100: 4})).arrive(*team_pods("a", 2, 4))
+    assert {row.resource: row.borrowed for row in queues(teams).queues[0].resources} == {GPU: 4, H100: 0, L4: 4}

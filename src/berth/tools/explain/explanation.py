@@ -346,7 +346,9 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
     else:
         alone = _of_pod(questions, pod, verdicts.of_pod[0], viewer) if verdicts.of_pod else survey.cause()
         obstacle = _of_group(questions, pod, attempt.cause, alone) or _of_attempt(questions, attempt.status)
-        obstacle = replace(obstacle, more=(*obstacle.more, *filter(None, [no_reclaim])))
+        obstacle = quota_facts.with_models(questions, pod, obstacle)
+        if no_reclaim not in obstacle.clause:
+            obstacle = replace(obstacle, more=(*obstacle.more, no_reclaim))
         obstacle = _with_kept_room(questions, verdicts.pod, obstacle, viewer)
     message = "" if attempt.gated_by else attempt.status.message
     if attempt.nominated and not viewer.sees_nodes:

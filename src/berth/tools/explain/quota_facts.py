@@ -8,10 +8,12 @@ from msgspec.structs import replace
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.requests import quantity_text
+from berth.core.batch.plugins.gpu_models import NO_LABEL
 from berth.core.batch.quotas.limits import Refusal, refusal_of
 from berth.core.batch.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
 from berth.core.batch.quotas.usage_history import Team
 from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.config.plugin_args import MODEL_FILTER
 from berth.core.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
 from berth.tools.explain.obstacles import Obstacle
@@ -62,6 +64,26 @@ def of_refusal(questions: Questions, pod: Pod, refusal: Refusal) -> Obstacle:
     free = max(0, excess.limit - excess.used)
     because = Because("quota-limit", resource, excess.asked, excess.limit, free, excess.queue.name)
     return Obstacle(because, clause, f"{waiting}{adding}ask for less, or have {raised} raised")
+
+
+def with_models(questions: Questions, pod: Pod, obstacle: Obstacle) -> Obstacle:
+    """Say what keeps a pod off the free nodes of some GPU models: a missing label, a limit, or its gang."""
+    quotas = questions.quotas
+    units = quotas.units_by_model(questions.needed_with(pod)) if quotas.models else {}
+    limits = []
+    for unit in units.values():
+        with quotas.models.trying(unit.models):
+            if refusal := refusal_of(quotas, unit.pods):
+                limits.append(of_refusal(questions, pod, refusal))
+    if obstacle.because.subject == MODEL_FILTER and NO_LABEL in obstacle.clause:
+        clause = f"its queue has a limit per GPU model, and the nodes with room lack the label {quotas.models.label}"
+        obstacle = replace(obstacle, clause=clause, advice="give each GPU node that label, with its true model")
+    elif obstacle.because.subject == MODEL_FILTER and limits:
+        obstacle = replace(limits.pop(0), more=("no node of another GPU model has room for it",))
+    more = [limit.clause for limit in limits]
+    if len(units) > 1 and obstacle.because.kind.startswith("group-"):
+        more.append("all members that select no GPU model must get the same one")
+    return replace(obstacle, more=(*obstacle.more, *more))
 
 
 def _holder(quotas: Quotas, pod: Pod, excess: Excess) -> str:

@@ -24,7 +24,7 @@ from berth.tools.explain.network_facts import HardLimits, hard_limits
 from berth.tools.explain.words import HOSTNAME, domain_noun
 from berth.tools.repairs.changes import OPERATOR, Change, Offer, unit_of, units_in
 from berth.tools.repairs.edits import amount_in, exact_amount_text, exact_text, with_allocatable
-from berth.tools.repairs.node_roles import FACT_LABELS, mended
+from berth.tools.repairs.node_roles import mended, states_a_fact
 from berth.tools.repairs.proofs import Outcome
 from berth.tools.repairs.rejections import Rejection
 
@@ -90,7 +90,7 @@ def _labels_of_no_node(world: SimulatedCluster, rejection: Rejection) -> dict[st
     return {
         key: values[0]
         for key, values in wanted
-        if key.startswith(FACT_LABELS)
+        if states_a_fact(rejection, key)
         and key != HOSTNAME
         and all(each.metadata.labels.get(key) not in values for each in rejection.all_nodes())
     }

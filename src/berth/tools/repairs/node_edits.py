@@ -13,7 +13,14 @@ from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.words import taint_text
 from berth.tools.repairs.changes import OPERATOR, Change, Offer, added_nodes
 from berth.tools.repairs.edits import Edit, with_cordon, with_label, without_taint
-from berth.tools.repairs.node_roles import FACT_LABELS, FAULTS, fault_text, is_meant_for_others, lasting_taints, mended
+from berth.tools.repairs.node_roles import (
+    FAULTS,
+    fault_text,
+    is_meant_for_others,
+    lasting_taints,
+    mended,
+    states_a_fact,
+)
 from berth.tools.repairs.rejections import Rejection
 
 FEW_NODES: Final = 8  # a change of up to so many nodes is tried without each of them, at one trial per node
@@ -101,7 +108,7 @@ def _labels(rejection: Rejection) -> Iterator[NodeEdit]:
         elif each.operator in (NOT_IN, DOES_NOT_EXIST):
             wanted.append((each.key, None))
     for key, value in wanted:
-        if not key.startswith(FACT_LABELS):
+        if not states_a_fact(rejection, key):
             words = f"take the label {key} off" if value is None else f"put the label {key}={value} on"
             edit = partial(with_label, key=key, value=value)
             yield NodeEdit("label", words, edit, {"key": key, "to": value})

@@ -22,8 +22,7 @@ POOL_LABELS: Final = (
     "kubernetes.azure.com/",
     "agentpool",
 )
-# Such labels state facts, so they are never put on an existing node.
-FACT_LABELS: Final = ("kubernetes.io/", "beta.kubernetes.io/", "node.kubernetes.io/", "topology.", *POOL_LABELS)
+_FACT_LABELS: Final = ("kubernetes.io/", "beta.kubernetes.io/", "node.kubernetes.io/", "topology.", *POOL_LABELS)
 # The taints of faults, each with its words and the condition that tells more.
 FAULTS: Final = {
     "node.kubernetes.io/not-ready": ("is not ready", "Ready"),
@@ -44,6 +43,11 @@ _SYSTEM_TAINTS: Final = (
     "node-role.kubernetes.io/master",
     "CriticalAddonsOnly",
 )
+
+
+def states_a_fact(rejection: Rejection, key: str) -> bool:
+    """Say whether a label tells what or where a node is, so that it is never put on an existing node."""
+    return key.startswith(_FACT_LABELS) or key in ("nvidia.com/gpu.product", rejection.questions.quotas.models.label)
 
 
 def lasting_taints(rejection: Rejection) -> list[Taint]:

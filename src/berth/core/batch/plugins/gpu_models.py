@@ -21,10 +21,12 @@ from berth.core.framework.status import Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
 from berth.core.plugins.helpers.hints import assigned_pod, for_all_pods
 
-_OTHER_MODEL, _NO_LABEL = range(1, 3)
+NO_LABEL: Final = "node(s) had no label for their GPU model"
+
+_OTHER_MODEL, _UNLABELLED = range(1, 3)
 _REJECTIONS: Final = {
     _OTHER_MODEL: unresolvable("node(s) had a GPU model that the pod's quota or gang rules out"),
-    _NO_LABEL: unresolvable("node(s) had no label for their GPU model"),
+    _UNLABELLED: unresolvable(NO_LABEL),
 }
 
 
@@ -37,7 +39,7 @@ class _Allowed(NamedTuple):
 
     def code_of(self, model: str | None) -> int:
         if self.needs_label and not model:
-            return _NO_LABEL
+            return _UNLABELLED
         return _OTHER_MODEL if ((model or "") in self.models) == self.is_inverse else 0
 
 

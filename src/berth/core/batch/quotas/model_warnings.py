@@ -16,7 +16,7 @@ def model_warnings(cluster: Cluster) -> Iterator[str]:
     if not models.label:
         names = (name for queue in quotas for name in (*queue.spec.limit, *queue.guarantee) if model_in(name))
         if idle := [name for name in names if name not in table.resources()]:
-            yield f"The quotas for {some_names(idle)} count nothing, because CapacityScheduling has no modelLabel."
+            yield f"The quotas for {some_names(idle)} count only with a modelLabel, and this configuration has none."
     for resource in sorted(models.resources):
         by_model = models.split(models.offering({resource: 1}))
         unlabelled = by_model.pop(UNLABELLED, None)

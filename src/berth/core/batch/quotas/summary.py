@@ -3,7 +3,7 @@
 import msgspec
 
 from berth.api.meta import ObjectReference
-from berth.api.quotas import of_other_models, plain_resource, written_resource
+from berth.api.quotas import model_in, of_other_models, plain_resource, written_resource
 from berth.api.requests import CPU, MEMORY, PODS
 from berth.core.batch.quotas.models import Models
 from berth.core.batch.quotas.quotas import Quotas
@@ -76,7 +76,7 @@ def _summary(quotas: Quotas, queue: QuotaQueue, waiting_pods: int) -> QueueSumma
         used=dict(used),
         promised=promised,
         terminating=_less(queue.booked.amounts, used),
-        borrowed=_with_plain_sums(borrowed, quotas.models),
+        borrowed={**_with_plain_sums(borrowed, quotas.models), **_uncovered_models(queue, used, guaranteed)},
         share=quotas.share_of(queue),
         past_share=quotas.past_share((queue.name, "")) if quotas.history.half_life_s else None,
         running_pods=used.get(PODS, 0) - promised.get(PODS, 0),
@@ -98,6 +98,13 @@ def _with_plain_sums(amounts: Demand, models: Models) -> Demand:
         if (plain := plain_resource(name)) in models.divided:
             shown[plain] = shown.get(plain, 0) + amount
     return shown
+
+
+def _uncovered_models(queue: QuotaQueue, used: Demand, guaranteed: Demand) -> Demand:
+    """Return the use of the models that nobody is guaranteed, unless a plain guarantee may cover some of it."""
+    plain = {written_resource(name) for name, amount in queue.guarantee.items() if amount}
+    others = (name for name in used if model_in(name) and name not in guaranteed)
+    return {name: used[name] for name in others if plain_resource(name) not in plain}
 
 
 def _resources(queue: QuotaQueue, guaranteed: Demand, models: Models) -> tuple[str, ...]:
