@@ -87,6 +87,8 @@ class VolcanoGangs(CustomGangs):
         """Check the limits with the amounts that running groups have yet to use. The quota plugin checks the rest."""
         if queue is None or not self._quotas.has_limits:
             return []
+        if self._is_guaranteed(member, wanted, queue, unused):
+            unused = dict.fromkeys(queue.path, unused.get(queue, Counter()))
         for level in queue.path:
             taken = Counter(level.booked.amounts) + unused.get(level, Counter())
             left = {name: limit - taken[name] for name, limit in level.spec.limit.items()}
@@ -110,16 +112,21 @@ class VolcanoGangs(CustomGangs):
         gaps = _described(wanted, {name: free[name] - taken[name] for name in wanted}, "free", taken)
         if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:
             return gaps
-        own = unused.get(queue, Counter())
-        model = quotas.models.of_pod(members[0])
-        demand = quotas.models.demand_on(model, wanted)
-        used = Counter(queue.use.amounts) + Counter(quotas.models.demand_on(model, own))
-        if not is_covered(demand, queue.guarantee, used, demand, quotas.root.guarantee):
+        if not self._is_guaranteed(members[0], wanted, queue, unused):
             return gaps
+        own = unused.get(queue, Counter())
         lent = reclaimable_now(quotas, self._cluster.table, unit, self._clock())
         return _described(
             wanted, {name: free[name] + lent[name] - own[name] for name in wanted}, "free or borrowed", own
         )
+
+    def _is_guaranteed(self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue, unused: _Unused) -> bool:
+        """Say whether a group is within its guarantee. What other queues have yet to use does not hold it back then."""
+        models = self._quotas.models
+        model = models.of_pod(member)
+        demand = models.demand_on(model, wanted)
+        used = Counter(queue.use.amounts) + Counter(models.demand_on(model, unused.get(queue, {})))
+        return is_covered(demand, queue.guarantee, used, demand, self._quotas.root.guarantee)
 
     def _unused(self) -> _Unused:
         found: dict[QuotaQueue | None, Counter[str]] = {}
