@@ -246,3 +246,6 @@ class Batch:
             self._room_holding.plan_attempt(entry)
             self._quota_holding.lacks_room(entry)
             self._delay.plan_attempt(entry)
+            # In backoff, a pod would lose each freed place to a new one, and its sleepers would never get a hold.
+            if not entry.is_group and self._backlog.has_sleepers(entry):
+                entry.backoff_expiration_s = entry.timestamp_s - 1

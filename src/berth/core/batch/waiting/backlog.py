@@ -64,6 +64,9 @@ class Backlog:
         self._parked.add(entry)
         return ahead.entry
 
+    def has_sleepers(self, entry: QueueEntry) -> bool:
+        return entry.uid in self._waiters and bool(self._waiters[entry.uid].sleepers)
+
     def _awaken(self, entry: QueueEntry) -> None:
         if ahead := self._ahead.pop(entry.uid, None):
             self._parked.discard(ahead.sleepers.pop(entry.uid))
