@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Iterator
-from functools import cached_property
+from functools import cached_property, partial
 from importlib.resources import files
 from types import ModuleType
 from typing import Any
@@ -18,19 +18,28 @@ from berth.core.extending import answers
 
 OTHER_TEXTS = {
     "Meta": "Limits of an argument: `ge`, `gt`, `le`, `lt`, `min_length`, `max_length`, `pattern`.",
-    "Duration": "The type of an argument such as `1m30s`. Its value is in `seconds`.",
+    "Duration": (
+        "The type of an argument such as `1m30s`. Its value is in `seconds`. "
+        'Write a default as `Duration.parse("10m")`: `Duration(600)` means nanoseconds, and gets a warning.'
+    ),
     "ConfigError": "`a_world` raises it for invalid arguments or an invalid configuration.",
     "Taint": "For `a_node`, with the keywords `key`, `value` and `effect`.",
     "Toleration": "For `a_pod`, with the keywords `key`, `operator`, `value`, `effect` and `toleration_seconds`.",
     "Pod": "A pod, with [`metadata`, `spec` and `status`](points.md#fields-of-pods-and-nodes).",
     "Node": "A node, with `metadata`, `spec` and `status`.",
-    "a_node": "A node. `resources` adds others, such as GPUs. `metadata` and `status` set further fields.",
+    "a_node": (
+        "A node. `resources` adds others, such as GPUs. `metadata` and `status` set further fields, "
+        'as in `metadata={"creation_timestamp": "2030-01-07T08:00:00Z"}`.'
+    ),
     "a_pod": (
         "A pod. `on` is its node, and `required` and `preferred` are its node affinity. "
         "`metadata`, `spec` and `status` set further fields, in snake case."
     ),
     "a_pod_group": "A PodGroup; `min_count` makes it a gang. Kubernetes 1.36 needs the `version` `v1alpha2`.",
-    "check_plugin": "Raises `AssertionError` if the plugin breaks [a rule](testing.md#check-the-rules).",
+    "check_plugin": (
+        "Raises `AssertionError` if the plugin breaks [a rule](testing.md#check-the-rules). "
+        "Unlike in `a_world`, `args` has no key for the plugin's name."
+    ),
 }
 """Names whose docstrings are not written for authors of plugins, or repeat the signature."""
 FOREIGN = {"Meta", "Duration", "ConfigError", "Taint", "Toleration"}
@@ -60,7 +69,27 @@ def plugin_fields() -> str:
         "node.spec": NodeSpec,
         "node.status": NodeStatus,
     }
-    return "\n".join(f"- **`{path}`**: `{'`, `'.join(each.__struct_fields__)}`" for path, each in structs.items())
+    fields = {path: [_typed(cls, name) for name in cls.__struct_fields__] for path, cls in structs.items()}
+    return "\n".join(f"- **`{path}`**: `{'`, `'.join(names)}`" for path, names in fields.items())
+
+
+def _typed(cls: type, name: str) -> str:
+    """A field or property with its type. `__init__` may declare it."""
+    member = vars(cls).get(name)
+    if getter := getattr(member, "fget", None) or getattr(member, "func", None):
+        return f"{name}: {_type_text(getter.__annotations__['return'])}"
+    in_init = dict(re.findall(r"self\.(\w+): (.+?) = ", inspect.getsource(cls)))
+    hints = (*map(inspect.get_annotations, cls.__mro__), in_init, inspect.get_annotations(cls.__init__))
+    hint = next((found[name] for found in hints if name in found), None)
+    assert hint, f"{cls.__name__}.{name} needs an annotation"
+    return f"{name}: {_type_text(hint)}"
+
+
+def _type_text(hint: object) -> str:
+    text = hint if isinstance(hint, str) else hint.__name__ if isinstance(hint, type) else str(hint)
+    text = re.sub(r"\b(\w+\.)+(?=\w)|~", "", text)
+    text = re.sub(r"ndarray\[.*dtype\[(\w+)\]\]", r"NDArray[\1]", text)
+    return re.sub(r"^ClassVar\[(.*)\]$", r"\1", text)
 
 
 def _module(module: ModuleType) -> str:
@@ -87,7 +116,10 @@ def _members(cls: type) -> Iterator[str]:
         is_shown = not name.startswith("_") and f"{cls.__name__}.{name}" not in IN_PLUGIN_FIELDS
         if is_shown and (is_method or isinstance(member, property | cached_property)):
             text = " ".join(_markdown(member).split())
-            yield f"- `{_call(member) if is_method else name}`: {text}"
+            head = (
+                f"{_call(member)} -> {_type_text(member.__annotations__['return'])}" if is_method else _typed(cls, name)
+            )
+            yield f"- `{head.removesuffix(' -> None')}`: {text}"
 
 
 def _call(function: Any) -> str:
@@ -100,7 +132,8 @@ def _markdown(value: Any) -> str:
     """A docstring, with its arguments and attributes as lists."""
     assert value.__doc__, f"{value} needs a docstring"
     text = re.sub(r"\n {8}", " ", inspect.cleandoc(value.__doc__).partition("\n\nRaises:\n")[0])
-    text = re.sub(r"^ {4}(\w+):", r"- `\1`:", text, flags=re.MULTILINE)
+    label = partial(_typed, value) if inspect.isclass(value) else str
+    text = re.sub(r"^ {4}(\w+):", lambda found: f"- `{label(found[1])}`:", text, flags=re.MULTILINE)
     return re.sub(r"^(Args|Attributes):\n", "", text, flags=re.MULTILINE)
 
 

@@ -37,8 +37,8 @@ def check_plugin(
         AssertionError: it breaks a rule. The text names rule and pod.
     """
     described = describe(plugin)
-    if described.warnings:
-        raise AssertionError(" ".join([*described.warnings, "If not, start the name with an underscore."]))
+    if described.misspelt_names:
+        raise AssertionError(" ".join([*described.misspelt_names, "If not, start the name with an underscore."]))
     name = described.name
     own = [vars(cls) for cls in plugin.__mro__ if cls not in Plugin.__mro__]
     members = [value for each in own for key, value in each.items() if key not in ("__module__", "looks_at")]

@@ -95,9 +95,9 @@ class World:
         self._loop = loop = SteppedLoop()
         inform = partial(_inform, SimulatedInformers(self._scheduler), self._events, {})
         self._store = ObjectStore(inform, lambda: start_s + loop.elapsed_s)
-        self.api = WorldApi(self._store)
-        self.evicted = list[str]()
-        self.faults = self._recorder.faults
+        self.api: WorldApi = WorldApi(self._store)
+        self.evicted: list[str] = []
+        self.faults: list[str] = self._recorder.faults
         self._host = PluginHost(self.api, self._events.append)
         self._calls: dict[int, asyncio.Task[Answered]] = {}
         self._in_threads: set[int] = set()

@@ -8,7 +8,8 @@ from testkit.drivers.user_plugins import a_world_with
 
 from berth.core.config.faults import ConfigError
 from berth.core.extending.plugin_class import describe
-from berth.v1 import Event, Plugin
+from berth.testing import check_plugin
+from berth.v1 import Args, Duration, Event, Plugin
 
 
 def nothing(*_arguments: object) -> None: ...
@@ -45,3 +46,24 @@ def test_a_misspelt_point_beside_a_right_one_gives_a_warning() -> None:
 def test_a_scheduler_without_users_plugins_does_not_import_them() -> None:
     code = "import sys, berth.cli.run; assert 'berth.core.extending' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+@pytest.mark.parametrize(
+    ("default", "text"),
+    [
+        (Duration(600), "means 600 nanoseconds"),
+        (Duration("10m"), "is the bare value '10m'"),
+        (600, "is the bare value 600"),
+        *((fine, "") for fine in (Duration.parse("10m"), Duration(0), None)),
+    ],
+)
+def test_a_bare_default_of_a_duration_gives_a_warning_and_fails_no_check(default, text):
+    class Inner(Args, frozen=True):
+        margin: Duration | None = default
+
+    class Outer(Args, frozen=True):
+        inner: Inner = Inner()
+
+    cls = type("Odd", (Plugin,), {"filter": nothing, "__annotations__": {"args": Outer}})
+    assert [f"args.inner.margin {text}" in line for line in describe(cls).warnings] == [True] * bool(text)
+    check_plugin(cls, rounds=1)

@@ -116,7 +116,7 @@ class Waiting:
 
     def __init__(self, pod: Pod, link: PluginLink) -> None:
         self.pod = pod
-        self.node_name = info_of(pod).pod.spec.node_name
+        self.node_name: str = info_of(pod).pod.spec.node_name
         self._link = link
 
     def allow(self) -> None:

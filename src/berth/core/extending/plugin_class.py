@@ -4,10 +4,11 @@ import inspect
 import sys
 from collections.abc import Iterator
 from functools import partial
-from typing import Any, Final, get_type_hints
+from typing import Any, Final, get_args, get_type_hints
 
 import msgspec
 
+from berth.api.durations import Duration
 from berth.core.cluster.objects import Kind
 from berth.core.config.faults import closest
 from berth.core.extending.adapter import Adapter
@@ -20,6 +21,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.user_calls import Limits
 
 NO_LIMITS: Final = Limits()
+_LEAST_MEANT_NS: Final = 1_000_000  # a default below a millisecond was probably meant as seconds
 
 METHODS: Final = {
     "sort_key": ("queueSort", "pod", "queued_s"),
@@ -82,6 +84,15 @@ class PluginClass(msgspec.Struct, frozen=True):
 
     @property
     def warnings(self) -> list[str]:
+        return [*self.misspelt_names, *self.odd_defaults]
+
+    @property
+    def odd_defaults(self) -> list[str]:
+        texts = _odd_durations(self.args_type, None, "args") if self.args_type else ()
+        return [f"plugin {self.name}: {text}" for text in dict.fromkeys(texts)]
+
+    @property
+    def misspelt_names(self) -> list[str]:
         return [f"plugin {self.name}: {text}" for text in _misspelt(self.cls)]
 
     def __call__(self, args: Any, handle: Handle) -> Adapter:
@@ -154,6 +165,25 @@ def _as_record(defined: list[str]) -> Methods:
 def _points(defined: list[str]) -> tuple[str, ...]:
     gate = ["preEnqueue"] if "protect" in defined and "pre_enqueue" not in defined else []  # while victims are deleted
     return tuple(dict.fromkeys(gate + [METHODS[name][0] for name in defined if METHODS[name][0]]))
+
+
+def _odd_durations(hint: Any, default: object, path: str, above: tuple[type, ...] = ()) -> Iterator[str]:
+    """Yield a warning for each `Duration` within the type *hint* whose default is a bare number or text."""
+    if hint is Duration:
+        value = default.ns if isinstance(default, Duration) else default
+        want = 'want a form such as Duration.parse("10m")'
+        if isinstance(default, Duration) and isinstance(value, int | float):
+            if 0 < abs(value) < _LEAST_MEANT_NS:
+                yield f"the default of {path} means {value} nanoseconds: {want}"
+        elif isinstance(value, int | float | str):
+            yield f"the default of {path} is the bare value {value!r}: {want}"
+    elif isinstance(hint, type) and issubclass(hint, Args) and hint not in above:
+        for field in msgspec.structs.fields(hint):
+            value = getattr(default, field.name) if isinstance(default, hint) else field.default
+            yield from _odd_durations(field.type, value, f"{path}.{field.name}", (*above, hint))
+    for part in get_args(hint):
+        for item in default if isinstance(default, tuple) else (default,):
+            yield from _odd_durations(part, item, path, above)
 
 
 def _args_type(cls: type) -> Any:
