@@ -88,7 +88,7 @@ def test_a_bug_is_not_dressed_up(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_help_goes_to_stdout_and_ends_well(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["--help"]) == 0
     out, err = capsys.readouterr()
-    assert out.startswith("usage: berth [flags]")
+    assert out.startswith("usage: berth run [flags]")
     assert err == ""
 
 
@@ -96,10 +96,10 @@ def test_an_unknown_flag_goes_to_stderr_with_the_usage(capsys: pytest.CaptureFix
     assert run(["--port=10251"]) == 1
     assert capsys.readouterr() == (
         "",
-        "Error: unknown flag: --port\nUsage: berth [flags]\nUse 'berth --help' for the flags.\n",
+        "Error: unknown flag: --port\nUsage: berth run [flags]\nUse 'berth run --help' for the flags.\n",
     )
 
 
 def test_an_argument_is_refused(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["--v=2", "now"]) == 1
-    assert capsys.readouterr().err.startswith('Error: "berth" does not take any arguments, got ["now"]\n')
+    assert capsys.readouterr().err.startswith('Error: "berth run" does not take any arguments, got ["now"]\n')

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.timeout(120)
 
 LOG_LINE = re.compile(r"[IWEF]\d{4} ")
 FORGED = {"token": "forged"}
-USAGE = ["Usage: berth [flags]", "Use 'berth --help' for the flags."]
+USAGE = ["Usage: berth run [flags]", "Use 'berth run --help' for the flags."]
 
 
 def complaint(*arguments: str, environment: Mapping[str, str] | None = None) -> list[str]:
@@ -41,7 +41,7 @@ FLAGS: dict[str, tuple[list[str], list[str]]] = {
     "a flag without its value": (["--config"], ["Error: flag needs an argument: --config", *USAGE]),
     "a word that no flag takes": (
         ["--v=2", "kube-system"],
-        ['Error: "berth" does not take any arguments, got ["kube-system"]', *USAGE],
+        ['Error: "berth run" does not take any arguments, got ["kube-system"]', *USAGE],
     ),
     "an unknown command": (
         ["schedule"],

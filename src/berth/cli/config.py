@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from berth.cli.checked_config import check_config, counted
+from berth.cli.flag_parser import FlagParser
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.invocation import called
@@ -39,12 +40,10 @@ def config(arguments: Sequence[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    shared = argparse.ArgumentParser(add_help=False)
+    shared = FlagParser(add_help=False)
     for flag in (FLAGS[name] for name in _RUN_FLAGS):
         shared.add_argument(f"--{flag.name}", action="append", default=[], metavar=flag.kind.word, help=flag.help)
-    parser = argparse.ArgumentParser(
-        prog=called("config"), description="Examine configuration files, without a cluster."
-    )
+    parser = FlagParser(prog=called("config"), description="Examine configuration files, without a cluster.")
     commands = parser.add_subparsers(dest="command", required=True)
     about = "list faults, warnings, and what kube-scheduler would refuse; exit 1 if there are faults"
     check = commands.add_parser("check", parents=[shared], help=about)

@@ -25,6 +25,7 @@ from rich.markup import escape
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Table
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called, typed
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
 from berth.kube.errors import KubeError
@@ -44,7 +45,7 @@ _INTERRUPTED: Final = 130  # the exit code that shells expect after Ctrl-C
 
 
 def demo_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = FlagParser(
         prog=called("demo"), description="Schedule some pods in a sandbox cluster, and show their nodes."
     )
     parser.add_argument(

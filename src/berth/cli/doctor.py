@@ -70,7 +70,7 @@ Findings = AsyncIterator[tuple[str, str]]
 def doctor(arguments: Sequence[str]) -> int:
     """Run all checks, print the findings, and return the exit code."""
     try:
-        options = parse_flags([word for word in arguments if word != "--rbac"], "berth doctor")
+        options = parse_flags([word for word in arguments if word != "--rbac"], "berth doctor", ["rbac"])
         if "--rbac" not in arguments:
             return asyncio.run(_report(options))
         scheduler = check_config(load_config(options)).scheduler

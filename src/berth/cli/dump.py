@@ -10,6 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.cli.copy_rules import server_of, version_notes, with_assumed_plugins
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.leader_answers import is_what_if
 from berth.cli.leader_options import leader_of, without_leader
@@ -38,7 +39,7 @@ _NAMED: Final = 10  # renamed pods that are listed; more would bury the other no
 
 
 def dump_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = FlagParser(
         prog=called("dump"),
         description="Write all that scheduling depends on to one file, without secrets. The other commands read it.",
     )

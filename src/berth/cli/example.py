@@ -3,12 +3,13 @@
 from argparse import ArgumentParser
 from collections.abc import Sequence
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.tools.sources.example import EXAMPLE, EXAMPLE_FILES, EXAMPLE_FOLDER
 
 
 def example_parser() -> ArgumentParser:
-    parser = ArgumentParser(prog=called("example"), description="Print a file of the example cluster, or list them.")
+    parser = FlagParser(prog=called("example"), description="Print a file of the example cluster, or list them.")
     parser.add_argument("file", nargs="?", choices=EXAMPLE_FILES, metavar="FILE", help=", ".join(EXAMPLE_FILES))
     return parser
 

@@ -35,14 +35,14 @@ class EarlyExit(Exception):  # noqa: N818 - asking for help is no error
         self.stderr = stderr
 
 
-def parse_flags(arguments: Sequence[str], program: str = PROGRAM) -> RunOptions:
-    """Read the command line after the program's name.
+def parse_flags(arguments: Sequence[str], program: str = PROGRAM, own: Sequence[str] = ()) -> RunOptions:
+    """Read the command line after the program's name. *own* names the flags that the caller has taken out.
 
     Raises:
         EarlyExit: help (0) or the version (0) was asked for, or something is wrong (1, with the usage on stderr).
     """
     try:
-        options = _options(arguments, program)
+        options = _options(arguments, program, own)
     except ValueError as error:
         usage = f"Usage: {program} [flags]\nUse '{program} --help' for the flags."
         raise EarlyExit(1, stderr=f"Error: {error}\n{usage}\n") from error
@@ -51,9 +51,9 @@ def parse_flags(arguments: Sequence[str], program: str = PROGRAM) -> RunOptions:
     return options
 
 
-def _options(arguments: Sequence[str], program: str) -> RunOptions:
+def _options(arguments: Sequence[str], program: str, own: Sequence[str]) -> RunOptions:
     values: dict[str, Any] = {}
-    for flag, text in _flags_and_values(arguments, program):
+    for flag, text in _flags_and_values(arguments, program, own):
         kind = flag.kind
         try:
             value = kind.read(text)
@@ -77,7 +77,7 @@ def _shown(options: RunOptions) -> dict[str, str]:
     return {name: "" if value is None else redacted(FLAGS[name].kind.show(value)) for name, value in values.items()}
 
 
-def _flags_and_values(arguments: Sequence[str], program: str) -> Iterator[tuple[Flag, str]]:
+def _flags_and_values(arguments: Sequence[str], program: str, own: Sequence[str]) -> Iterator[tuple[Flag, str]]:
     """Each flag of the command line with the text of its value, in order.
 
     Raises:
@@ -91,7 +91,7 @@ def _flags_and_values(arguments: Sequence[str], program: str) -> Iterator[tuple[
                 listed = " ".join(f'"{stray}"' for stray in strays)
                 raise ValueError(f'"{program}" does not take any arguments, got [{listed}]')
             return
-        flag, text, label = _long(word) if word.startswith("--") else _short(word)
+        flag, text, label = _long(word, own) if word.startswith("--") else _short(word)
         if text is None:
             text = flag.kind.bare
         if text is None:
@@ -101,12 +101,12 @@ def _flags_and_values(arguments: Sequence[str], program: str) -> Iterator[tuple[
         yield flag, text
 
 
-def _long(word: str) -> tuple[Flag, str | None, str]:
+def _long(word: str, own: Sequence[str]) -> tuple[Flag, str | None, str]:
     name, equals, text = word[2:].partition("=")
     if not name or name.startswith("-"):
         raise ValueError(f"bad flag syntax: {word}")
     if (flag := _KNOWN.get(name.replace("_", "-"))) is None:
-        meant = closest(name, _KNOWN)
+        meant = closest(name, [*_KNOWN, *own])
         raise ValueError(f"unknown flag: --{name}" + (f"; did you mean --{meant}?" if meant else ""))
     return flag, text if equals else None, f"--{name}"
 

@@ -18,24 +18,25 @@ from types import ModuleType
 
 # Each command is a function in the module of its name. Modules are imported on demand, to save memory.
 COMMANDS = {
-    "run": "schedule pods, with the flags of kube-scheduler (the default command)",
-    "explain": "say why a pod waits and what would help, or why it has its node",
-    "queues": "show what the queues of teams are guaranteed, use and borrow, and whose turn it is",
-    "simulate": "play other pods, nodes or configurations on a copy of a cluster",
-    "size": "count the nodes of a given size that manifests need, without a cluster",
-    "move": "carry out a plan that makes room for a pod: taint nodes, and evict other pods",
-    "release-holds": "remove the placeholders and taints that a killed scheduler or move has left",
+    "run": "schedule pods, with the flags of kube-scheduler (the default)",
+    "explain": "say why a pod waits and what helps, or why it has its node",
+    "queues": "show the teams' guarantees and use, and whose turn it is",
+    "simulate": "try other pods, nodes or configurations on a cluster's copy",
+    "size": "count the nodes that manifests need, without a cluster",
+    "move": "carry out a plan that evicts pods to make room for another",
+    "release-holds": "remove placeholders and taints that a killed Berth has left",
     "ui": "show waiting pods, nodes and decisions in a browser",
     "config": "check, show or compare configuration files",
-    "dump": "write all that scheduling depends on to one file, without secrets",
-    "replay": "repeat recorded decisions, or judge another configuration on them",
-    "doctor": "check that Berth can work in a cluster: rights, API groups, clock, extenders, lease",
+    "dump": "write all that scheduling needs to a file, without secrets",
+    "replay": "repeat recorded decisions, also with another configuration",
+    "doctor": "check that Berth can work in a cluster",
     "plugin": "write a new plugin, or list plugins",
-    "operator": "write phase and counts of the PodGroups of scheduling.x-k8s.io",
-    "example": "print the files of the example cluster, which is the source 'example'",
+    "operator": "write the status of the PodGroups of scheduling.x-k8s.io",
+    "example": "print the files of the built-in cluster 'example'",
     "demo": "schedule some pods in a sandbox cluster, and show their nodes",
     "sandbox": "run a sandbox cluster for kubectl",
 }
+_ABOUT = "Berth is a Kubernetes scheduler with gangs and quotas. It says why pods wait."
 _LISTED = {**COMMANDS, "version": "print the version"}
 _KILLED = 128  # plus the signal's number: the exit code that shells expect
 _HELP = ("help", "--help", "-h")
@@ -58,7 +59,7 @@ def kubectl_berth() -> int:
     """Run `kubectl berth`. Without a command it prints the help, instead of starting a scheduler."""
     first = sys.argv[1] if sys.argv[1:] else "help"
     if first in _HELP or first.startswith("-"):
-        print(_overview("kubectl berth").replace(" (the default command)", ""), end="")
+        print(_overview("kubectl berth").replace(" (the default)", ""), end="")
         return 0 if first in _HELP else 1
     return main()
 
@@ -79,18 +80,30 @@ def _end_on_signals() -> None:
 
 
 def _run(words: list[str]) -> int:
+    if not words and not os.environ.get("KUBERNETES_SERVICE_HOST"):  # without flags, it can run only in a pod
+        print(_overview(), end="", file=sys.stderr)
+        return 1
     if words and words[0] in _HELP:
-        print(_overview())
-        words = ["run", "--help"]
+        if not words[1:] or words[1] not in COMMANDS:
+            print(_overview(), end="")
+            return 0
+        words = [words[1], "--help"]
     elif words == ["version"]:
         words = ["run", "--version"]
     command = words.pop(0) if words and not words[0].startswith("-") else "run"
     if command not in COMMANDS:
-        print(f"Error: unknown command {command!r}; there are: {', '.join(_LISTED)}", file=sys.stderr)
+        print(f"Error: unknown command {command!r}; {_hint(command)}", file=sys.stderr)
         return 1
     name = command.replace("-", "_")
     entry: Callable[[Sequence[str]], int] = getattr(_imported(f"berth.cli.{name}"), name)
     return entry(words)
+
+
+def _hint(command: str) -> str:
+    from berth.core.config.faults import closest  # noqa: PLC0415 - see the module's docstring
+
+    meant = "explain" if command == "why" else closest(command, [*_LISTED, "help"])
+    return f"did you mean {meant}?" if meant else f"there are: {', '.join(_LISTED)}"
 
 
 def _imported(module: str) -> ModuleType:
@@ -109,7 +122,7 @@ def _imported(module: str) -> ModuleType:
 
 
 def _overview(program: str = "berth") -> str:
-    """The list of commands, printed above the scheduler's flags."""
+    """The list of commands. With a prompt, it fits on 24 lines of 80 columns."""
     listed = "\n".join(f"  {name:15}{what}" for name, what in _LISTED.items())
-    more = f"'{program} COMMAND --help' lists a command's flags."
-    return f"Usage: {program} [command] [flags]\n\nCommands:\n{listed}\n\n{more}\n"
+    more = f"'{program} COMMAND --help' lists a command's flags. Try '{program} demo'."
+    return f"{_ABOUT}\nUsage: {program} [command] [flags]\nCommands:\n{listed}\n\n{more}\n"

@@ -13,6 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.source_options import (
     LIVE,
@@ -52,7 +53,7 @@ def move(arguments: Sequence[str]) -> int:
 
 def move_parser() -> ArgumentParser:
     description = "Carry out a plan from 'berth simulate'. It taints nodes and evicts pods, with your rights."
-    parser = ArgumentParser(prog=called("move"), usage="%(prog)s PLAN | --release [flags]", description=description)
+    parser = FlagParser(prog=called("move"), usage="%(prog)s PLAN | --release [flags]", description=description)
     add = parser.add_argument
     add("plan", nargs="?", metavar="PLAN", help="a file, or - with --yes or --dry-run")
     add("-y", "--yes", action="store_true", help="do not ask")

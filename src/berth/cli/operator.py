@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Sequence
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.core.config.options import RunOptions
 from berth.kube.credentials import choose_source
@@ -16,7 +17,7 @@ from berth.process.runtime.logs import configure
 
 
 def operator_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = FlagParser(
         prog=called("operator"), description="Write phase and counts of custom PodGroups, and of Volcano's Queues."
     )
     parser.add_argument(

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from berth import v1
+from berth.cli.flag_parser import FlagParser
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.invocation import called, typed
@@ -50,7 +51,7 @@ def plugin(arguments: Sequence[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog=called("plugin"), description="Start a plugin, or list the available ones.")
+    parser = FlagParser(prog=called("plugin"), description="Start a plugin, or list the available ones.")
     commands = parser.add_subparsers(dest="command", required=True)
     new = commands.add_parser("new", help="write a plugin, its tests and its configuration into the current folder")
     new.add_argument("name", type=_class_name, help="of its class, such as FastDisk")

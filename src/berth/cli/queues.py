@@ -8,6 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_plugins
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.leader_answers import suits_leader
 from berth.cli.leader_options import leader_of, without_leader
@@ -34,7 +35,7 @@ _NO_OBJECTS: Final = "No source has an ElasticQuota, or a Queue of Volcano."
 
 
 def queues_parser() -> ArgumentParser:
-    parser = ArgumentParser(
+    parser = FlagParser(
         prog=called("queues"),
         description="Show the queues of teams: what each is guaranteed, uses and borrows, and whose turn it is. "
         "Nothing is written to the cluster.",

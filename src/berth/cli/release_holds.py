@@ -16,6 +16,7 @@ from berth.api.node import Taint
 from berth.api.placeholders import FOR_SCHEDULER
 from berth.api.pod import Pod
 from berth.cli.existing_holds import described, placeholders, taints_by_node
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.source_options import add_cluster_options, exit_code_of, open_session
 from berth.kube.discovery import server_version
@@ -47,7 +48,7 @@ def release_holds_parser() -> ArgumentParser:
         "Remove what keeps room for Berth: its placeholders, the taints that earlier releases set on nodes, and the "
         "taints of berth move. A running scheduler or move removes its own, so this is for one that was killed."
     )
-    parser = ArgumentParser(prog=called("release-holds"), description=description)
+    parser = FlagParser(prog=called("release-holds"), description=description)
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="only those of these scheduler names or taint values; default: all")
     add(

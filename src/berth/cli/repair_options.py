@@ -2,6 +2,7 @@
 
 from argparse import ArgumentParser, Namespace
 
+from berth.cli.flag_parser import TableFormatter
 from berth.cli.source_options import seconds
 from berth.tools.repairs.prices import PRICE_LIST, parse_prices
 from berth.tools.repairs.search import SearchOptions
@@ -9,13 +10,15 @@ from berth.tools.repairs.search import SearchOptions
 
 def add_repair_options(parser: ArgumentParser) -> None:
     add = parser.add_argument_group("what would help").add_argument
-    prices = "; ".join(f"{name}={price}: {meaning}" for name, (price, meaning) in PRICE_LIST.items())
+    prices = (f"  {f'{name}={price}':16} {meaning}" for name, (price, meaning) in PRICE_LIST.items())
+    parser.epilog = "\n".join(("default prices:", *prices))
+    parser.formatter_class = TableFormatter
     add(
         "--price",
         action="append",
         default=[],
         metavar="NAME=NUMBER",
-        help=f"the remedy with the lowest total comes first. The defaults are {prices}",
+        help="change one of the prices below, by which remedies are ranked",
     )
     add("--all", action="store_true", help="search on after a good remedy, and show the cheapest of every kind")
     add("--deep", action="store_true", help="also try three changes together")

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.source_options import add_scheduler_options, config_for, exit_code_of
 from berth.core.config.effective import EffectiveConfig
@@ -23,7 +24,7 @@ _NOT_EQUAL: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
 
 
 def replay_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = FlagParser(
         prog=called("replay"),
         description="Repeat the decisions that 'berth run --record' has recorded. Needs no cluster.",
         epilog=f"The exit code is {_NOT_EQUAL} if a decision differs, or could not be repeated.",

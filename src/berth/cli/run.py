@@ -23,7 +23,7 @@ _LOG = logging.getLogger(__name__)
 def run(arguments: Sequence[str]) -> int:
     """Schedule pods until SIGTERM or SIGINT; returns the exit code."""
     try:
-        options = parse_flags(arguments, "berth")
+        options = parse_flags(arguments, "berth run")
     except EarlyExit as early:
         sys.stdout.write(early.stdout)
         sys.stderr.write(early.stderr)

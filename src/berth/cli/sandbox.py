@@ -9,6 +9,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called, typed
 from berth.core.config.options import MAX_PORT
 from berth.core.config.releases import DEFAULT_MINOR, MINORS
@@ -33,7 +34,7 @@ def sandbox(arguments: Sequence[str]) -> int:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(
+    parser = FlagParser(
         prog=called("sandbox"), description="Run an API server with simulated nodes, on which no container runs."
     )
     parser.add_argument("--nodes", type=_count, default=50, help="how many hollow nodes (default: %(default)s)")

@@ -15,6 +15,7 @@ from urllib.parse import parse_qsl
 
 import msgspec
 
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.leader_answers import suits_leader
 from berth.cli.leader_options import without_leader
@@ -33,7 +34,7 @@ _JSON: Final = "application/json"
 
 
 def ui_parser() -> ArgumentParser:
-    parser = ArgumentParser(
+    parser = FlagParser(
         prog=called("ui"),
         usage="%(prog)s [SOURCE ...] [flags]",
         description="Show waiting pods, nodes and decisions in a browser. Nothing is written to the cluster.",

@@ -1,0 +1,44 @@
+"""The parser of all commands that do not take kube-scheduler's flags."""
+
+import re
+from argparse import ArgumentParser, HelpFormatter
+from collections.abc import Iterator
+from typing import Final, NoReturn
+
+from berth.core.config.faults import closest
+
+# Only its messages tell which word argparse has refused.
+_UNKNOWN_FLAGS: Final = "unrecognized arguments: "
+_UNKNOWN_CHOICE: Final = re.compile(r"invalid choice: '(.*)' \(choose from (.*)\)")
+
+
+class FlagParser(ArgumentParser):
+    """Suggests the right word for a mistyped flag, subcommand or choice."""
+
+    def error(self, message: str) -> NoReturn:
+        meant = next(filter(None, self._suggestions(message)), "")
+        super().error(f"{message}; did you mean {meant}?" if meant else message)
+
+    def _suggestions(self, message: str) -> Iterator[str]:
+        if message.startswith(_UNKNOWN_FLAGS):
+            flags = {flag.lstrip("-"): flag for flag in _long_flags(self)}
+            for word in re.findall(r" (-[\w-]+)", message):
+                if word not in flags.values():  # else it belongs to another subcommand
+                    yield flags.get(closest(word.lstrip("-"), flags), "")
+        elif found := _UNKNOWN_CHOICE.search(message):
+            yield closest(found[1], found[2].replace("'", "").split(", "))
+
+
+class TableFormatter(HelpFormatter):
+    """Keeps the lines of a text that has several."""
+
+    def _fill_text(self, text: str, width: int, indent: str) -> str:
+        return text if "\n" in text else super()._fill_text(text, width, indent)
+
+
+def _long_flags(parser: ArgumentParser) -> Iterator[str]:
+    for action in parser._actions:  # noqa: SLF001 - argparse has no public list
+        yield from (flag for flag in action.option_strings if flag.startswith("--"))
+        if isinstance(action.choices, dict):
+            subcommands = (choice for choice in action.choices.values() if isinstance(choice, ArgumentParser))
+            yield from (flag for subcommand in subcommands for flag in _long_flags(subcommand))
