@@ -88,10 +88,51 @@ def test_a_valid_table_stays_one_despite_titles_of_sacct(read, header):
     [
         pytest.param("# by NCPUS\nkind: [\n", "not valid YAML", id="broken YAML names NCPUS"),
         pytest.param("arrival,duration,mem,ncpus\n0s,soon,1Gi,1\n", "want a duration", id="a broken table has ncpus"),
-        pytest.param(PARSABLE.replace("End", "Other"), ":1: want a column run time", id="sacct lacks the end"),
+        pytest.param(
+            PARSABLE.replace("End", "Other"), ":1: .* lacks End; run sacct .*--starttime", id="sacct lacks the end"
+        ),
         pytest.param(PARSABLE.replace("train", "x" * 200_000), ":2: want a row as sacct", id="a cell is huge"),
     ],
 )
 def test_an_error_is_that_of_the_format_that_was_meant(read, text, message):
     with pytest.raises(InputError, match=message):
         read(text)
+
+
+HEADER = "JobID|JobName|Submit|Start|End|NCPUS\n"
+
+
+def row(job_id="1", name="fit", start="02:00", end="03:00", cpus="4"):
+    return f"{job_id}|{name}|2026-10-25T{start}:00|2026-10-25T{start}:00|2026-10-25T{end}:00|{cpus}\n"
+
+
+@pytest.mark.parametrize("title", ["JobID", "Other"], ids=["the IDs are cut", "there are no IDs"])
+@pytest.mark.parametrize("steps", [(), ("batch",), ("batch", "extern", "python", "python")])
+def test_steps_without_an_id_are_no_jobs(read, title, steps):
+    rows = (row("41234567_10+", name) for name in ("a", *steps, "b", *steps))
+    snapshot = read(HEADER.replace("JobID", title) + "".join(rows))
+    assert [obj["metadata"]["name"] for obj in snapshot.objects] == ["a", "b"]
+    assert "--allocations" in snapshot.notes[0]
+
+
+def test_a_job_with_an_id_may_have_the_name_of_a_step(read):
+    assert len(read(HEADER + row() + row("2", "batch")).objects) == 2
+
+
+@pytest.mark.parametrize("odd", [row(name="a | b"), row(end="01:10"), row(end="99:99"), row(cpus="many"), "2|cut\n"])
+def test_an_odd_row_is_left_out_with_a_note_unless_most_are_odd(read, odd):
+    snapshot = read(HEADER + row() + odd)
+    assert the_job(snapshot)[2] == 3600
+    assert any("Left out 1 row" in note and "jobs.txt:3" in note for note in snapshot.notes)
+    with pytest.raises(InputError, match=r"jobs\.txt:3"):
+        read(HEADER + row() + odd + odd)
+
+
+@pytest.mark.parametrize("end", ["01:20", "03:20"])
+def test_elapsed_counts_when_the_clocks_change(read, end):
+    assert the_job(read(f"Elapsed|{HEADER}00:20:00|{row(end=end)}"))[2] == 1200
+
+
+def test_the_default_columns_are_refused_with_the_right_command(read):
+    with pytest.raises(InputError, match="lacks Submit, Start and End; run sacct"):
+        read("JobID|JobName|AllocCPUS|State\n1|a|4|RUNNING\n2|b|2|COMPLETED\n")

@@ -19,6 +19,7 @@ from berth.tools.explain.words import listed
 
 FROM_TABLE: Final = "berth.dev/from-table"  # a label
 GPU_MODEL: Final = "berth.dev/gpu-model"  # an annotation with the text of the cell
+WAITED: Final = "berth.dev/waited-seconds"  # an annotation: from arrival to start, as the table has it
 _ANNOTATIONS: Final = ("spec", "template", "metadata", "annotations")
 _LONGEST_LABEL: Final = 63
 

@@ -3,6 +3,7 @@
 import re
 import unicodedata
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -14,7 +15,7 @@ from berth.api.volcano import QUEUE_ANNOTATION
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR, annotated_s
 from berth.tools.explain.words import counted, listed
-from berth.tools.simulate.table_jobs import FROM_TABLE, GPU_MODEL, is_from_table
+from berth.tools.simulate.table_jobs import FROM_TABLE, GPU_MODEL, WAITED, is_from_table
 from berth.tools.sources.table_rows import OTHERS, TIMES, Cell, Table
 from berth.tools.sources.table_values import TableValues
 
@@ -37,7 +38,16 @@ def table_snapshot(table: Table, name: str, namespace: str) -> Snapshot:
     cells = (cell for row in table.rows.values() for meaning, cell in row.items() if meaning not in _NAMES)
     values = TableValues(cells, table.separator)
     is_dated: list[bool] = []
-    times = {line: found for line, row in table.rows.items() if (found := _times(row, values, is_dated))}
+    read = {}
+    odd = list(table.odd_rows or ())
+    for line, row in table.rows.items():
+        try:
+            read[line] = _times(row, values, is_dated)
+        except InputError as error:
+            odd.append(error)
+    times = {line: found for line, found in read.items() if found}
+    if odd and (table.odd_rows is None or len(odd) > len(times)):
+        raise odd[0]
     if not times:
         raise InputError(f"{name}:{table.header_line}: want a row with a finished job below the header, got none")
     begins_s = min(each.arrival_s for each in times.values()) if is_dated[0] else None
@@ -51,11 +61,15 @@ def table_snapshot(table: Table, name: str, namespace: str) -> Snapshot:
         while job == "job" or f"Job {team}/{job}" in places:
             job = f"{job}-{number}"
         annotations = {ARRIVES_AFTER: f"{arrival_s - (begins_s or 0):.3f}s"}
+        with suppress(KeyError, InputError):  # beside arrival and run time, a start may be missing or be any text
+            if (start := values.moment(row["start"]))[1] == is_dated[0] and start[0] != arrival_s:
+                annotations[WAITED] = f"{start[0] - arrival_s:.3f}"
         meta = {"name": job, "namespace": team, "labels": {FROM_TABLE: ""}, "annotations": annotations}
         for obj in _manifests(row, values, meta, runs_for_s, queue):
             objects.append(obj)
             places[title_of(obj)] = f"{name}:{line}"
-    notes = _notes(table, name, [line for line in table.rows if line not in times])
+    notes = _notes(table, name, [line for line in read if line not in times])
+    notes += (f"Left out {counted(len(odd), 'row')} that cannot be read. {error}." for error in odd[:1])
     if begins_s is not None:
         ends = begins_s, max(each.arrival_s for each in times.values())
         first, last = (rfc3339(datetime.fromtimestamp(each, UTC)) for each in ends)
@@ -84,8 +98,8 @@ def in_step(sources: Sequence[Snapshot]) -> Iterator[Snapshot]:
 
 def _moved(obj: JsonObject, delay_s: float, suffix: str) -> JsonObject:
     name = obj["metadata"]["name"] + suffix
-    annotations = {ARRIVES_AFTER: f"{(annotated_s(ARRIVES_AFTER, obj) or 0) + delay_s:.3f}s"}
-    obj = {**obj, "metadata": {**obj["metadata"], "name": name, "annotations": annotations}}
+    later = {ARRIVES_AFTER: f"{(annotated_s(ARRIVES_AFTER, obj) or 0) + delay_s:.3f}s"}
+    obj = {**obj, "metadata": {**obj["metadata"], "name": name, "annotations": obj["metadata"]["annotations"] | later}}
     if obj["kind"] == "Job" and obj["spec"]["parallelism"] > 1:
         return replaced(obj, ("spec", "template", "spec", "schedulingGroup", "podGroupName"), name)
     return obj
@@ -168,7 +182,7 @@ def _label(cell: Cell | None) -> str:
 
 
 def _notes(table: Table, name: str, unfinished: Sequence[int]) -> list[str]:
-    notes = []
+    notes = list(table.notes)
     if table.has_titles:
         notes.append(f"{name}: the text above the header in line {table.header_line} is ignored.")
     if table.unknown:

@@ -7,9 +7,11 @@ import csv
 import math
 import re
 from collections.abc import Iterator, Mapping
+from itertools import pairwise
 from typing import Final
 
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.explain.words import listed
 from berth.tools.sources.table_rows import GPU, TIMES, Cell, Column, Table, decoded_text
 
 # The titles for each meaning, in lower case. The first that a file has counts.
@@ -38,6 +40,10 @@ _ELAPSED: Final = re.compile(r"(?:(\d{1,6})-)?(?:(\d{1,6}):)??(?:(\d{1,6}):)?(\d
 _AMOUNT: Final = re.compile(r"(\d{1,15}(?:\.\d+)?)([KMGTP]?)([nc?]?)")
 _GRES: Final = re.compile(r"\bgpu\b(?::(?!\d+(?:,|$))[^:,]+)?(?::(\d+))?")  # such as gpu, gpu:2 or gpu:v100:2
 _MIB: Final = 2**20
+_FIRST_STEPS: Final = ("batch", "extern")
+_CLEAR_ID: Final = re.compile(r"\.|[^+]$")  # sacct ends a cut value with +, and the dot of a step may be lost
+_FORMAT: Final = "JobID,JobName,Account,Submit,Start,End,Elapsed,AllocTRES"
+_COMMAND: Final = f"sacct --allusers --allocations --parsable2 --starttime now-30days --format={_FORMAT}"
 
 
 def read_sacct(data: bytes, name: str) -> Table:
@@ -49,19 +55,51 @@ def read_sacct(data: bytes, name: str) -> Table:
         for meaning, names in _TITLES.items()
         if (number := next(filter(None, map(numbers.get, names)), 0))
     }
-    rows = {}
+    if not (columns.keys() >= {"start", "end"} or ("run time" in columns and columns.keys() & {"arrival", "start"})):
+        missing = listed(title for title in ("Submit", "Start", "End") if title.lower() not in numbers)
+        raise InputError(f"{name}:{header_line}: want the times of jobs, but it lacks {missing}; run {_COMMAND}")
+    found = {}
+    odd = []
     for line, texts in records:
         if len(texts) != len(titles):
-            raise InputError(f"{name}:{line}: want {len(titles)} cells as in the header, got {len(texts)}")
-        cells = {meaning: Cell(texts[it.number - 1], it, f"{name}:{line}") for meaning, it in columns.items()}
-        if texts != titles and not ("id" in cells and "." in cells["id"].text):  # a step is a part of its job
-            rows[line] = _job(cells)
+            odd.append(InputError(f"{name}:{line}: want {len(titles)} cells as in the header, got {len(texts)}"))
+        elif texts != titles:
+            found[line] = {meaning: Cell(texts[it.number - 1], it, f"{name}:{line}") for meaning, it in columns.items()}
+    rows = {}
+    for line in _lines_of_jobs(found):
+        try:
+            rows[line] = _job(found[line])
+        except InputError as error:
+            if _text(found[line], GPU).endswith("+"):  # sacct cuts the longest values, so all GPUs would be left out
+                raise
+            odd.append(error)
     used = {each.number for each in columns.values()}
     unknown = [title for number, title in enumerate(titles, 1) if title and number not in used]
-    # An unfinished job gets an empty start and end, which does not show that the file has these columns.
-    filled = {meaning: cell.column for row in rows.values() for meaning, cell in row.items() if cell.text}
-    times = {meaning: column for meaning, column in columns.items() if meaning in TIMES}
-    return Table(",", filled | times if filled else columns, rows, header_line, False, unknown)
+    known = {meaning: column for meaning, column in columns.items() if meaning in (*TIMES, "cpu", GPU)}
+    known |= {meaning: cell.column for row in rows.values() for meaning, cell in row.items() if cell.text}
+    note = f"{name} lacks whole JobIDs, so steps are told from jobs by names and times. To be sure, run {_COMMAND}"
+    notes = () if all(_CLEAR_ID.search(_text(row, "id")) for row in found.values()) else (note,)
+    return Table(",", known, rows, header_line, False, unknown, odd, notes)
+
+
+def _lines_of_jobs(rows: Mapping[int, Mapping[str, Cell]]) -> Iterator[int]:
+    """Leave out the steps. Without an ID, they are the first steps of a job, and what then starts at once within it."""
+    job: Mapping[str, Cell] = {}
+    is_step = False
+    for line, next_line in pairwise((*rows, 0)):
+        row = rows[line]
+        start = _text(row, "start") or _text(row, "arrival")
+        is_within = _text(job, "start") <= start <= (_text(job, "end") or start)
+        has_steps = _text(rows.get(next_line, {}), "name") in _FIRST_STEPS
+        is_further = is_step and not has_steps and _text(row, "arrival") in ("", start)
+        is_like_step = (is_within and is_further) or (bool(job) and _text(row, "name") in _FIRST_STEPS)
+        if not (is_step := "." in row["id"].text if _CLEAR_ID.search(_text(row, "id")) else is_like_step):
+            job = row
+            yield line
+
+
+def _text(row: Mapping[str, Cell], meaning: str) -> str:
+    return row[meaning].text if meaning in row else ""
 
 
 def is_sacct(data: bytes) -> bool:
@@ -93,9 +131,10 @@ def _job(cells: Mapping[str, Cell]) -> dict[str, Cell]:
     some = next(iter(cells.values()))
     run_s = _elapsed_s(cells["run time"]) if "run time" in cells else None
     has_no_start = "start" in cells and not cells["start"].text[:1].isdecimal()
-    if ("state" in cells and cells["state"].text.startswith(_UNFINISHED)) or run_s == 0 or has_no_start:
+    if _text(cells, "state").startswith(_UNFINISHED) or run_s == 0 or has_no_start:
         return row | {meaning: _cell(row.get(meaning, some), meaning, "") for meaning in ("start", "end")}
-    if run_s is not None and not {"start", "end"} <= row.keys():
+    has_no_end = {"start", "end"} <= row.keys() and not row["end"].text[:1].isdecimal()
+    if run_s is not None and not has_no_end:  # start and end are local times, which jump when the clocks change
         row["run time"] = _cell(cells["run time"], "run time", f"{run_s}s")
     return row | _requests(cells)
 

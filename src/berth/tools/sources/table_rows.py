@@ -78,6 +78,8 @@ class Table(NamedTuple):
     header_line: int
     has_titles: bool
     unknown: list[str]
+    odd_rows: list[InputError] | None = None  # None if one such row refuses the file
+    notes: tuple[str, ...] = ()
 
 
 def is_table(data: bytes, name: str) -> bool:
