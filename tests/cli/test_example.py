@@ -58,3 +58,17 @@ def test_without_a_source_the_error_names_the_example(capsys):
     with pytest.raises(SystemExit, match="2"):
         main(["simulate"])
     assert "simulate example" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("width", [80, 120])
+def test_compared_runs_keep_their_columns_on_a_terminal(capsys, monkeypatch, width):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    monkeypatch.setenv("NO_COLOR", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setenv("COLUMNS", str(width))
+    main(["simulate", "example", "--anew", "--config=default", "--config=default", "--job-takes=1h"])
+    result, titles, *rows = capsys.readouterr().out.splitlines()
+    assert result.startswith("Pods that wait at the end: 1 with default")
+    second = titles.rindex("default")
+    assert rows[0][second:] == "indexer"
+    assert max(map(len, rows)) <= width

@@ -13,10 +13,11 @@ import pytest
 
 from berth.cli import main as main_module
 from berth.cli.main import COMMANDS, main
+from berth.tools.repairs.prices import PRICE_LIST
 
 # a command line; the command that runs, and the words that it gets
 LINES: dict[str, tuple[list[str], str, list[str]]] = {
-    "nothing runs the scheduler": ([], "run", []),
+    "help for a command": (["help", "size"], "size", ["--help"]),
     "flags alone are the scheduler's": (
         ["--leader-elect=false", "-v", "2"],
         "run",
@@ -75,7 +76,7 @@ def test_arguments_default_to_sys_argv(ran: list[tuple[str, list[str]]], monkeyp
     assert ran == [("demo", ["--keep"])]
 
 
-@pytest.mark.parametrize("word", ["schedule", "", "Run"])
+@pytest.mark.parametrize("word", ["schedule", ""])
 def test_an_unknown_command_is_refused(
     word: str, ran: list[tuple[str, list[str]]], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -101,9 +102,12 @@ def test_each_command_prints_its_usage(name: str, capsys: pytest.CaptureFixture[
 def test_help_starts_with_the_commands(
     word: str, ran: list[tuple[str, list[str]]], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main([word]) == 7
-    assert ran == [("run", ["--help"])]  # the scheduler's flags follow
+    assert main([word]) == 0
+    assert ran == []
     lines = capsys.readouterr().out.splitlines()
+    assert lines[0].startswith("Berth is a Kubernetes scheduler")
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
     commands = lines[lines.index("Commands:") + 1 :]
     assert [line.split()[0] for line in commands[: commands.index("")]] == [*COMMANDS, "version"]
 
@@ -145,3 +149,39 @@ def test_a_name_that_the_locale_lacks_is_printed_with_escapes(tmp_path):
     command = [sys.executable, "-m", "berth", "config", "show", str(config)]
     done = subprocess.run(command, capture_output=True, env={"PYTHONIOENCODING": "ascii"}, check=True)
     assert b"gr\\xfcn" in done.stdout
+
+
+@pytest.mark.parametrize(("host", "code"), [("in-a-pod.invalid", 7), ("", 1)])
+def test_without_words_the_scheduler_runs_only_in_a_pod(ran, monkeypatch, capsys, host, code):
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", host)
+    assert main([]) == code
+    assert ("Commands:" in capsys.readouterr().err) == (not ran)
+
+
+@pytest.mark.parametrize(
+    ("line", "meant", "code"),
+    [
+        ("simulat", "simulate", 1),
+        ("why", "explain", 1),
+        ("--confg a", "--config", 1),
+        ("doctor --rbacc", "--rbac", 1),
+        ("simulate example --drian n1", "--drain", 2),
+        ("size example --zoens=1", "--zones", 2),
+        ("size example -o jsno", "json", 2),
+        ("config chek a", "check", 2),
+        ("config check a --plugni-dir b", "--plugin-dir", 2),
+        *((f"{name} --hepl", "--help", 2) for name in ("queues", "ui", "demo", "sandbox", "example", "release-holds")),
+    ],
+)
+def test_a_mistyped_word_gets_a_suggestion(capsys, line, meant, code):
+    with pytest.raises(SystemExit) as ended:
+        sys.exit(main(line.split()))
+    assert ended.value.code == code
+    assert f"; did you mean {meant}?" in capsys.readouterr().err
+
+
+def test_each_price_has_a_line_in_the_help(capsys):
+    with pytest.raises(SystemExit):
+        main(["explain", "--help"])
+    lines = capsys.readouterr().out.partition("default prices:\n")[2].splitlines()
+    assert [line.partition("=")[0].strip() for line in lines] == list(PRICE_LIST)

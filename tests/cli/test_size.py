@@ -97,7 +97,7 @@ def test_pods_without_a_controller_need_room_after_a_failure_too() -> None:
 
 def test_both_orders_are_named_if_small_pods_take_the_room_of_a_large_one() -> None:
     app = a_workload("Deployment", "small", cpu="500m", replicas=4), a_workload("Deployment", "large", cpu="4")
-    assert "2 nodes hold 5 pods if the largest come first. In the order of the sources, it takes 5." in printed(
+    assert "2 nodes hold 5 pods if the largest come first.\nIn the order of the sources, it takes 5." in printed(
         NODE, *app
     )
 
@@ -344,3 +344,43 @@ def test_a_lost_database_is_no_survival_and_one_zone_needs_fewer_nodes() -> None
     assert "If all are in one zone, 2 nodes survive the loss of a node" in text
     assert "No number of nodes survives the loss of a zone" in text
     assert "only after you delete the pod by force" in text
+
+
+@pytest.mark.parametrize(
+    ("rows", "nodes", "code"),
+    [
+        pytest.param("0h,0h,1h,4,1Gi,1 0h,1h,2h,4,1Gi,1", 1, 0, id="a job that waited did not run"),
+        pytest.param("0h,0h,2h,4,1Gi,2 1h,1h,3h,4,1Gi,1 5h,5h,6h,4,1Gi,2", 3, 0, id="gangs overlap"),
+        pytest.param("0h,0h,1h,4,1Gi,2 2h,2h,3h,1,16Gi,3", 3, 0, id="memory peaks at another time"),
+        pytest.param("0h,0h,1h,4,1Gi,2 2h,2h,3h,2100m,1Gi,3", 3, 0, id="a smaller sum needs more nodes"),
+        pytest.param("0h,0h,1h,4,1Gi,2 2h,2h,3h,64,1Gi,1", 2, 3, id="a job fits no node"),
+    ],
+)
+def test_the_peak_counts_what_ran_at_the_same_time(rows, nodes, code):
+    Path("jobs.csv").write_text("\n".join(["arrival,start,end,cpu,memory,members", *rows.split()]))
+    assert sized(flags="jobs.csv --peak --zones 1", code=code)["nodes"] == nodes
+
+
+def test_without_peak_all_jobs_count_and_a_note_names_the_flag():
+    Path("jobs.csv").write_text("name,arrival,run time,cpu\na,0h,1h,4\nb,2h,1h,4\n")
+    found = sized(flags="jobs.csv")
+    assert found["nodes"] == 2
+    assert any("--peak" in note for note in found["notes"])
+    printed(f"{NODE} jobs.csv --peak --remove job/a", code=1)
+    printed(f"{NODE} example --peak", code=1)
+
+
+def test_the_suggested_flag_counts_the_pods_of_a_charts_own_scheduler():
+    app = a_workload("Deployment", "user", cpu="3", replicas=2, pod={"schedulerName": "hub"})
+    (flag,) = sized(app, code=3)["unplaceable"][0]["flags"]
+    assert sized(app, flags=flag)["nodes"] == 2
+
+
+@pytest.mark.parametrize("claims", [2, 3, 9])
+def test_a_lost_zone_is_named_once_and_without_the_simulated_taint(claims):
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    templates = [{"metadata": {"name": f"d{number}"}, "spec": spec} for number in range(claims)]
+    found = sized(a_workload("StatefulSet", "db", replicas=1, volumeClaimTemplates=templates))
+    sentence = found["zoneLoss"]["stranded"][0]["sentence"]
+    assert sentence.count("zone-") == 1
+    assert not re.search("taint|pvc-|more", sentence)

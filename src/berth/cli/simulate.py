@@ -1,19 +1,24 @@
 """`berth simulate`: plays a what-if on a copy of a cluster."""
 
 import shlex
+import shutil
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from itertools import zip_longest
+from textwrap import wrap
 from typing import Any, Final, get_args
 
 from msgspec.structs import replace
 
 from berth.cli.copy_rules import with_default_rules
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.make_room import add_plan_options, check_plan_options, print_plan
 from berth.cli.progress_line import step_line
 from berth.cli.saved_pages import simulation_html
+from berth.cli.screen import print_answer
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
     SOURCES_HELP,
@@ -45,6 +50,8 @@ from berth.tools.simulate.table_jobs import with_fitted_jobs, with_gates_for_gan
 _OUTPUTS: Final = ("text", "wide", "json", "yaml", "html", "svg")
 _QUOTA: Final = Kind[Any]("ResourceQuota", dict, "v1", "resourcequotas")
 _LOADING: Final = "Loading the cluster"
+_WIDEST: Final = 120  # `print_answer` wraps longer lines
+_LEAST_CELL: Final = 10  # a narrower cell would break most words
 _WAITS: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
 _MAX_COUNT: Final = 150_000  # the pods of the largest cluster that Kubernetes supports
 
@@ -63,7 +70,7 @@ def simulate_parser() -> ArgumentParser:
         "Schedule pods on a copy of a cluster, in virtual time. Nothing is written to the cluster. "
         "Repeat --config to compare configurations."
     )
-    parser = ArgumentParser(prog=called("simulate"), usage="%(prog)s SOURCE... [flags]", description=description)
+    parser = FlagParser(prog=called("simulate"), usage="%(prog)s SOURCE... [flags]", description=description)
     parser.add_argument("sources", nargs="*", metavar="SOURCE", help=f"{SOURCES_HELP}; later ones add to it")
     add = parser.add_argument_group("changes; each may be repeated").add_argument
     for flag, form, text in (
@@ -194,7 +201,8 @@ def _simulate(options: Namespace) -> int:
     with step_line(options.output, _LOADING) as show:
         simulation, worlds = run_simulation(snapshot, configs, scenario, measures, partial(_progress, show), show)
     text = _render(options, simulation)
-    print(simulation_html(simulation, worlds, text) if options.output == "html" else text)
+    write = print_answer if options.output in ("", "text", "wide") else print
+    write(simulation_html(simulation, worlds, text) if options.output == "html" else text)
     waits = any(
         it.waiting or it.dropped or it.not_created or (it.repeats and it.repeats.waits) for it in simulation.runs
     )
@@ -237,4 +245,15 @@ def _render(options: Namespace, simulation: Simulation) -> str:
         return over_time_svg(simulation)
     if options.output in ("json", "yaml"):
         return encoded(simulation, options.output)
-    return simulation_text(simulation, wide=options.output == "wide", with_shapes=options.until_full == "")
+    is_on_screen = sys.stdout.isatty() and options.output != "html"
+    fit = _folded if is_on_screen else list
+    return simulation_text(simulation, wide=options.output == "wide", with_shapes=options.until_full == "", fit=fit)
+
+
+def _folded(rows: Sequence[Sequence[str]]) -> Iterator[Sequence[str]]:
+    """Break the cells of runs that stand side by side, so that each stays in its column on the terminal."""
+    width = min(shutil.get_terminal_size().columns, _WIDEST)
+    gap = len("  ")
+    room = (width - gap - max(len(row[0]) for row in rows)) // (len(rows[-1]) - 1) - gap
+    for title, *cells in rows:
+        yield from zip_longest([title], *(wrap(cell, max(room, _LEAST_CELL)) for cell in cells), fillvalue="")

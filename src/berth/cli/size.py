@@ -1,32 +1,48 @@
 """`berth size`: counts the nodes that some workloads need."""
 
+import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, PODS, amount, is_scalar, quantity_text
 from berth.api.selectors import label_key_fault, label_value_fault
 from berth.api.storage import OLD_ZONE, ZONE
+from berth.cli.copy_rules import with_default_rules
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.progress_line import Steps
+from berth.cli.screen import print_answer
 from berth.cli.source_options import SOURCES_HELP, add_world_options, config_of_copy, exit_code_of, read_sources
 from berth.simulated.controllers.state import Id
-from berth.simulated.worlds.snapshot import InputError
+from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.words import HOSTNAME
 from berth.tools.repairs.settings import SettingError, kind_of, parse_selection, parse_setting
+from berth.tools.reports.over_time_text import time_text
 from berth.tools.reports.sizing_text import numbers_text, sizing_text
 from berth.tools.reports.terminal import encoded
 from berth.tools.simulate.scenario import Scenario
 from berth.tools.simulate.sizing.new_cluster import USUAL_SIZE, NodeShape, in_one_domain, without_nodes
+from berth.tools.simulate.sizing.peak import at_peak
 from berth.tools.simulate.sizing.search import SizeSearch
+from berth.tools.simulate.table_jobs import is_from_table
 
 _NO_NUMBER: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
 _MAX_NODES: Final = 5000  # the largest cluster that Kubernetes supports
 _MAX_ZONES: Final = 26  # they are named by letters
 _LEAST_MEMORY: Final = 1 << 20  # below this, the unit was forgotten
 _MAX_AMOUNT: Final = 1 << 50  # the sum of all nodes must fit into 64 bits
-_ASSUMED: Final = {"StorageClass": "sc", "PriorityClass": "pc", "RuntimeClass": "", "PersistentVolumeClaim": "pvc"}
+_SCHEDULER: Final = "Scheduler"
+_ASSUMED: Final = {
+    "StorageClass": "sc",
+    "PriorityClass": "pc",
+    "RuntimeClass": "",
+    "PersistentVolumeClaim": "pvc",
+    _SCHEDULER: "",
+}
 _EXAMPLE: Final = "cpu=4,memory=16Gi"
 
 
@@ -44,9 +60,7 @@ def size_parser() -> ArgumentParser:
         "Count the equal nodes that workloads need, also if a node or a zone fails. No cluster is needed. "
         f"Exits with {_NO_NUMBER} if no number of nodes is enough."
     )
-    parser = ArgumentParser(
-        prog=called("size"), usage="%(prog)s SOURCE... --node SIZE [flags]", description=description
-    )
+    parser = FlagParser(prog=called("size"), usage="%(prog)s SOURCE... --node SIZE [flags]", description=description)
     parser.add_argument("sources", nargs="*", metavar="SOURCE", help=f"{SOURCES_HELP}; their nodes are left out")
     add = parser.add_argument_group("the nodes").add_argument
     node = f"allocatable resources, such as {_EXAMPLE}; default: pods=110,ephemeral-storage=100Gi"
@@ -57,13 +71,14 @@ def size_parser() -> ArgumentParser:
     add("--zones", type=_zones, default="3", metavar="COUNT|NAMES", help="nodes take them in turn; default: 3")
     add("--max-nodes", type=_node_count, default=1000, metavar="COUNT", help="the limit of the search; default: 1000")
     add = parser.add_argument_group("changes; each may be repeated").add_argument
-    assume = "an object that the cluster will have: a storageclass, priorityclass, runtimeclass or pvc"
+    assume = "what the cluster will have: a storageclass, priorityclass, runtimeclass, scheduler or pvc"
     add("--assume", action="append", default=[], type=_assumed, metavar="KIND/NAME", help=assume)
     changed = "change workloads, as in 'deploy/web:replicas=20'"
     add("--set", action="append", default=[], metavar="KIND/NAME:FIELD=VALUE", help=changed)
     add("--remove", action="append", default=[], metavar="KIND/NAME", help="leave a workload out")
     strict = f"assume no missing claim or class without --assume: a pod that needs one gives exit code {_NO_NUMBER}"
     parser.add_argument("--strict-references", action="store_true", help=strict)
+    parser.add_argument("--peak", action="store_true", help="of a table, count only the jobs of its busiest moment")
     parser.add_argument("-o", "--output", choices=("text", "json", "yaml"), default="text", help="default: text")
     add_world_options(parser)
     return parser
@@ -116,7 +131,7 @@ def _assumed(text: str) -> Id:
     word, *names = text.split("/")
     kind = kind_of(word, _ASSUMED) if word else None
     if kind is None or not all(names) or len(names) != (2 if kind == "PersistentVolumeClaim" else 1):
-        forms = "storageclass/NAME, priorityclass/NAME, runtimeclass/NAME or pvc/NAMESPACE/NAME"
+        forms = "storageclass/NAME, priorityclass/NAME, runtimeclass/NAME, scheduler/NAME or pvc/NAMESPACE/NAME"
         raise ArgumentTypeError(f"want {forms}, got {text!r}")
     return Id(kind, "".join(names[:-1]), names[-1])
 
@@ -151,15 +166,35 @@ def _scenario(options: Namespace) -> Scenario:
     return Scenario(settings=settings, removals=removals)
 
 
+def _with_counted_jobs(snapshot: Snapshot, shape: NodeShape, scenario: Scenario, *, is_peak: bool) -> Snapshot:
+    """Keep the jobs of tables that count, and say in a note which they are."""
+    jobs = [obj for obj in snapshot.objects if obj["kind"] == "Job" and is_from_table(obj)]
+    note = "All jobs of the table count as running at once. --peak counts those that ran at the same time."
+    if is_peak:
+        if not jobs:
+            raise InputError("--peak: want a table of jobs or the output of sacct among the sources")
+        for change in (*scenario.settings, *scenario.removals):
+            if any(map(change.matches, jobs)):
+                raise InputError(f"{change.text}: --peak takes the jobs as they ran; change the table instead")
+        snapshot, at_s = at_peak(snapshot, shape.allocatable)
+        note = (
+            f"The table's jobs count as at their busiest moment, {time_text(at_s)} after its start. "
+            "berth simulate tries all moments."
+        )
+    return replace(snapshot, notes=(*snapshot.notes, note)) if jobs else snapshot
+
+
 def _size(options: Namespace) -> int:
     if len(options.config) > 1:
         raise InputError(f"--config: want one, got {len(options.config)}")
     shape = _shape(options)
     scenario = _scenario(options)
-    snapshot = without_nodes(
-        read_sources(options, options.sources), options.assume, is_strict=options.strict_references
-    )
-    effective = config_of_copy(options, snapshot)
+    sources = read_sources(options, options.sources)
+    objects = [key for key in options.assume if key.kind != _SCHEDULER]
+    schedulers = [key.name for key in options.assume if key.kind == _SCHEDULER]
+    snapshot = without_nodes(sources, objects, is_strict=options.strict_references)
+    snapshot = _with_counted_jobs(snapshot, shape, scenario, is_peak=options.peak)
+    effective = with_default_rules(config_of_copy(options, snapshot), schedulers, snapshot)
     snapshot, shape = in_one_domain(snapshot, shape, effective.config)
     steps = Steps(options.output)
     with steps.shown("Creating the pods"):
@@ -168,13 +203,17 @@ def _size(options: Namespace) -> int:
         sizing = next(answers)
     printed = ""
     while True:
-        if options.output == "text":
-            print(numbers_text(sizing).removeprefix(printed).removeprefix("\n" * bool(printed)), flush=True)
+        if options.output == "text" and numbers_text(sizing) != printed:
+            print_answer(numbers_text(sizing).removeprefix(f"{printed}\n"))
+            sys.stdout.flush()
             printed = numbers_text(sizing)
         with steps.shown("Trying failures"):
             further = next(answers, None)
         if further is None:
             break
         sizing = further
-    print(sizing_text(sizing).removeprefix(f"{printed}\n") if printed else encoded(sizing, options.output))
+    if printed:
+        print_answer(sizing_text(sizing).removeprefix(f"{printed}\n"))
+    else:
+        print(encoded(sizing, options.output))
     return _NO_NUMBER if sizing.nodes is None or sizing.unplaceable else 0

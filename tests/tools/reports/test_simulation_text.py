@@ -18,14 +18,14 @@ def test_only_wide_lists_many_causes_and_nodes() -> None:
     short = printed("", *objects)
     wide = printed("-o wide", *objects)
     assert (short.count("never fit"), wide.count("never fit")) == (6, 9)
-    assert "1000m to 9000m, median 5000m" in short
+    assert "1 to 9, median 5" in short
 
 
-def test_a_pod_that_fits_nowhere_has_no_room_and_much_cpu_is_in_cores() -> None:
+def test_a_pod_that_fits_nowhere_has_no_room_and_cpu_is_in_cores() -> None:
     nodes = a_node("a", cpu="2000500m", memory="1Gi"), a_node("b", cpu="1", memory="8Gi")
     rows = [each.split() for each in printed("", *nodes, a_pod("p", cpu="2", memory="2Gi")).splitlines()]
     assert ["memory", "9Gi", "8Gi", "0", "(4", "by", "this", "alone)", "4"] in rows
-    assert rows[2][:4] == ["CPU", "2001", "2000", "0"]
+    assert rows[2][:4] == ["CPU", "2001.5", "2000.5", "0"]
 
 
 def test_a_cluster_without_nodes_has_no_table() -> None:
@@ -40,13 +40,13 @@ def test_long_names_keep_the_first_line_short() -> None:
 
 
 def test_the_requests_of_placed_and_waiting_pods_are_summed() -> None:
-    assert "14000m of 22500m CPU, with the waiting pods" in printed("now.yaml indexer.yaml")
+    assert "14 of 22.5 CPU, with the waiting pods" in printed("now.yaml indexer.yaml")
 
 
 def test_a_node_without_a_limit_of_pods_has_room_for_none() -> None:
     node = {**an_object("v1", "Node", "n1"), "status": {"allocatable": {"cpu": "2"}}}
     lines = printed("", node, a_pod("p", cpu="100m")).splitlines()
     rows = [each.split() for each in lines]
-    assert ["CPU", "2000m", "2000m", "0", "0"] in rows
+    assert ["CPU", "2", "2", "0", "0"] in rows
     assert ["pods", "0", "0"] in rows
     assert "no status.allocatable.pods for 1 node (n1)" in lines[-1]

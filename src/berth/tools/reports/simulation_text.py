@@ -1,13 +1,13 @@
 """A `Simulation` as text."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from berth.api.durations import Duration
 from berth.api.requests import CPU, MEMORY, PODS, quantity_text
 from berth.tools.explain.words import amount_text, counted, domain_noun, listed, natural, resource_text
-from berth.tools.reports.over_time_text import over_time_rows
+from berth.tools.reports.over_time_text import over_time_rows, time_text
 from berth.tools.reports.queues_text import queue_table
 from berth.tools.reports.terminal import safe, table
 from berth.tools.simulate.results import (
@@ -25,29 +25,27 @@ from berth.tools.simulate.results import (
 
 _MOST_ROWS: Final = 6  # of a table without -o wide, so that the answer fits on a screen
 _MOST_QUEUES: Final = 20  # likewise; a tree needs more rows to make sense
-_HEAD_WIDTH: Final = 72  # the rules stand beside a first line of this length
+_HEAD_WIDTH: Final = 80  # the result fits into one line of a narrow terminal
 _LINE_WIDTH: Final = 120  # of a wide terminal
-_MOST_MILLI: Final = 1_000_000  # from 1000 cores on, milli-cores are hard to read
 _TIMES: Final = "\N{MULTIPLICATION SIGN}"
+_Fit = Callable[[Sequence[Sequence[str]]], Iterable[Sequence[str]]]  # fits rows with a cell for each run to a screen
 
 
-def simulation_text(simulation: Simulation, *, wide: bool = False, with_shapes: bool = False) -> str:
+def simulation_text(simulation: Simulation, *, wide: bool = False, with_shapes: bool = False, fit: _Fit = list) -> str:
     """Format a simulation's result. *wide* adds all nodes and causes; *with_shapes* adds how many more pods fit."""
     runs = simulation.runs
-    rules = f"rules of {simulation.kubernetes}, {{}}seed {simulation.seed}"
+    rules = f"rules of {simulation.kubernetes}, seed {simulation.seed}"
     if len(runs) > 1:
-        lines = [*_indented(_comparison(simulation)), rules.format("")]
+        counts = listed(f"{sum(len(alike.pods) for alike in run.waiting)} with {run.config}" for run in runs)
+        lines = [f"Pods that wait at the end: {counts}.", *_indented(fit([*_comparison(simulation)])), rules]
     else:
-        head, *causes = _waiting(runs[0], simulation.not_played, wide)
         config = "default configuration" if runs[0].config == "default" else runs[0].config
-        lines = [head, *causes, *_free(runs[0]), "", *table(_facts(runs[0]))]
-        if len(head) <= _HEAD_WIDTH:
-            lines[0] = f"{head:{_HEAD_WIDTH}}    {rules.format(f'{config}, ')}"
-        else:
-            lines.append(rules.format(f"{config}, "))
+        facts = table([*_facts(runs[0]), ("Scheduler", f"{config}, {rules}")])
+        lines = [*_waiting(runs[0], simulation.not_played, wide), *_free(runs[0]), "", *facts]
     if runs[0].over_time:
         titles = ("Over time", *(run.config for run in runs)) if len(runs) > 1 else ("Over time",)
-        lines += ["", *table([titles, *((f"  {title}", *cells) for title, *cells in over_time_rows(runs))])]
+        rows = [titles, *((f"  {title}", *cells) for title, *cells in over_time_rows(runs))]
+        lines += ["", *table(fit(rows))]
     for run in (each for each in runs if each.queues):
         lines += ["", *[f"Queues with {run.config}:"] * (len(runs) > 1), *_queues(run, wide)]
     for run in (each for each in runs if each.gangs):
@@ -66,11 +64,9 @@ def _short(name: str) -> str:
     return name.removeprefix("default/")
 
 
-def _quantity(resource: str, amount: int) -> str:
-    """Format an amount. CPU is in milli-cores unless it is huge, so that amounts side by side have one unit."""
-    if resource != CPU:
-        return quantity_text(resource, amount)
-    return f"{amount}m" if 0 < abs(amount) < _MOST_MILLI else str(amount // 1000)
+def cell_text(resource: str, amount: int) -> str:
+    """Format an amount for a table. CPU is in cores, so that amounts side by side have one unit."""
+    return f"{amount / 1000:.15g}" if resource == CPU else quantity_text(resource, amount)
 
 
 def _indented(rows: Iterable[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
@@ -89,7 +85,11 @@ def _without_waiting(run: RunResult, not_played: Sequence[str]) -> str:
         return f"No pod waits at the end, but the run has dropped {counted(len(run.dropped), 'pod')}."
     if not_played:
         return f"No pod waits, but {counted(len(not_played), 'workload')} could not be played: see the notes."
-    return "No pod waits."
+    if run.repeats and run.repeats.waits:
+        return "No pod waits in the first run, but some do in others."
+    if run.over_time and run.over_time.waits and (longest_s := round(run.over_time.waits.longest_wait_s or 0)):
+        return f"No pod waits. The longest wait was {time_text(longest_s)}."
+    return f"No pod waits. {run.filling.fit} more fit." if run.filling else "No pod waits."
 
 
 def _waiting(run: RunResult, not_played: Sequence[str], wide: bool) -> list[str]:
@@ -103,7 +103,7 @@ def _waiting(run: RunResult, not_played: Sequence[str], wide: bool) -> list[str]
     head = f"{counted(total, 'pod')} wait{'s' * (total == 1)}:"
     if len(by_cause) == 1 and not wide:
         parts = [f"{head} {_names(waiting)}.", f"{waiting[0].sentence.split('. ')[0].removesuffix('.')}."]
-        return parts if sum(map(len, parts)) >= _LINE_WIDTH else [" ".join(parts)]
+        return parts if sum(map(len, parts)) >= _HEAD_WIDTH else [" ".join(parts)]
     rows = [(_names(pods), cause) for cause, pods in by_cause.items()]
     if len(rows) > _MOST_ROWS and not wide:
         rows[_MOST_ROWS:] = [("others", f"-o wide lists all {len(rows)} causes.")]
@@ -129,12 +129,11 @@ def _free(run: RunResult) -> list[str]:
     room = next((each for each in run.after.room if each.like in waiting and each.requests), None)
     rows = [["", "free", "largest piece"]]
     if room:
-        what = f"free {resource_text(names[0])}" if len(names) == 1 else "free room"
-        rows[0] += [f"room for pods like {_short(room.like)}", f"if {what} were one piece"]
+        rows[0] += [f"room for pods like {_short(room.like)}", "if in one piece"]
     for name in names:
         totals = _totals(run.after, name)
         counts = (_fit(room, name), room.in_one_piece[name]) if room and name in room.requests else ()
-        amounts = _quantity(name, totals.free), _quantity(name, totals.largest)
+        amounts = cell_text(name, totals.free), cell_text(name, totals.largest)
         rows.append([resource_text(name), *amounts, *map(str, counts)])
     if run.waiting and any(each.free[PODS] <= 0 for each in run.after.nodes if not each.cordoned):
         totals = _totals(run.after, PODS)
@@ -175,8 +174,8 @@ def _requests(run: RunResult) -> str:
     parts = []
     for name in sorted(sums.keys() - {PODS}, key=lambda each: (each not in (CPU, MEMORY), each)):
         offered = _totals(run.after, name).allocatable
-        of = f" of {_quantity(name, offered)}" if run.after.nodes else ""
-        parts += [f"{_quantity(name, sums[name])}{of} {resource_text(name)}"] if sums[name] else []
+        of = f" of {cell_text(name, offered)}" if run.after.nodes else ""
+        parts += [f"{cell_text(name, sums[name])}{of} {resource_text(name)}"] if sums[name] else []
     text = ", ".join(parts)
     return f"{text}, with the waiting pods" if text and run.waiting else text
 
@@ -185,9 +184,9 @@ def _per_node(use: ClusterUse, resource: str) -> str:
     counts = Counter(each.free[resource] for each in use.nodes if not each.cordoned and resource in each.free)
     if len(counts) > _MOST_ROWS:
         ordered = sorted(counts.elements())
-        least, median, most = (_quantity(resource, ordered[at]) for at in (0, len(ordered) // 2, -1))
+        least, median, most = (cell_text(resource, ordered[at]) for at in (0, len(ordered) // 2, -1))
         return f"{least} to {most}, median {median}"
-    return ", ".join(_quantity(resource, it) + f" {_TIMES} {counts[it]}" * (counts[it] > 1) for it in sorted(counts))
+    return ", ".join(cell_text(resource, it) + f" {_TIMES} {counts[it]}" * (counts[it] > 1) for it in sorted(counts))
 
 
 def _outcomes(run: RunResult) -> dict[str, str]:
@@ -262,7 +261,7 @@ def _nodes(run: RunResult) -> list[str]:
     names = _in_demand(run.after)
     rows = [("node", *(f"free {resource_text(name)}" for name in names), "pods")]
     for node in sorted(run.after.nodes, key=lambda each: natural(each.name)):
-        free = (_quantity(name, node.free[name]) if name in node.free else "-" for name in names)
+        free = (cell_text(name, node.free[name]) if name in node.free else "-" for name in names)
         workloads = Counter(_short(each.workload) for each in node.pods).most_common()
         pods = listed(f"{count} " * (count > 1) + name for name, count in workloads)
         rows.append((node.name + " (cordoned)" * node.cordoned, *free, pods))
@@ -277,7 +276,7 @@ def _comparison(simulation: Simulation) -> Iterator[Sequence[str]]:
         yield "without pods", *(counted(len(run.not_created) + len(simulation.not_played), "workload") for run in runs)
     for name in (names := _in_demand(*(run.after for run in runs))):
         title = "largest free piece" + f" of {resource_text(name)}" * (len(names) > 1)
-        yield title, *(_quantity(name, _totals(run.after, name).largest) for run in runs)
+        yield title, *(cell_text(name, _totals(run.after, name).largest) for run in runs)
     losses = [{each.workload: f"{each.loses} of {each.pods} pods" for each in run.losses} for run in runs]
     workloads = list(dict.fromkeys(name for each in reversed(losses) for name in each))
     differing = [name for name in workloads if len({each.get(name) for each in losses}) > 1]

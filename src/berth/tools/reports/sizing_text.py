@@ -4,8 +4,9 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Final
 
-from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY, quantity_text
+from berth.api.requests import CPU, EPHEMERAL_STORAGE, MEMORY
 from berth.tools.explain.words import amount_text, counted, listed, resource_text
+from berth.tools.reports.simulation_text import cell_text
 from berth.tools.reports.terminal import safe, table
 from berth.tools.simulate.sizing.results import Sizing, Survival, Unplaced
 
@@ -24,7 +25,7 @@ def numbers_text(sizing: Sizing) -> str:
         return _text([lacking, [too_few, *_causes(sizing.one_fewer)]])
     if lacking and not sizing.pods:
         return _text([lacking])
-    head = [_answer(sizing), *lacking, *_not_played(sizing), *_limit(sizing)]
+    head = [*_answer(sizing), *lacking, *_not_played(sizing), *_limit(sizing)]
     return _text([head, _demands(sizing), list(_failures(sizing))])
 
 
@@ -44,7 +45,7 @@ def _unplaceable(sizing: Sizing) -> Iterator[str]:
             yield f"    What helps: {flags}"
 
 
-def _answer(sizing: Sizing) -> str:
+def _answer(sizing: Sizing) -> list[str]:
     nodes = sizing.nodes or 0
     pods = counted(sizing.pods, "pod")
     if sizing.unplaceable:
@@ -53,9 +54,9 @@ def _answer(sizing: Sizing) -> str:
         pods = "the DaemonSets"
     text = f"{counted(nodes, 'node')} {'holds' if nodes == 1 else 'hold'} {pods}"
     if sizing.nodes_in_order == nodes:
-        return f"{text}."
+        return [f"{text}."]
     in_order = sizing.nodes_in_order or f"more than {sizing.max_nodes}"
-    return f"{text} if the largest come first. In the order of the sources, it takes {in_order}."
+    return [f"{text} if the largest come first.", f"In the order of the sources, it takes {in_order}."]
 
 
 def _not_played(sizing: Sizing) -> Iterator[str]:
@@ -75,13 +76,11 @@ def _limit(sizing: Sizing) -> Iterator[str]:
 
 
 def _demands(sizing: Sizing) -> list[str]:
-    rows: list[Sequence[str]] = [
-        ("", "requests", "DaemonSets per node", "allocatable per node", "requested", "nodes by sum")
-    ]
+    rows: list[Sequence[str]] = [("", "requests", "DaemonSets/node", "room/node", "requested", "nodes by sum")]
     nodes = sizing.nodes or 1
     for each in sizing.demands:
         if each.resource != EPHEMERAL_STORAGE or each.requests or each.daemon_sets:
-            amounts = (quantity_text(each.resource, it) for it in (each.requests, each.daemon_sets, each.allocatable))
+            amounts = (cell_text(each.resource, it) for it in (each.requests, each.daemon_sets, each.allocatable))
             share = (each.requests + nodes * each.daemon_sets) / (nodes * each.allocatable)
             rows.append((resource_text(each.resource), *amounts, f"{100 * share:.0f} %", str(each.nodes)))
     return [f"  {line}" for line in table(rows, range(1, 6))]
@@ -96,6 +95,7 @@ def _failures(sizing: Sizing) -> Iterator[str]:
         yield f"If all are in one zone, {sizing.node_loss_in_one_zone} nodes survive the loss of a node (--zones 1)."
     if sizing.zone_loss:
         explained = (sizing.node_loss.nodes or 0) if sizing.node_loss else 0
+        yield ""
         yield from _survival(sizing, "a zone", sizing.zone_loss, max(-(-nodes * zones // (zones - 1)), explained))
     elif zones == 1 and sizing.node_loss:
         yield "With one zone, no number survives its loss."

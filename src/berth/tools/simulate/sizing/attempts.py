@@ -31,7 +31,8 @@ from berth.tools.simulate.sizing.results import Demand, Unplaced
 
 Failure = Literal["node", "zone"]
 
-_MADE_UP_NAME: Final = re.compile(r" pvc-[0-9a-f-]{36}")  # of a volume that only this world has
+_MADE_UP: Final = re.compile(rf" pvc-[0-9a-f-]{{36}}|, with the taint {UNREACHABLE}")  # only this world has them
+_SAME_PLACE: Final = re.compile(r"(its volume is [^,]+?)(?:(?:,| and) (?:\1|\d+ more)(?![\w-]))+", re.IGNORECASE)
 _STAYS: Final = f"It tolerates the taint {UNREACHABLE}, so it remains on a lost node."
 _LIMIT_TOLERATION: Final = "let it tolerate only the taints that it needs"
 _HONOR: Final = "nodeTaintsPolicy: Honor in each spread constraint, so that it does not count the lost nodes"
@@ -200,7 +201,8 @@ class Attempt:
         unplaced = []
         for workload, alike in self.by_workload(pods).items():
             found = explain(questions, alike[0], with_queue=False)
-            unplaced.append(Unplaced(workload, len(alike), found.because.kind, _MADE_UP_NAME.sub("", found.cause)))
+            cause = _SAME_PLACE.sub(r"\1", _MADE_UP.sub("", found.cause))
+            unplaced.append(Unplaced(workload, len(alike), found.because.kind, cause))
         return unplaced
 
     def _placed(self) -> list[PodInfo]:

@@ -63,7 +63,7 @@ def _flags(attempt: Attempt, shape: NodeShape, unplaced: Unplaced, pod: Pod, spe
     world = attempt.world
     namespace = pod.metadata.namespace
     if pod.spec.scheduler_name not in world.scheduler.profiles:
-        yield "--config FILE"
+        yield _flag("--assume", f"scheduler/{pod.spec.scheduler_name}")
     yield from _size_flags(attempt, shape, {**world.cluster.info(pod).asked, PODS: 1})
     yield from label_flags(spec, shape)
     yield from _storage_flags(world, namespace, spec)

@@ -23,7 +23,6 @@ from berth.tools.explain.words import HOSTNAME, counted, listed
 from berth.tools.repairs.edits import exact_text
 from berth.tools.simulate.sizing.daemons import daemons_of_pods
 from berth.tools.simulate.sizing.wanted import missing_objects, with_wanted_pods
-from berth.tools.simulate.table_jobs import is_from_table
 
 USUAL_SIZE: Final = {PODS: 110, EPHEMERAL_STORAGE: 100 << 30}  # the kubelet's default, and a common boot disk
 DEFAULT_CLASS: Final = "standard"
@@ -43,7 +42,6 @@ _ONE_DOMAIN: Final = (
     "All nodes count as one rack. Gangs with a hard limit may need more nodes in real racks: "
     "try these with berth simulate."
 )
-_ALL_AT_ONCE: Final = "All jobs of the table count as running at once. berth simulate plays them over time."
 _EFFECTS: Final = {
     "PersistentVolumeClaim": "with a disk in one zone",
     "StorageClass": "with disks in one zone each",
@@ -111,8 +109,6 @@ def without_nodes(snapshot: Snapshot, assumed: Sequence[Id], *, is_strict: bool 
         missing = [key for key in missing if key not in (of_new if key.kind == "RuntimeClass" else needed)]
     added += map(_assumed, missing)
     notes = (*snapshot.notes, *on_daemons, *on_wanted, *_on_assumed(missing))
-    if any(map(is_from_table, objects)):
-        notes += (_ALL_AT_ONCE,)
     classes = [each["metadata"] for each in objects if each["kind"] == "StorageClass"]
     has_default = any(section(each, "annotations").get(_IS_DEFAULT) == "true" for each in classes)
     # A needless class would change the names of pods, and so their draws, from those of `berth simulate`.
