@@ -1,6 +1,6 @@
 // The queues of teams: a bar for each resource, with the guarantee, what is used and borrowed, and the limit.
 import { byId, fill, make } from "./dom.js";
-import { amountText, brief, counted, resourceText } from "./words.js";
+import { amountText, brief, counted, podLink, resourceText } from "./words.js";
 
 const LEAST_SHOWN = 0.0005; // less would read 0.0 %
 const KIND_OF_GROUP = /^[a-z]+:/; // as in volcano:team/job
@@ -43,7 +43,7 @@ function queueItem({ name, object, depth, share, weight = 1, past = 0, namespace
       "div.turn",
       {},
       waiting > 0 && make("span.tag.warm", {}, `${counted(waiting, "pod")} ${waiting === 1 ? "waits" : "wait"}`),
-      turn > 0 && make("small", {}, `${turn === 1 ? "goes next" : `turn ${turn}`}: ${brief(next.replace(KIND_OF_GROUP, "group "))}`),
+      turn > 0 && make("small", {}, `${turn === 1 ? "goes next" : `turn ${turn}`}: `, KIND_OF_GROUP.test(next) ? brief(next.replace(KIND_OF_GROUP, "group ")) : podLink(next)),
     ),
   );
 }
