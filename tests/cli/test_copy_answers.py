@@ -59,7 +59,7 @@ def live(monkeypatch, capsys):
         for module in ("source_options", "own_namespace", "leader_answers"):
             monkeypatch.setattr(f"berth.cli.{module}.open_session", lambda _: nullcontext(api))
         monkeypatch.setattr("berth.cli.leader_options.find_leader", no_leader)
-        code = explain([*line.split(), "-n", "default", "--time=0"])
+        code = explain([*line.split(), "-n", "default", *["--time=0"] * ("--time" not in line)])
         out, err = capsys.readouterr()
         return err if code else out
 
@@ -398,3 +398,91 @@ def test_a_pod_whose_device_is_allocated_twice_is_told_to_stay(live, start):
     text = live("db", NODE, BOUND_CLAIM, rejected(a_pod_with("db", "data"), message))
 
     assert "next step: delete neither the pod nor its claim" in text
+
+
+RAY_JOB = "ray.io/v1", "RayJob"
+RAY_CLUSTER = "ray.io/v1", "RayCluster"
+JOB = "batch/v1", "Job"
+STATEFUL_SET = "apps/v1", "StatefulSet"
+LEADER_WORKER_SET = "leaderworkerset.x-k8s.io/v1", "LeaderWorkerSet"
+VOLCANO_JOB = "batch.volcano.sh/v1alpha1", "Job"
+TAINTED = a_node("n", cpu="2", taints=[a_taint("team")])
+RECLAIMED = "Preempted by pod 1 on node n: a asked back 1 GPU that b borrowed"
+
+
+def below(obj, version, kind, name):
+    owner = {"apiVersion": version, "kind": kind, "name": name, "uid": f"{kind}-{name}", "controller": True}
+    return replaced(obj, ("metadata", "ownerReferences"), [owner])
+
+
+def a_chain(*kinds, role="small"):
+    """Owners from the top down, and their waiting pod. A custom one has two equal templates, and a malformed one."""
+    pod = replaced(a_pod("p", cpu="1"), ("metadata", "labels"), {"role": role})
+    roles = [{"name": name, "template": {"spec": pod["spec"]}} for name in ("large", "small")]
+    objects = []
+    for level, (version, kind) in enumerate((*kinds, ("v1", "Pod"))):
+        name = "tune" + "-x" * level
+        spec = {"roles": [*roles, {"containers": [1]}]} if "." in version else {"template": {"spec": pod["spec"]}}
+        obj = an_object(version, kind, name, namespace="default") | {"spec": spec}
+        if kind == "Pod":
+            obj = replaced(pod if level == len(kinds) else a_pod("p", nodeName="n"), ("metadata", "name"), name)
+        objects.append(existing(below(obj, *kinds[level - 1], name[:-2]) if level else obj))
+    return objects
+
+
+def tolerating(answer):
+    repairs = json.loads(answer)["causes"][0]["example"]["repairs"]
+    return next(text for each in repairs if "tolerations" in (text := "\n".join(each["commands"])))
+
+
+@pytest.mark.parametrize(
+    ("word", "kinds", "command"),
+    [
+        ("rayjob", (RAY_JOB, RAY_CLUSTER), "kubectl patch rayjob.ray.io/tune "),
+        ("rayjobs.ray.io", (RAY_JOB, RAY_CLUSTER), "kubectl patch raycluster.ray.io/tune-x "),
+        ("jobset", (("jobset.x-k8s.io/v1alpha2", "JobSet"), JOB), '# create "JobSet tune" again with'),
+        ("lws", (LEADER_WORKER_SET, STATEFUL_SET, ("v1", "Pod"), STATEFUL_SET), "kubectl patch leaderworkerset."),
+        ("cj", (("batch/v1", "CronJob"), JOB), "kubectl patch cronjob/tune "),
+        ("vcjob", (VOLCANO_JOB,), '# create "Job tune" again with'),
+        ("job", (VOLCANO_JOB,), '# create "Job tune" again with'),
+        ("Thing", (("example.com/v1", "Thing"),), '"path":"/spec/roles/1/template/spec/tolerations"'),
+    ],
+)
+def test_any_owner_is_asked_about_and_changed(live, files, word, kinds, command):
+    for ask in (live, files):
+        commands = tolerating(ask(f"{word}/tune -o json --time=60", TAINTED, *a_chain(*kinds)))
+        assert command in commands
+        assert "patch pod/" not in commands
+
+
+def test_an_owner_whose_template_is_unread_or_in_doubt_is_only_named(live):
+    for objects in (a_chain(RAY_JOB, RAY_CLUSTER)[1:], a_chain(RAY_JOB, RAY_CLUSTER, role="other")):
+        commands = tolerating(live("rayjob/tune -o json --time=60", TAINTED, *objects))
+        assert commands.startswith('# change "RayJob tune"')
+        assert "delete" not in commands
+    assert "try raycluster/tune-x" in live("rayjob/tune", TAINTED, a_chain(RAY_JOB, RAY_CLUSTER)[-1])
+
+
+def test_owners_are_followed_in_one_namespace_and_around_a_circle(live):
+    job, *others = a_chain(RAY_JOB, RAY_CLUSTER)
+    assert "tune-x-x" in live("rayjob/tune", below(job, *RAY_CLUSTER, "tune-x"), *others, **ONE_NAMESPACE)
+
+
+@pytest.mark.parametrize("name", ["tune-abcde", "job/tune"])
+@pytest.mark.parametrize(("message", "advice"), [(RECLAIMED, "guarantee"), ("Preempted by pod 1", "PriorityClass")])
+def test_an_evicted_pod_is_explained_while_it_terminates_and_when_it_is_gone(live, files, name, message, advice):
+    condition = {"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler", "message": message}
+    pod = existing(below(a_pod("tune-abcde", nodeName="n"), *JOB, "tune"), phase="Running", conditions=[condition])
+    pod["metadata"]["deletionTimestamp"] = "2099-01-01T00:00:00Z"
+    for trace in (pod, an_event("Pod", "tune-abcde", "Preempted", message, by="default-scheduler")):
+        for answer in (live(name, NODE, trace), live(name, trace, **ONE_NAMESPACE), files(name, NODE, trace)):
+            assert all(each in answer for each in ("was evicted", message, advice)), answer
+
+
+def test_a_past_eviction_is_a_note_for_its_own_workload(live):
+    event = an_event("Pod", "tune-big-abcde", "Preempted", RECLAIMED)
+    pods = [below(a_pod(f"{name}-fghij", cpu="3"), *JOB, name) for name in ("tune", "tune-big")]
+    assert RECLAIMED not in live("job/tune", NODE, event, *pods)
+    answer = live("job/tune-big", NODE, event, *pods)
+    assert answer.startswith("tune-big-fghij")
+    assert RECLAIMED in answer

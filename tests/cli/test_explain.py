@@ -85,7 +85,7 @@ def test_waiting_pods_are_grouped_by_cause(ask: Ask, line: str, sizes: list[int]
         ("gated c.yaml", 'Error: no pod "gated" in the namespace "default"; try -n ml'),
         ("web c.yaml", 'Error: no pod "web" in the namespace "default"; try deploy/web'),
         ("bigg c.yaml", 'Error: no pod "bigg" in the namespace "default"; try big'),
-        ("ml/gated c.yaml", "Error: want NAME or KIND/NAME, got 'ml/gated'"),
+        ("ml/gated c.yaml", 'Error: no pod belongs to a ml "gated" in the namespace "default"; want NAME or KIND/NAME'),
         ("job/web c.yaml", 'Error: no pod belongs to a Job "web"'),
         ("-l a=(b c.yaml", "Error: --selector 'a=(b'"),
         ("-f node.yaml c.yaml", "Error: node.yaml: want an object of the kinds Pod"),

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from berth.cli import leader_answers
 from berth.cli.leader_answers import agrees
+from berth.cli.named_pods import Named
 from berth.tools.explain.document import NOT_TRIED, Because, Explanation, Fact, NodeKind, Verdict
 
 TOLD = Explanation(1, "default/p", "waiting", "", "", Because("group", subject="g"), message="one")
@@ -24,7 +25,7 @@ def test_the_copy_explains_a_pod_that_the_leader_has_not_tried(state: str, monke
     told = replace(TOLD, state=state, message="", limits=(NOT_TRIED,))
     monkeypatch.setattr(leader_answers, "_ask", AsyncMock(return_value=told))
     monkeypatch.setattr(leader_answers, "read_sources", Mock())
-    assert leader_answers.explain_live(Namespace(), Mock(), lambda _: TOLD) == TOLD
+    assert leader_answers.explain_live(Namespace(), Named("Pod", "default", "p"), lambda _: TOLD) == TOLD
 
 
 def test_a_repair_may_give_a_member_another_cause_among_equal_verdicts() -> None:

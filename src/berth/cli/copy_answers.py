@@ -13,7 +13,8 @@ from berth.api.kueue import Workload
 from berth.api.meta import Labels, PodKey
 from berth.api.pod import Pod
 from berth.cli.copy_rules import schedulers_with_quotas, with_assumed_plugins, with_default_rules
-from berth.cli.named_pods import Named, no_pods_error, one_pod, pod_keys_of, refusals_of
+from berth.cli.evicted_pods import past_evictions, past_victims, terminating_victims
+from berth.cli.named_pods import Named, known_owners, no_pods_error, one_pod, pod_keys_of, refusals_of, resolved
 from berth.cli.progress_line import ShowCause, show_nothing
 from berth.cli.repair_options import search_options
 from berth.cli.source_options import config_of_copy
@@ -25,6 +26,7 @@ from berth.simulated.worlds.snapshot import InputError, PastDecision, Snapshot
 from berth.tools.explain import last_attempt
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Explanation, MissingPods, Overview, SharedCause
+from berth.tools.explain.evicted import being_evicted
 from berth.tools.explain.explanation import explain, explain_by_status, explain_placeholder, last_message, with_repairs
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.kueue_refusals import has_kueue_gate
@@ -84,6 +86,9 @@ class CopyAnswers:
     def about_one(self, named: Named) -> Explanation:
         if placeholder := self.world.cluster.placeholders.get(PodKey(f"{named.namespace}/{named.name}")):
             return replace(explain_placeholder(placeholder), source=self.source)
+        pod = self.world.pod(f"{named.namespace}/{named.name}")
+        if victim := being_evicted(pod) if pod else past_evictions(self.world, named.namespace).get(named.name):
+            return replace(victim, source=self.source)
         found = self.explained(one_pod(self.world, named))
         if self._may_be_repaired(found):
             self._show_cause(found)
@@ -121,8 +126,9 @@ class CopyAnswers:
 
         Raises `InputError` if they have none, and no cause is known.
         """
+        names = [resolved(self.world, each) for each in names]
         keys = pod_keys_of(self.world, names)
-        missing = list[MissingPods]()
+        missing = [] if self._is_played else [*self._evictions(names[0], keys), *self._blocked_parts(names[0])]
         for workload in filter(None, (self.world.get(*each) for each in names if each.kind in WORKLOADS)):
             missing += filter(None, [self._blocked_pods(workload) or (None if keys else no_pods(workload))])
         for named in (each for each in names if each.kind == "Workload"):
@@ -131,6 +137,27 @@ class CopyAnswers:
             raise no_pods_error(self.world, names[0])
         pods = self._pending(lambda pod: pod.key in keys and is_selected(pod.metadata.labels))
         return self.about_many(pods, missing)
+
+    def _evictions(self, named: Named, keys: set[str]) -> list[MissingPods]:
+        """Tell of a workload's last eviction. If that is over and the workload has pods, it only gets a note."""
+        leaving = terminating_victims(self.world, keys)
+        victims = [*leaving, *past_victims(self.world, named)]
+        if not victims:
+            return []
+        last = victims[0]
+        title = f"{named.kind.partition('.')[0]} {named.namespace}/{named.name}"
+        count = counted(len({each.pod for each in victims}), "pod")
+        cause = f"{title} lost {count}. {last.summary.removesuffix(last.remedy).rstrip()}"
+        if keys and not leaving:
+            self._notes.append(cause)
+            return []
+        return [MissingPods(title, cause, last.because, last.remedy)]
+
+    def _blocked_parts(self, named: Named) -> list[MissingPods]:
+        """Explain the missing pods of the built-in workloads below an owner, such as the Jobs of a JobSet."""
+        owners = {} if named.kind in WORKLOADS else known_owners(self.world, named.namespace)
+        parts = (self.world.get(*each) for each, above in owners.items() if named in above and each.kind in WORKLOADS)
+        return list(filter(None, map(self._blocked_pods, filter(None, parts))))
 
     def about_namespace(self, namespace: str, is_selected: Callable[[Labels], bool]) -> Overview:
         """Explain the pending and the missing pods of a namespace, or of all if *namespace* is empty."""

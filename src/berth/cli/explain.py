@@ -13,8 +13,10 @@ from berth.cli.own_namespace import read_own_namespace
 from berth.cli.progress_line import ShowCause, progress_line
 from berth.cli.repair_options import add_repair_options, search_options
 from berth.cli.saved_pages import explanation_html
+from berth.cli.screen import print_answer
 from berth.cli.source_options import SOURCES_HELP, add_world_options, exit_code_of, namespace_of, read_sources
 from berth.process.runtime.garbage_collection import paused_collector
+from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.reports.explanation_text import explanation_text, overview_text
@@ -61,7 +63,8 @@ def explain(arguments: Sequence[str]) -> int:
 def _run(args: Namespace) -> int:
     with progress_line(args.output, search_options(args).time_s) as show_cause, paused_collector() as on_loaded:
         text = _answer(args, show_cause, on_loaded)
-    print(text)
+    show = print_answer if args.output in ("text", "wide") else print
+    show(text)
     return 0
 
 
@@ -79,7 +82,11 @@ def _answer(args: Namespace, show_cause: ShowCause, on_loaded: Callable[[], None
     manifests = [read_files(args.filename, namespace)] if args.filename else []
     names += [name for each in manifests for name in names_in(each, namespace)]
     pod_name = names[0].name if [each.kind for each in names] == ["Pod"] else ""
-    answers = on_copy(joined([_read(args, sources, namespace, "" if manifests else pod_name), *manifests]))
+    asked = Id(*names[0]) if names else Id("", "" if args.all_namespaces else namespace, "")
+    shows_commands = not args.all_namespaces or args.output != "text"
+    answers = on_copy(
+        joined([_read(args, sources, namespace, asked if shows_commands and not manifests else None), *manifests])
+    )
     found: Explanation | Overview
     if pod_name:
         found = answers.about_one(names[0])
@@ -92,14 +99,16 @@ def _answer(args: Namespace, show_cause: ShowCause, on_loaded: Callable[[], None
     return explanation_html(answers, found) if args.output == "html" else _rendered(args, found)
 
 
-def _read(args: Namespace, sources: list[str], namespace: str, pod_name: str) -> Snapshot:
+def _read(args: Namespace, sources: list[str], namespace: str, asked: Id | None) -> Snapshot:
     """Read the sources. Without the right to list the cluster, read one namespace if that can answer the question."""
+    pod_name = asked.name if asked and asked.kind == "Pod" else ""
+    key = pod_name and f"{namespace}/{pod_name}"
     try:
-        return read_sources(args, sources, pod_name and f"{namespace}/{pod_name}", running_apart=not args.filename)
+        return read_sources(args, sources, key, running_apart=not args.filename, asked=asked)
     except ListsForbiddenError:
         if args.filename or len(sources) > 1:
             raise
-    return read_own_namespace(args, namespace, pod_name)
+    return read_own_namespace(args, namespace, pod_name, asked)
 
 
 def _names_and_sources(args: Namespace, namespace: str) -> tuple[list[Named], list[str]]:

@@ -21,6 +21,7 @@ from berth.simulated.controllers.state import Id, id_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.document import NOT_TRIED, VERSION, Explanation
+from berth.tools.explain.evicted import being_evicted
 from berth.tools.explain.explanation import NOT_STARTED_YET
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.quotes import Quotes
@@ -61,7 +62,7 @@ def explain_live(
         return _with_quotes(args, named, told) if told.state == "binding" or NOT_STARTED_YET in told.cause else told
     show_cause(told)
     try:
-        snapshot = read_sources(args, [LIVE], running_apart=True)
+        snapshot = read_sources(args, [LIVE], running_apart=True, asked=Id(*named))
         copied = None if snapshot.config is None else on_copy(snapshot)
     except (InputError, KubeError) as error:
         return _with_own_repairs(args, named, told, str(error).partition(": ")[0])
@@ -106,12 +107,12 @@ def _from_lists(
 ) -> Explanation:
     reason = without_leader(args, no_leader)
     try:
-        snapshot = read_sources(args, [LIVE], running_apart=True)
+        snapshot = read_sources(args, [LIVE], running_apart=True, asked=Id(*named))
     except ListsForbiddenError:
         is_foreign = isinstance(no_leader, NotInstalledError) and args.scheduler_name == DEFAULT_SCHEDULER_NAME
         if is_foreign and (told := _about_kept_room(args, named)):
             return told
-        snapshot = read_own_namespace(args, named.namespace, named.name)
+        snapshot = read_own_namespace(args, named.namespace, named.name, Id(*named))
         return on_copy(replace(snapshot, origin=snapshot.origin + reason))
     except InputError as error:
         raise type(error)(f"{error}{reason}") from error
@@ -159,11 +160,14 @@ async def _ask(args: Namespace, named: Named, query: str = "", *, is_beside: boo
     async with open_session(args) as session:
         try:
             body = await session.request("GET", f"/api/v1/namespaces/{namespace}/pods/{name}")
-            args.scheduler_name = msgspec.json.decode(body, type=Pod).spec.scheduler_name
+            pod = msgspec.json.decode(body, type=Pod)
         except TransportError as error:
             raise InputError(f"API server {session.server}: {error}") from error
         except (ApiError, msgspec.DecodeError) as error:  # the lists may have the pod, or a similar name
             raise NoLeaderError(f"the pod cannot be read: {error}") from error
+        if victim := being_evicted(pod):
+            return replace(victim, source="the API server")
+        args.scheduler_name = pod.spec.scheduler_name
         leader = await (leader_for_copy if is_beside else leader_of)(args, session)
         told = await leader.read(f"/explain/{namespace}/{name}{query}", Explanation)
     if told.version != VERSION:

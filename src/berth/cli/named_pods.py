@@ -10,14 +10,27 @@ from berth.api.pod import Pod
 from berth.core.cluster.group_forms import CUSTOM_FORMS
 from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.sandbox.serving.query_selectors import label_tests
+from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.tools.explain.kept_room import placeholder_text
+from berth.tools.explain.missing_pods import WORKLOADS
 from berth.tools.explain.words import listed
 from berth.tools.repairs.settings import SHORT_NAMES, kind_of
+from berth.tools.repairs.templates import controllers_above, full_kind
+from berth.tools.sources.operator_kinds import has_pod_template
 
 _SHORT_NAMES: Final = {**without(SHORT_NAMES, "Node", "CronJob"), "PodGroup": "pg"}
-_NAMED_KINDS: Final = {**_SHORT_NAMES, "Workload": "wl"}  # Kueue's; one in a manifest is of scheduling.k8s.io
+# This Workload is Kueue's; one in a manifest is of scheduling.k8s.io.
+_NAMED_KINDS: Final = {**_SHORT_NAMES, "CronJob": "cj", "Workload": "wl"}
+_ALIASES: Final = {  # files do not tell short names
+    "lws": "leaderworkerset",
+    "rc": "replicationcontroller",
+    "sparkapp": "sparkapplication",
+    "vcjob": "job.batch.volcano.sh",
+    "vj": "job.batch.volcano.sh",
+    "wf": "workflow",
+}
 
 
 class Named(NamedTuple):
@@ -33,12 +46,42 @@ def is_kind(word: str) -> bool:
 
 
 def parse_name(text: str, namespace: str) -> Named:
+    """Parse ``NAME`` or ``KIND/NAME``. A custom kind stays in lower case until it is `resolved`."""
     word, slash, name = text.rpartition("/")
     kind = kind_of(word, _NAMED_KINDS) if slash else "Pod"
-    if kind is None or not name:
-        kinds = ", ".join(_NAMED_KINDS.values())
-        raise InputError(f"want NAME or KIND/NAME, got {text!r}; the kinds are {kinds}, and -n gives the namespace")
-    return Named(kind, namespace, name)
+    if not name or (slash and not word) or "/" in word:
+        raise InputError(f"want NAME or KIND/NAME, got {text!r}; -n gives the namespace")
+    is_namesake = kind in (*WORKLOADS, "CronJob") and "." in word.replace(".v1.", ".").partition(".")[2]
+    return Named(kind if kind and not is_namesake else word.lower(), namespace, name)
+
+
+def resolved(world: SimulatedCluster, named: Named) -> Named:
+    """Give a name the kind of the known owner that it means. A built-in kind goes before a custom namesake."""
+    if named.kind in ("Pod", "PodGroup", "Workload") or world.get(*named):
+        return named
+    word, _, group = _ALIASES.get(named.kind, named.kind.lower()).partition(".")
+    for each in sorted(known_owners(world, named.namespace), key=lambda it: (it.name != named.name, it.kind)):
+        kind, _, own_group = each.kind.lower().partition(".")
+        is_meant = each.name == named.name or named.kind not in _NAMED_KINDS
+        is_in_group = own_group.startswith(group) or group.partition(".")[2] == own_group  # after a version
+        if is_meant and is_in_group and word in (kind, plural_of({"kind": kind})):
+            return named._replace(kind=each.kind)
+    return named
+
+
+def known_owners(world: SimulatedCluster, namespace: str) -> dict[Named, list[Named]]:
+    """Return the workloads of a namespace that exist or are referred to, each with itself and its controllers."""
+    owners = dict[Named, list[Named]]()
+    custom = (each for each in world.source.objects if "." in full_kind(each) and has_pod_template(each))
+    for obj in (*custom, *(each for kind in ("CronJob", *WORKLOADS, "Pod") for each in world.all(kind))):
+        if obj["metadata"].get("namespace") == namespace:
+            chain = [Named(full_kind(obj), namespace, obj["metadata"].get("name", "")), *_above(world, obj)]
+            owners |= {each: chain[level:] for level, each in enumerate(chain) if each.kind != "Pod"}
+    return owners
+
+
+def _above(world: SimulatedCluster, obj: JsonObject) -> list[Named]:
+    return [Named(full_kind(it), obj["metadata"]["namespace"], it["name"]) for it in controllers_above(obj, world.get)]
 
 
 def names_in(manifests: Snapshot, namespace: str) -> list[Named]:
@@ -84,6 +127,7 @@ def no_such_pod(namespace: str, name: str) -> str:
 
 def waiting_pods_of(world: SimulatedCluster, names: Sequence[Named]) -> list[Pod]:
     """Return the waiting pods of the named objects. Raises `InputError` if they have no pod at all."""
+    names = [resolved(world, each) for each in names]
     keys = pod_keys_of(world, names)
     if not keys:
         raise no_pods_error(world, names[0])
@@ -102,14 +146,19 @@ def refusals_of(world: SimulatedCluster, names: Sequence[Named]) -> list[str]:
 def no_pods_error(world: SimulatedCluster, named: Named) -> InputError:
     why = "\n".join(refusals_of(world, [named])) or "If it should have pods, its events say why it has none."
     hint = f"\n{why}" if world.get(*named) else ""
+    if not hint and named.kind not in _NAMED_KINDS:
+        alike = (each for each in known_owners(world, named.namespace) if each.name.startswith(named.name))
+        others = listed((f"{each.kind.partition('.')[0].lower()}/{each.name}" for each in alike), "or")
+        hint = f"; try {others}" if others else "; want NAME or KIND/NAME, and -n gives the namespace"
     return InputError(f'no pod belongs to a {named.kind} "{named.name}" in the namespace "{named.namespace}"{hint}')
 
 
 def pod_keys_of(world: SimulatedCluster, names: Sequence[Named]) -> set[str]:
     wanted = set(names)
     keys = set[str]()
+    namespaces = {each.namespace for each in names}
     for each in world.all("Pod"):
-        if not wanted.isdisjoint(_names_of(each)):
+        if each["metadata"]["namespace"] in namespaces and wanted & {*_names_of(each), *_above(world, each)}:
             keys.add("{namespace}/{name}".format_map(each["metadata"]))
     return keys
 
@@ -117,7 +166,8 @@ def pod_keys_of(world: SimulatedCluster, names: Sequence[Named]) -> set[str]:
 def _names_of(pod: JsonObject) -> list[Named]:
     """Return all names that select this pod: its own, and those of its owners, its Deployment and its groups."""
     meta = pod["metadata"]
-    owners = [(each.get("kind", ""), each.get("name", "")) for each in items(meta, "ownerReferences")]
+    owners = [(full_kind(each), each.get("name", "")) for each in items(meta, "ownerReferences")]
+    owners += [(kind.partition(".")[0], name) for kind, name in owners if kind.startswith(("PodGroup.", "Workload."))]
     suffix = f"-{section(meta, 'labels').get('pod-template-hash')}"
     owners += [("Deployment", name.removesuffix(suffix)) for _, name in owners if name.endswith(suffix)]
     for row in CUSTOM_FORMS.values():  # also if the configuration ignores this form

@@ -6,19 +6,20 @@ from argparse import Namespace
 from berth.cli.named_pods import no_such_pod
 from berth.cli.source_options import open_session
 from berth.kube.errors import ForbiddenError, NotFoundError, TransportError
+from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.sources.live import read_namespace
 
 
-def read_own_namespace(args: Namespace, namespace: str, pod_name: str = "") -> Snapshot:
+def read_own_namespace(args: Namespace, namespace: str, pod_name: str = "", asked: Id | None = None) -> Snapshot:
     """Read one namespace from the API server. Raises `InputError` and `KubeError`."""
-    return asyncio.run(_read(args, namespace, pod_name))
+    return asyncio.run(_read(args, namespace, pod_name, asked))
 
 
-async def _read(args: Namespace, namespace: str, pod_name: str) -> Snapshot:
+async def _read(args: Namespace, namespace: str, pod_name: str, asked: Id | None) -> Snapshot:
     async with open_session(args) as session:
         try:
-            return await read_namespace(session, namespace, pod_name)
+            return await read_namespace(session, namespace, pod_name, asked)
         except ForbiddenError as error:
             hint = "" if pod_name else "\nIf you may get a pod, ask about it by its name."
             refusal = f'you may not read the pods of the namespace "{namespace}": {error.message}'

@@ -33,6 +33,7 @@ from berth.kube.session import WRITE_TIMEOUT_S, ApiSession
 from berth.kube.urls import without_login
 from berth.process.runtime.config_loading import load_config, registry_of
 from berth.process.runtime.garbage_collection import COLLECT_AFTER
+from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.loading import gates_in_use
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.records.lines import Header
@@ -159,6 +160,7 @@ def read_sources(
     more_kinds: Sequence[Kind[Any]] = (),
     *,
     running_apart: bool = False,
+    asked: Id | None = None,
 ) -> Snapshot:
     """Read files, folders, ``-``, ``example`` and ``live``, which is the default. See `read_moment` for *pod*.
 
@@ -168,7 +170,7 @@ def read_sources(
 
     def read(name: str) -> Snapshot:
         if name == LIVE:
-            return asyncio.run(_read_cluster(args, more_kinds, running_apart=running_apart and len(names) <= 1))
+            return asyncio.run(_read_cluster(args, more_kinds, asked, running_apart=running_apart and len(names) <= 1))
         return read_example(namespace) if is_example(name) else read_source(name, namespace, args.at, pod)
 
     sources = [read(name) for name in names or [LIVE]]
@@ -178,12 +180,14 @@ def read_sources(
     return snapshot if args.seed is None else replace(snapshot, seed=args.seed)
 
 
-async def _read_cluster(args: Namespace, more_kinds: Sequence[Kind[Any]], *, running_apart: bool) -> Snapshot:
+async def _read_cluster(
+    args: Namespace, more_kinds: Sequence[Kind[Any]], asked: Id | None, *, running_apart: bool
+) -> Snapshot:
     async with open_session(args) as session:
         try:
             facts, kinds = await _leaders_facts(args, session)
             listed = await read_live(
-                session, (*kinds, *more_kinds, *_watched_by_plugins(args)), running_apart=running_apart
+                session, (*kinds, *more_kinds, *_watched_by_plugins(args)), running_apart=running_apart, asked=asked
             )
             listed = await with_past_use(session, listed, (args.leader_namespace, SYSTEM), args.scheduler_name)
         except TransportError as error:

@@ -17,11 +17,12 @@ from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.tools.repairs.changes import Change, changed_pod, deleted_pods
 from berth.tools.repairs.edits import as_new_claim, as_written, has_had_volume
 from berth.tools.repairs.node_roles import fault_text
-from berth.tools.repairs.templates import Lookup, Pair, changed_workload
+from berth.tools.repairs.templates import Lookup, Pair, changed_custom, changed_workload, controllers_above, full_kind
 
 _CLAIM: Final = "PersistentVolumeClaim"
 _CLAIM_TEMPLATES: Final = "volumeClaimTemplates"
 _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
+_IMMUTABLE: Final = {"Job", "JobSet"}  # also Volcano's Job; their APIs refuse another template
 _REPLACE: Final = "kubectl replace --force -f -  # deletes first; keep a copy, in case the new object is refused"
 _REPLACE_WITHOUT_PODS: Final = "kubectl replace --force --cascade=orphan -f -  # its pods keep running"
 _MEND: Final = (
@@ -136,20 +137,22 @@ def _of_pods(
         new = changed_pod(old, changes)
         owner = controller_of(old)
         before, after = shared or changed_workload(old, changes, get) or ({}, {})
-        if before and before["spec"].get(_CLAIM_TEMPLATES) != after["spec"].get(_CLAIM_TEMPLATES):
+        if not before and (of_operator := _of_custom_owner(old, new, changes, get)):
+            lines += of_operator[0]
+            deleted += of_operator[1]
+        elif before and before["spec"].get(_CLAIM_TEMPLATES) != after["spec"].get(_CLAIM_TEMPLATES):
             lines.append(_replacement([(before, after)], _REPLACE_WITHOUT_PODS))
             deleted += [*(each for each, _ in anew if each["kind"] == _CLAIM), old]
             anew = [each for each in anew if each[0]["kind"] != _CLAIM]
         elif not restarts and _is_allowed_update(old, new) and (before == after or _is_started_job(before)):
             lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
+            lines += _of_cron_job(before, after) if before != after else []
         elif owner is None:
             anew.append((old, as_written(new)))
         elif (old == new or (renews and before)) and before == after and owner["kind"] != "Job":
             deleted.append(old)  # not for a Job, which counts a deleted pod as failed
         elif not before:
-            maker = _json(f"{owner['kind']} {owner['name']}")
-            patch = f"change {maker} so that it makes its pods with this patch: {_operations(old, new)}"
-            lines.append(f"# {patch}" if old != new else f"# create {maker} again")
+            lines.append(_described(controllers_above(old, get)[-1], old, new))
         elif before["kind"] == "Job":
             anew.append((before, without_job_uid(after)))
             lines += _of_cron_job(before, after)
@@ -158,12 +161,42 @@ def _of_pods(
             deleted += _stuck_replica_set(old, members, get) if before["kind"] == "Deployment" else [old]
     # A StatefulSet uses the same names again, and kubectl may then wait for the new pods to go.
     claims = [each for each in deleted if each["kind"] == _CLAIM]
-    of_jobs = [each for each in deleted_pods(changes) if (controller_of(each) or {}).get("kind") == "Job"]
+    of_jobs = [each for each in deleted_pods(changes) if full_kind(controller_of(each) or {}) == "Job"]
     others = [each for each in (*deleted, *deleted_pods(changes)) if each["kind"] != _CLAIM and each not in of_jobs]
     lines += _restart_of_jobs(of_jobs) if of_jobs else []
     lines += [f"kubectl delete {_named(*claims)}  # no volume is bound, so no data is lost"] if claims else []
     lines += [f"kubectl delete {_named(*others)} --ignore-not-found --wait=false"] if others else []
     return [*([_replacement(anew, _REPLACE)] if anew else []), *dict.fromkeys(lines)]
+
+
+def _described(owner: JsonObject, old: JsonObject, new: JsonObject) -> str:
+    maker = _json(f"{owner['kind']} {owner['name']}")
+    patch = f"# change {maker} so that it makes its pods with this patch: {_operations(old, new)}"
+    return patch if old != new else f"# create {maker} again"
+
+
+def _of_custom_owner(
+    old: JsonObject, new: JsonObject, changes: Sequence[Change], get: Lookup
+) -> tuple[list[str], list[JsonObject]] | None:
+    """Return the commands that change a pod through its custom owner, if it has one, and the pods to delete then."""
+    chain = controllers_above(old, get)
+    is_same = without(old["spec"], "schedulingGates") == without(new["spec"], "schedulingGates")
+    if is_same or not chain or "." not in full_kind(chain[-1]):  # a gate is meant to be removed from the pod
+        return None
+    lines = []
+    is_copied_once = [each["kind"] for each in chain] == ["RayCluster", "RayJob"]
+    for each in reversed(chain if is_copied_once else chain[-1:]):
+        owner = get(full_kind(each), old["metadata"]["namespace"], each["name"])
+        if not owner or not (found := changed_custom(owner, old, changes)):
+            return [_described(chain[-1], old, new)], []
+        patch = _json(list(_differences(found[0], *found[1])))
+        if _IMMUTABLE.intersection(it["kind"] for it in chain):
+            return [f"{_described(each, old, old)} with this patch: {patch}"], []
+        name = _named({**owner, "kind": full_kind(owner)})
+        lines.append(f"kubectl patch {name} --type json -p {shlex.quote(patch)}  # may restart running pods")
+    if chain[0]["kind"] in ("RayCluster", "StatefulSet"):  # others may count a deleted pod as failed
+        return lines, [old]
+    return [*lines, f"{_described(chain[-1], old, old)} if it does not replace its waiting pods"], []
 
 
 def _restart_of_jobs(pods: Sequence[JsonObject]) -> list[str]:

@@ -1,10 +1,12 @@
 """Finds the workload of a pod, and carries changes of the pod over to its template."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import reduce
-from typing import Final
+from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.quantity import QuantityError, nano_value
 from berth.simulated.controllers.state import controller_of
 from berth.tools.repairs.changes import Change, changed_pod
 from berth.tools.repairs.edits import CONTAINER_LISTS, amount_in, pod_spec, with_spec
@@ -13,6 +15,24 @@ Lookup = Callable[[str, str, str], JsonObject | None]  # by kind, namespace and 
 Pair = tuple[JsonObject, JsonObject]  # an object before and after
 
 _OWNERS: Final = {"Pod": ("ReplicaSet", "StatefulSet", "DaemonSet", "Job"), "ReplicaSet": ("Deployment",)}
+_MOST_LEVELS: Final = 8  # of owners; a LeaderWorkerSet has four, and references may form a circle
+_PLACING: Final = ("nodeSelector", "affinity", "tolerations", "topologySpreadConstraints")
+
+
+def full_kind(obj: JsonObject) -> str:
+    """Return the kind of an object or a reference for a `Lookup`. Only a custom one has a dot, and its group."""
+    group = obj.get("apiVersion", "").rpartition("/")[0]
+    return f"{obj.get('kind')}.{group}" if "." in group else str(obj.get("kind", ""))
+
+
+def controllers_above(obj: JsonObject, get: Lookup) -> list[JsonObject]:
+    """Return the references to an object's controller, to that one's controller, and so on, as far as is known."""
+    chain = list[JsonObject]()
+    found: JsonObject | None = obj
+    while found and (owner := controller_of(found)) and len(chain) < _MOST_LEVELS:
+        chain.append(owner)
+        found = get(full_kind(owner), obj["metadata"].get("namespace", ""), owner["name"])
+    return chain
 
 
 def workload_with_template(pod: JsonObject, get: Lookup) -> JsonObject | None:
@@ -21,9 +41,9 @@ def workload_with_template(pod: JsonObject, get: Lookup) -> JsonObject | None:
     Returns None if the pod has no controller, or if the template is unknown or belongs to an operator.
     """
     found = pod
-    while (owner := controller_of(found)) and owner["kind"] != "CronJob":
+    while (owner := controller_of(found)) and full_kind(owner) != "CronJob":
         above = get(owner["kind"], pod["metadata"]["namespace"], owner["name"])
-        if above is None or owner["kind"] not in _OWNERS.get(found["kind"], ()):
+        if above is None or full_kind(owner) not in _OWNERS.get(found["kind"], ()):
             return None
         found = above
     return found if found is not pod and pod_spec(found).get("containers") else None
@@ -36,8 +56,54 @@ def changed_workload(pod: JsonObject, changes: Sequence[Change], get: Lookup) ->
     or the template is newer than the pod.
     """
     old = workload_with_template(pod, get)
-    if old is None:
+    return None if old is None else _changed_template(old, pod, changes)
+
+
+def changed_custom(owner: JsonObject, pod: JsonObject, changes: Sequence[Change]) -> tuple[str, Pair] | None:
+    """Return the path of the pod's spec in a custom *owner*, and that spec before and after. None if in doubt."""
+    labels = {each.lower() for each in section(pod["metadata"], "labels").values()}
+    specs = list(_pod_specs(owner.get("spec"), "/spec", set()))
+    ranks = [(len(labels & names), _has_made(spec, pod["spec"])) for _, names, spec in specs]
+    if not ranks or ranks.count(best := max(ranks)) > 1 or not best[1]:
         return None
+    path, _, spec = specs[ranks.index(best)]
+    pair = _changed_template({**owner, "kind": "Job", "spec": {"template": {"spec": spec}}}, pod, changes)
+    return (path, (spec, pod_spec(pair[1]))) if pair else None
+
+
+def _pod_specs(part: Any, path: str, names: set[str]) -> Iterator[tuple[str, set[str], JsonObject]]:
+    """Yield each spec of a pod with its path, and the names on that path. Operators put a role's name in a label."""
+    if isinstance(part, list):
+        part = dict(enumerate(part))
+    if isinstance(part, dict) and isinstance(part.get("containers"), list):
+        yield path, names | {each for each in path.lower().split("/") if not each.isdecimal()}, part
+    elif isinstance(part, dict):
+        names = names | {str(part[key]).lower() for key in ("name", "groupName") if key in part}
+        for key, each in part.items():
+            yield from _pod_specs(each, f"{path}/{str(key).replace('~', '~0').replace('/', '~1')}", names)
+
+
+def _has_made(written: JsonObject, spec: JsonObject) -> bool:
+    def placing(each: JsonObject) -> JsonObject:
+        containers = (it for field in CONTAINER_LISTS for it in items(each, field))
+        return {it["name"]: it.get("resources") or None for it in containers} | {
+            f".{it}": each.get(it) for it in _PLACING
+        }
+
+    with suppress(KeyError, TypeError, AttributeError, QuantityError):  # it has another shape, or another text
+        return bool(written["containers"]) and _is_within(placing(written), placing(spec))
+    return False
+
+
+def _is_within(written: Any, actual: Any) -> bool:
+    if isinstance(written, dict):
+        return all(_is_within(each, actual[key]) for key, each in written.items() if each not in ("", [], {}))
+    if isinstance(written, list):
+        return len(written) <= len(actual) and all(map(_is_within, written, actual))
+    return written in (None, actual) or nano_value(str(written)) == nano_value(str(actual))
+
+
+def _changed_template(old: JsonObject, pod: JsonObject, changes: Sequence[Change]) -> Pair | None:
     pod = changed_pod(pod, (each for each in changes if each.renews))
     changes = [each for each in changes if not each.renews]
     before = pod["spec"]

@@ -1,6 +1,7 @@
 """Reads a cluster through the lists of its API server. Berth need not be installed there."""
 
 import asyncio
+import re
 import time
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Sequence
 from contextlib import suppress
@@ -18,13 +19,16 @@ from berth.core.cluster.objects import Kind
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.releases import MINORS
 from berth.kube.discovery import discover, server_version
-from berth.kube.errors import ApiError, ForbiddenError, NotFoundError
+from berth.kube.errors import ApiError, ForbiddenError, KubeError, NotFoundError
 from berth.kube.session import Api
 from berth.simulated.apiserver.kinds.catalogue import built_in
+from berth.simulated.controllers.state import Id, id_of
+from berth.simulated.worlds.running_pods import RunningPod
 from berth.simulated.worlds.simulated_api_server import plural_of
 from berth.simulated.worlds.skipped import Skipped
 from berth.simulated.worlds.snapshot import InputError, KueueLists, Snapshot
 from berth.tools.explain.missing_pods import lacks_pods_silently
+from berth.tools.repairs.templates import controllers_above, full_kind
 from berth.tools.sources import old_devices
 from berth.tools.sources.manifests import trimmed
 from berth.tools.sources.responses import PodPages, decoded_response
@@ -35,6 +39,9 @@ _PAGE: Final = 1000  # objects for each request; few round trips, and little mem
 _AT_ONCE: Final = 4  # requests; this hides the round trips without loading the API server
 _MOST_NAMESPACES: Final = 10  # that are listed one by one; each costs a request for each kind
 _MOST_EVENTS: Final = 5000  # of one list; the API server reads them from etcd, which is slow
+_MOST_OWNERS: Final = 40  # each costs a request
+_OWNERS_S: Final = 2.0  # an operator's broken webhook must not hold up the answer
+_OWNER_PATH: Final = re.compile(r"/apis/[\w-]+\.[\w.-]+/\w+/namespaces/[\w-]+/\w+/\w[\w.-]*", re.ASCII)
 _OF_THE_CORE: Final = [
     *(each for module in (kinds, group_kinds) for each in vars(module).values() if isinstance(each, Kind)),
     *(reader.kind for reader in READERS.values()),
@@ -69,11 +76,13 @@ class ListsForbiddenError(InputError):
     """The caller has no right to list all nodes or all pods."""
 
 
-async def read_live(session: Api, extra_kinds: Collection[Kind[Any]] = (), *, running_apart: bool = False) -> Snapshot:
+async def read_live(
+    session: Api, extra_kinds: Collection[Kind[Any]] = (), *, running_apart: bool = False, asked: Id | None = None
+) -> Snapshot:
     """List the cluster's objects, the oldest first.
 
     A kind that the caller may not list everywhere gets a note, and is listed in the namespaces where pods wait.
-    With *running_apart*, most pods are in `Snapshot.running`.
+    With *running_apart*, most pods are in `Snapshot.running`. What is *asked* about gets its owners and evictions.
 
     Raises:
         ListsForbiddenError: nodes or pods may not be listed.
@@ -89,17 +98,22 @@ async def read_live(session: Api, extra_kinds: Collection[Kind[Any]] = (), *, ru
     namespaces = _troubled_namespaces(objects)
     found, refused = await lists.by_namespace(denied, namespaces)
     objects += found
-    events = await lists.events(namespaces if len(namespaces) <= _MOST_NAMESPACES else [""])
+    events, owners, of_kueue = await asyncio.gather(
+        lists.events(namespaces if len(namespaces) <= _MOST_NAMESPACES else [""], asked),
+        lists.owners(asked, objects, pods.running),
+        lists.kueue(namespaces),
+    )
+    objects += owners
     # Few clusters have HyperNodes, so their refusal matters only if the configuration reads them.
     missed = sorted(each for each in refused if each != HYPER_NODE.plural or HYPER_NODE in extra_kinds)
     notes = (f"You may not list {', '.join(missed)} in the whole cluster.",) if missed else ()
     gaps = (*notes, skipped_note(lists.skipped)) if lists.skipped else notes
     snapshot = Snapshot(_oldest_first(objects), time.time(), version.release, origin=_ORIGIN, notes=notes, gaps=gaps)
     snapshot = replace(snapshot, running=sorted(pods.running, key=lambda it: it.pod.metadata.creation_timestamp or ""))
-    return replace(snapshot, events=events, refused=refused, skipped=lists.skipped, kueue=await lists.kueue(namespaces))
+    return replace(snapshot, events=events, refused=refused, skipped=lists.skipped, kueue=of_kueue)
 
 
-async def read_namespace(session: Api, namespace: str, pod_name: str = "") -> Snapshot:
+async def read_namespace(session: Api, namespace: str, pod_name: str = "", asked: Id | None = None) -> Snapshot:
     """List the objects of one namespace. If the caller may not list its pods, get only the pod *pod_name*.
 
     Raises:
@@ -116,11 +130,11 @@ async def read_namespace(session: Api, namespace: str, pod_name: str = "") -> Sn
         objects.append(trimmed(_decoded(await session.request("GET", path), path)))
     listed = {kind.plural for kind in _namespaced(wanted)} - {kind.plural for kind in denied}
     return Snapshot(
-        _oldest_first(objects),
+        _oldest_first(objects + await lists.owners(asked, objects, ())),
         time.time(),
         version.release,
         origin=f"{_ORIGIN}, only the namespace {namespace}",
-        events=await lists.events([namespace]),
+        events=await lists.events([namespace], asked),
         refused={kind.plural: (namespace,) if kind.plural in listed else () for kind in wanted},
         skipped=lists.skipped,
         kueue=await lists.kueue([namespace]),
@@ -213,14 +227,50 @@ class _Lists:
             return KueueLists(error=error.message)
         return KueueLists(objects=objects + found, refused=refused)
 
-    async def events(self, namespaces: Sequence[str]) -> list[JsonObject]:
-        lists = await asyncio.gather(*map(self._events, namespaces))
+    async def owners(
+        self, asked: Id | None, objects: list[JsonObject], apart: Sequence[RunningPod]
+    ) -> list[JsonObject]:
+        """Get the custom owners above the *asked* object. If it is not listed, get those that may lead to it."""
+        if asked is None:
+            return []
+        known = {id_of(full_kind(each), each): each for each in objects}
+        running = {Id("Pod", it.pod.metadata.namespace, it.pod.metadata.name): it for it in apart}
+        below = [known[asked]] if asked in known else []
+        if not below and asked.kind != "Pod":
+            near = [key for key in (*known, *running) if asked.namespace in ("", key.namespace)]
+            below = [known.get(it) or running[it].manifest() for it in near if asked.name and asked.name in it.name]
+            below += (known[key] for key in near if key in known and _is_troubled(known[key]))
+        found = dict[str, JsonObject]()
+
+        def get(*key: str) -> JsonObject | None:
+            return running[Id(*key)].manifest() if key in running else known.get(Id(*key))
+
+        async def climb(obj: JsonObject) -> None:
+            namespace = obj["metadata"].get("namespace", "")
+            for top in controllers_above(obj, get)[-1:]:
+                path = f"/apis/{top.get('apiVersion')}/namespaces/{namespace}/{plural_of(top)}/{top['name']}"
+                is_new = path not in found and not get(full_kind(top), namespace, top["name"])
+                if is_new and len(found) < _MOST_OWNERS and _OWNER_PATH.fullmatch(path):  # a tenant wrote its parts
+                    found[path] = {}
+                    with suppress(KubeError, InputError, KeyError):  # the reference still names the owner
+                        found[path] = trimmed(_decoded(await self._session.request("GET", path), path))
+                        await climb(found[path])
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_OWNERS_S):
+                for each in below:
+                    await climb(each)
+        return list(filter(None, found.values()))
+
+    async def events(self, namespaces: Sequence[str], asked: Id | None) -> list[JsonObject]:
+        evictions = [self._events(asked.namespace, "reason=Preempted")] if asked and asked.name else []
+        lists = await asyncio.gather(*map(self._events, namespaces), *evictions)
         return [event for each in lists for event in each]
 
-    async def _events(self, namespace: str) -> list[JsonObject]:
+    async def _events(self, namespace: str, selector: str = _TELLING_EVENTS) -> list[JsonObject]:
         events = list[JsonObject]()
         with suppress(ForbiddenError, NotFoundError):  # an answer without them only quotes less
-            async for page in self._pages(_EVENT, namespace, fieldSelector=_TELLING_EVENTS):
+            async for page in self._pages(_EVENT, namespace, fieldSelector=selector):
                 events += page
                 if len(events) >= _MOST_EVENTS:
                     break

@@ -1,0 +1,47 @@
+"""Finds the evicted pods that a command line names. Of a pod that is gone, only events tell."""
+
+from collections.abc import Collection
+
+from berth.cli.named_pods import Named, known_owners
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.explain.document import Explanation
+from berth.tools.explain.events import Events
+from berth.tools.explain.evicted import being_evicted, evicted
+
+
+def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Explanation]:
+    """Explain the evictions that events report in a namespace, by the pod's name, the newest first."""
+    stored = [each for each in world.source.events if each.get("reason") == "Preempted"]
+    events = Events(stored)
+    subjects = (each.get("involvedObject") or each.get("regarding") for each in stored)
+    names = {str(each.get("name")) for each in subjects if isinstance(each, dict)}
+    last = [
+        (event, name)
+        for name in names
+        for event in events.about({"kind": "Pod", "metadata": {"namespace": namespace, "name": name}})[:1]
+    ]
+    return {
+        name: evicted(f"{namespace}/{name}", event.message, event.time and f"at {event.time}")
+        for event, name in sorted(last, reverse=True)
+    }
+
+
+def terminating_victims(world: SimulatedCluster, keys: Collection[str]) -> list[Explanation]:
+    pods = (each.info.pod for each in world.cluster.placed_pods() if each.info.key in keys)
+    return list(filter(None, map(being_evicted, pods)))
+
+
+def past_victims(world: SimulatedCluster, named: Named) -> list[Explanation]:
+    """Explain a workload's past evictions. Events name no owner, so it is the one whose name is the longest prefix."""
+    past = past_evictions(world, named.namespace)
+    owners = known_owners(world, named.namespace) if past else {}
+    is_own = {named.name: True} | {each.name: False for each in owners}
+    is_own |= {each.name: True for each, above in owners.items() if named in above}
+
+    def belongs(name: str) -> bool:
+        while name := name.rpartition("-")[0]:
+            if name in is_own:
+                return is_own[name]
+        return False
+
+    return [found for name, found in past.items() if belongs(name)]

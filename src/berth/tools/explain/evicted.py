@@ -1,0 +1,21 @@
+"""Answers for pods that a scheduler has evicted, from their condition or their events."""
+
+from berth.api.pod import Pod
+from berth.core.framework.preemption.eligibility import preemption_condition
+from berth.tools.explain.document import VERSION, Because, Explanation
+from berth.tools.explain.words import quoted
+
+
+def being_evicted(pod: Pod) -> Explanation | None:
+    condition = preemption_condition(pod) if pod.metadata.deletion_timestamp else None
+    return evicted(pod.key, condition.message, "and is terminating") if condition else None
+
+
+def evicted(key: str, message: str, detail: str) -> Explanation:
+    """Explain an eviction with the scheduler's *message*. *detail* follows the words "was evicted"."""
+    clause = f"was evicted {detail}".rstrip() + f": {quoted(message)}."
+    remedy = "To make that rarer, give it a higher PriorityClass."
+    if " asked back " in message:  # no priority protects borrowed room
+        remedy = "To avoid that, stay within your queue's guarantee, or have it raised."
+    summary = f"{key.partition('/')[2]} {clause} {remedy}"
+    return Explanation(VERSION, key, "ended", summary, f"It {clause}", Because("evicted"), remedy)
