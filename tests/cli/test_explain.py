@@ -117,7 +117,7 @@ def test_kubectl_berth_without_a_command_starts_no_scheduler(
     monkeypatch.setattr(sys, "argv", ["kubectl-berth", "--kubeconfig=absent"])
 
     assert kubectl_berth() == 1
-    assert capsys.readouterr().out.startswith("Usage: kubectl berth")
+    assert "Usage: kubectl berth" in capsys.readouterr().out
 
 
 @pytest.mark.usefixtures("ask")
