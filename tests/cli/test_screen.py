@@ -17,7 +17,7 @@ def test_only_commands_exceed_the_width_and_no_word_is_lost(width):
 
 
 def test_a_long_line_goes_on_below_its_column():
-    assert list(drawn(ANSWER, Console(width=80)))[-1].plain.startswith(" " * 10 + ("some"))
+    assert list(drawn(ANSWER, Console(width=80)))[-1].plain.startswith(" " * 10 + "words")
 
 
 @pytest.mark.parametrize(("is_terminal", "no_color"), [(True, ""), (True, "1"), (False, "")])

@@ -27,7 +27,7 @@ from berth.tools.explain.words import Viewer, counted, listed
 
 MISSING: Final = "does not exist"
 
-_NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
+NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 _RETAIN: Final = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
 _MOST_READ: Final = 1000  # volumes or claims; a question must not hold up the leader
 _MOST_PODS_READ: Final = 20_000  # for the same reason
@@ -115,6 +115,8 @@ def _why_unbound(
         field = "claimRef.uid" if earlier and f"{earlier.namespace}/{earlier.name}" == claim.key else "claimRef"
         advice = f"if the data on {volume} is meant for this claim, have its spec.{field} removed"
         return f"is not bound to a volume: {unsuitable}", advice
+    if named and not named.spec.claim_ref and named.class_name != claim.class_name:
+        return f"is not bound: {unsuitable}", f'create the claim anew with storageClassName: "{named.class_name}"'
     volumes = islice(cluster.objects.list(PERSISTENT_VOLUME), _MOST_READ if claim.class_name else 0)
     if storage_class or volume or any(each.class_name == claim.class_name for each in volumes):  # static ones need none
         return f"is not bound to a volume{unsuitable and f': {unsuitable}'}", "provide a volume that suits the claim"
@@ -129,7 +131,7 @@ def _why_unbound(
 
 
 def _provisions(storage_class: StorageClass) -> bool:
-    return storage_class.provisioner != _NO_PROVISIONER
+    return storage_class.provisioner != NO_PROVISIONER
 
 
 def _no_volume_from(storage_class: StorageClass) -> str:

@@ -1,6 +1,6 @@
 """The cause of a DaemonSet's waiting pod. Its first sentence names no node, so that the DaemonSet's pods share it."""
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -10,10 +10,10 @@ from berth.api.requests import HUGE_PAGES_PREFIX, quantity_text
 from berth.api.selectors import IN
 from berth.core.cluster.pods import PodInfo
 from berth.tools.explain.document import Explanation
+from berth.tools.explain.findings import cause_key, with_finding
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import amount_text, counted, listed, natural
 
-_OWN_NODE: Final = " Its node is "  # begins the part of a cause that differs from node to node
 _REVISION: Final = "controller-revision-hash"
 
 
@@ -51,25 +51,19 @@ def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool) -> Obstacle:
     if lack.resource.startswith(HUGE_PAGES_PREFIX):
         advice = "reserve huge pages there, and restart the kubelet"
     more = (each for each in inner.more if not each.startswith("the most is "))
-    return replace(inner, clause=clause, advice=advice, more=(f"{_OWN_NODE.lstrip()}{node}{detail}", *more))
+    return replace(inner, clause=clause, advice=advice, more=(f"its node is {node}{detail}", *more), node=node)
 
 
-def shared_part(cause: str) -> str:
-    """Return *cause* without what it says about the one node of a DaemonSet's pod."""
-    return cause.partition(_OWN_NODE)[0]
-
-
-def daemon_key(pod: Pod, found: Explanation) -> tuple[str | None, ...] | None:
+def daemon_key(pod: Pod, found: Explanation) -> Hashable:
     """Return a key that is equal for a DaemonSet's pods that wait for the same reason, or None for other pods."""
-    if _OWN_NODE not in found.cause:
+    if not (found.finding and found.finding.node):
         return None
-    return pod.metadata.controller_uid, pod.metadata.labels.get(_REVISION), found.because.kind, shared_part(found.cause)
+    return pod.metadata.controller_uid, pod.metadata.labels.get(_REVISION), cause_key(found)
 
 
 def for_nodes(found: Explanation, nodes: Sequence[str]) -> Explanation:
     """Make the explanation of one pod of a DaemonSet that of its pods for all these *nodes*."""
-    if len(nodes) <= 1:
+    if len(nodes) <= 1 or found.finding is None:
         return found
-    own = found.cause.removeprefix(shared_part(found.cause))
-    shared = f" That holds for the DaemonSet's pods on {listed(sorted(nodes, key=natural))}."
-    return replace(found, cause=found.cause.replace(own, shared), summary=found.summary.replace(own, shared))
+    shared = f"that holds for the DaemonSet's pods on {listed(sorted(nodes, key=natural))}"
+    return with_finding(found, replace(found.finding, evidence=(shared,), node=""))

@@ -37,6 +37,7 @@ class Because(Part, frozen=True):
     - quota-limit, quota-access: its team's queue is full, or does not take it.
     - not-tried, last-attempt, not-asked: Berth did not judge the pod itself, as when it is too large for the leader.
     - not-started: the pod has a node, but cannot start there.
+    - dead-node: the pod cannot end, because its node does not answer.
     - plugin, error: another rejection, or a failure.
     """
 
@@ -46,6 +47,30 @@ class Because(Part, frozen=True):
     largest: int | None = None
     free: int | None = None
     subject: str = ""
+
+
+class Finding(Part, frozen=True):
+    """The parts from which `summary`, `cause` and `remedy` are worded. Clauses are in lower case.
+
+    Attributes:
+        lead: the words between the name and the *clause*.
+        evidence: further clauses.
+        quote: the message of another program from which the clause follows.
+        is_tried: the *advice* is the first repair.
+        command: carries out advice that is no repair.
+        node: the one node that the evidence is about.
+        is_secondary: the pod probably waits for another one.
+    """
+
+    clause: str
+    advice: str
+    lead: str = "waits"
+    evidence: tuple[str, ...] = ()
+    quote: str = ""
+    is_tried: bool = False
+    command: str = ""
+    node: str = ""
+    is_secondary: bool = False
 
 
 class Verdict(Part, frozen=True):
@@ -150,6 +175,7 @@ class Explanation(Part, frozen=True):
         limits: sentences on all that the answer leaves out, such as extenders.
         source: the origin of the facts.
         quotes: sentences with the words of autoscalers, provisioners and kubelets.
+        finding: None if nothing is in the pod's way, or if an older leader has answered.
     """
 
     version: int
@@ -176,6 +202,7 @@ class Explanation(Part, frozen=True):
     source: str = ""
     quotes: tuple[str, ...] = ()
     quota: QuotaPlace | None = None
+    finding: Finding | None = None
 
 
 class SharedCause(Part, frozen=True):
@@ -192,6 +219,7 @@ class MissingPods(Part, frozen=True):
     cause: str
     because: Because
     remedy: str = ""
+    finding: Finding | None = None
 
 
 class Overview(Part, frozen=True):

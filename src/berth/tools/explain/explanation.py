@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from berth.api.kueue import GANG_ANNOTATION
 from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
+from berth.api.requests import quantity_text
 from berth.core.cluster.cache import Cluster, PlacedPod
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
@@ -18,7 +19,8 @@ from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.questions import Attempt, Cause, CycleError, Questions, Turn
 from berth.core.registry import IN_TREE
 from berth.tools.explain import claim_facts, last_attempt, network_facts, pod_facts, quota_facts
-from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State
+from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, Finding, State
+from berth.tools.explain.findings import with_advice, with_finding
 from berth.tools.explain.kept_room import IS_PLACEHOLDER, of_kept_room, placeholder_text
 from berth.tools.explain.leaving_pods import MOST_PODS_READ, with_leaving_pods
 from berth.tools.explain.node_scores import choice_text, node_scores
@@ -170,15 +172,7 @@ def with_repairs(found: Explanation, repairs: Sequence[Repair], searched: str) -
     found = replace(found, repairs=tuple(repairs), searched=searched)
     has_rules = found.because.kind not in ("preemption", "other-scheduler")
     is_advised = repairs and has_rules and not repairs[0].cuts_deeply
-    return with_remedy(found, f"what helps: {repairs[0].text}") if is_advised else found
-
-
-def with_remedy(found: Explanation, remedy: str) -> Explanation:
-    """Replace the explanation's remedy by the clause *remedy*. An explanation without a remedy stays as it is."""
-    if not found.remedy:
-        return found
-    start, _, rest = found.summary.partition(f"; {found.remedy[0].lower()}{found.remedy[1:]}")
-    return replace(found, summary=f"{start}; {remedy}.{rest}", remedy=sentence(remedy))
+    return with_advice(found, repairs[0].text, is_tried=True) if is_advised else found
 
 
 def _claims(questions: Questions, pod: Pod, viewer: Viewer) -> tuple[Fact, ...]:
@@ -191,12 +185,8 @@ def _about(pod: Pod, state: State, predicate: str) -> Explanation:
 
 
 def _waits(pod: Pod, obstacle: Obstacle) -> Explanation:
-    """Build the explanation of a waiting pod, whose first sentence has the cause and the remedy."""
-    remedy = f"next step: {obstacle.advice}"
-    more = "".join(f" {sentence(each)}" for each in obstacle.more)
-    summary = f"{pod.metadata.name} waits: {obstacle.clause.removesuffix('.')}; {remedy}.{more}"
-    cause = sentence(obstacle.clause) + more
-    return Explanation(VERSION, pod.key, "waiting", summary, cause, obstacle.because, sentence(remedy))
+    finding = Finding(obstacle.clause, obstacle.advice, evidence=obstacle.more, node=obstacle.node)
+    return with_finding(_about(pod, "waiting", ""), finding, obstacle.because)
 
 
 def last_message(pod: Pod) -> str:
@@ -492,6 +482,7 @@ def _of_group(questions: Questions, pod: Pod, cause: Cause | None, alone: Obstac
         return alone
     of_limits = network_facts.advice_on_limits(questions, pod, group) if cause.kind == "topology" else ""
     if alone and not of_limits and cause.kind not in _GROUP_ADVICE and alone.because.kind != "affinity":
+        alone = _for_whole_gang(questions, pod, group, alone)
         if not (level := network_facts.hard_limits(questions, pod).of_gang):
             return alone
         need = (
@@ -503,6 +494,21 @@ def _of_group(questions: Questions, pod: Pod, cause: Cause | None, alone: Obstac
     clause = f"its group {group.name} {'is not complete' if is_incomplete else 'cannot be placed'}: {lack}"
     because = Because(f"group-{cause.kind.replace('_', '-')}", subject=group.name)
     return Obstacle(because, clause, of_limits or _group_advice(questions, pod, group, cause))
+
+
+def _for_whole_gang(questions: Questions, pod: Pod, group: Group, alone: Obstacle) -> Obstacle:
+    """Room is in pieces only if it would do for all needed members. Otherwise no moves can help."""
+    lack = alone.because
+    if lack.kind != "pieces":
+        return alone
+    own = questions.info(pod).required_node_affinity  # the free amount is that of its nodes
+    members = (member for member in questions.needed_with(pod) if member.required_node_affinity == own)
+    if (needed := sum(member.asked.get(lack.resource, 0) for member in members)) <= (lack.free or 0):
+        return alone
+    free = quantity_text(lack.resource, lack.free or 0)
+    clause = f"its group {group.name} needs {amount_text(lack.resource, needed)}, and {free} are free"
+    each = f"this member asks for {quantity_text(lack.resource, lack.asked or 0)} on one node"
+    return replace(alone, because=replace(lack, kind="full"), clause=clause, more=(each, *alone.more))
 
 
 def _group_advice(questions: Questions, pod: Pod, group: Group, cause: Cause) -> str:

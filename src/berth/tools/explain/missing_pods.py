@@ -1,38 +1,35 @@
 """The reasons why a workload lacks pods, from its spec, its conditions and its events."""
 
+import shlex
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, items, section, without_nulls
 from berth.api.kueue import QUEUE_LABEL, Workload
 from berth.api.meta import ObjectMeta
 from berth.simulated.worlds.snapshot import title_of
-from berth.tools.explain.document import Because, MissingPods
+from berth.tools.explain.document import Because, Finding, MissingPods
 from berth.tools.explain.events import Events
+from berth.tools.explain.findings import evidence_of, headline
 from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal
 from berth.tools.explain.obstacles import Obstacle
+from berth.tools.explain.usual_fixes import NO_GUESS, usual_fix
 from berth.tools.explain.words import listed, quoted, sentence
 
 WORKLOADS: Final = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job")
 
-_ADVICE: Final = {  # by a part of the API server's refusal
-    "exceeded quota": "ask for less, end other pods of the namespace, or have the quota raised",
-    "failed quota": "give each container the requests and limits that the quota demands",
-    "serviceaccount": "create the service account, or correct its name",
-    "PriorityClass": "create the PriorityClass, or correct its name",
-    "RuntimeClass": "create the RuntimeClass, or correct its name",
-    "PodSecurity": "make the template meet the namespace's Pod Security level",
-    "usage per": "keep the requests and limits within the namespace's LimitRange",
-    "failed calling webhook": "bring that webhook back into service",
-    "is being deleted": "first give the claim's volume the reclaim policy Retain, or its data is destroyed with the "
-    "claim; only then end the pods that still use the claim",
-}
+_ONE_DOWN: Final = '{"spec":{"strategy":{"rollingUpdate":{"maxUnavailable":1}}}}'
 
 
 def blocked_pods(workload: JsonObject, events: Events, kueue: KueueRefusals) -> MissingPods | None:
     """Explain the workload's missing pods if it is suspended, or if the API server refuses to create them."""
-    return _document(title_of(workload), _suspension(workload, kueue) or refusal_of(workload, events))
+    if suspension := _suspension(workload, kueue):
+        return _document(title_of(workload), suspension)
+    if (refusal := refusal_of(workload, events)) is None:
+        return None
+    return _worded(title_of(workload), Because("not-created"), refusal)
 
 
 def no_pods(workload: JsonObject) -> MissingPods | None:
@@ -55,9 +52,12 @@ def refused_workload(workload: Workload, kueue: KueueRefusals) -> MissingPods | 
 def _document(title: str, obstacle: Obstacle | None) -> MissingPods | None:
     if obstacle is None:
         return None
-    remedy = sentence(f"next step: {obstacle.advice}") if obstacle.advice else ""
-    cause = " ".join((f"{title} {obstacle.clause}.", *map(sentence, obstacle.more)))
-    return MissingPods(title, cause, obstacle.because, remedy)
+    return _worded(title, obstacle.because, Finding("", obstacle.advice, obstacle.clause, obstacle.more))
+
+
+def _worded(title: str, because: Because, finding: Finding) -> MissingPods:
+    remedy = sentence(f"next step: {finding.advice}") if finding.advice else ""
+    return MissingPods(title, " ".join((headline(title, finding), *evidence_of(finding))), because, remedy, finding)
 
 
 def true_condition(workload: JsonObject, *types: str) -> JsonObject | None:
@@ -82,7 +82,7 @@ def _refused_by_kueue(verb: str, queue: str, refusal: Refusal) -> Obstacle:
     return Obstacle(Because("suspended", subject=queue), clause, refusal.advice, more=(refusal.clause, *refusal.more))
 
 
-def refusal_of(workload: JsonObject, events: Events) -> Obstacle | None:
+def refusal_of(workload: JsonObject, events: Events) -> Finding | None:
     """Return the API server's refusal to create the workload's pods, from its conditions or its events, or None."""
     condition = true_condition(workload, "ReplicaFailure") or {}
     message = condition.get("message") if condition.get("reason") != "FailedDelete" else ""
@@ -92,8 +92,26 @@ def refusal_of(workload: JsonObject, events: Events) -> Obstacle | None:
         message = next((it.message for it in recorded if it.reason == "FailedCreate" and it.time >= created), "")
     if not message:
         return None
-    advice = next((text for part, text in _ADVICE.items() if part in message), "correct what the message names")
-    return Obstacle(Because("not-created"), f"cannot create pods: {quoted(message)}", advice)
+    finding = usual_fix([("FailedCreate", message)]) or Finding(quoted(message), NO_GUESS)
+    if "exceeded quota" in message and _keeps_all_old_pods(workload):
+        meta = workload["metadata"]
+        command = shlex.join(("kubectl", "patch", f"deploy/{meta['name']}", "-n", meta["namespace"], "-p", _ONE_DOWN))
+        advice = "let the rollout stop an old pod first" + "; meanwhile none runs" * (
+            workload["status"]["replicas"] == 1
+        )
+        finding = replace(finding, clause=f"beside the old ones, {finding.clause}", advice=advice, command=command)
+    return replace(finding, lead="cannot create pods")
+
+
+def _keeps_all_old_pods(workload: JsonObject) -> bool:
+    """Say whether a Deployment is in a rollout that stops no pod before a new one runs."""
+    status = section(workload, "status")
+    wanted = workload["spec"].get("replicas", 1)
+    strategy = section(workload["spec"], "strategy")
+    most = str(section(strategy, "rollingUpdate").get("maxUnavailable", "25%"))
+    is_zero = most == "0" or (most.endswith("%") and most[:-1].isdecimal() and not int(most[:-1]) * wanted // 100)
+    is_rolling = workload["kind"] == "Deployment" and strategy.get("type") != "Recreate"
+    return bool(is_rolling and is_zero and status.get("updatedReplicas", 0) < wanted <= status.get("replicas", 0))
 
 
 def lacks_pods_silently(workload: JsonObject) -> bool:

@@ -11,13 +11,17 @@ from typing import Final
 
 import msgspec
 import numpy as np
+from msgspec.structs import replace
 
 from berth.api.node import Taint
 from berth.api.node_selectors import CompiledNodeSelector, Term, compile_node_selector
+from berth.api.quantity import value
+from berth.api.requests import MEMORY, quantity_text
 from berth.api.selectors import IN, Requirement, Selector
-from berth.api.storage import OLD_ZONE, ZONE, PersistentVolume
+from berth.api.storage import OLD_ZONE, STORAGE, ZONE, PersistentVolume
 from berth.contrib.numa.plugin import NodeResourceTopologyMatch
 from berth.core.cluster.columns import ABSENT, Rows, distinct
+from berth.core.cluster.kinds import CSI_STORAGE_CAPACITY
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
@@ -50,6 +54,7 @@ from berth.tools.explain.words import (
     counted,
     domain_noun,
     listed,
+    names_one_node,
     requirement_text,
     taint_text,
 )
@@ -76,6 +81,7 @@ class Obstacle(msgspec.Struct, frozen=True):
         detail: for the table of nodes.
         allowed: if the rule confines the pod to other nodes, a clause that names them.
         more: further clauses. They follow the first sentence, which has the cause and the remedy.
+        node: as in `Finding`.
     """
 
     because: Because
@@ -84,6 +90,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     detail: str = ""
     allowed: str = ""
     more: tuple[str, ...] = ()
+    node: str = ""
 
 
 class Obstacles:
@@ -110,7 +117,7 @@ class Obstacles:
             pod_affinity.REASON_EXISTING_ANTI_AFFINITY: self._repelled,
             volume_binding.REASONS[NODE_CONFLICT]: self._volume,
             volume_binding.REASONS[BIND_CONFLICT]: self._no_volume,
-            volume_binding.REASONS[NOT_ENOUGH_SPACE]: self._no_volume,
+            volume_binding.REASONS[NOT_ENOUGH_SPACE]: self._no_space,
             volume_zone.REASON: self._volume_zone,
             volume_limits.REASON: _volume_limit,
             volume_restrictions.REASON_CLAIM: _claim_in_use,
@@ -338,10 +345,23 @@ class Obstacles:
             required = volume.spec.node_affinity.required if volume.spec.node_affinity else None
             if required and not selector_mask(self._table, selector := compile_node_selector(required), rows).all():
                 rules = [rule for term in selector.terms for rule in term.labels if rule.operator == IN]
+                if volume.spec.csi and (lacking := self._without_driver(volume.spec.csi.driver, rules)):
+                    return replace(lacking, because=Because("volume", subject=volume.metadata.name))
                 places[volume.metadata.name] = listed(
                     (self._place(it.key, *it.values) for it in rules), "or" if len(selector.terms) > 1 else "and"
                 )
         return _confined_by_volumes(places, nodes)
+
+    def _without_driver(self, driver: str, rules: list[Requirement]) -> Obstacle | None:
+        """Find nodes that are where a volume is, but lack the label by which its driver says so."""
+        every = self._verdicts.rows
+        for rule in (rule for rule in rules if rule.key != HOSTNAME and not len(self._matching(rule, every))):
+            there = self._matching(replace(rule, key=HOSTNAME if names_one_node(rule.key) else ZONE), every)
+            if len(there):
+                names = self._viewer.nodes(list(map(self._table.name, there.tolist())))
+                clause = f"its volume needs the label {rule.key}, which is missing on {names}"
+                return Obstacle(Because("volume"), clause, f"check that the driver {driver} runs there", clause)
+        return None
 
     def _volume_zone(self, _rows: Rows, nodes: Share) -> Obstacle | None:
         volumes = (each.metadata for each in self._volumes().values() if each)
@@ -349,8 +369,8 @@ class Obstacles:
         return _confined_by_volumes({name: self._place(ZONE, zone) for name, zone in zones.items() if zone}, nodes)
 
     def _place(self, key: str, *values: str) -> str:
-        place = f"{'on' if key == HOSTNAME else 'in'} {self._viewer.domains(key, values)}"
-        if key != HOSTNAME or not self._viewer.sees_nodes:
+        place = f"{'on' if names_one_node(key) else 'in'} {self._viewer.domains(key, values)}"
+        if not names_one_node(key) or not self._viewer.sees_nodes:
             return place
         exists = len(self._matching(Requirement(key, IN, frozenset(values)), self._verdicts.rows))
         return place if exists else f"{place} {_NO_SUCH_NODE}"
@@ -363,6 +383,22 @@ class Obstacles:
         clause = f"on {nodes}, no volume is free or can be made for its claim {names}"
         because = Because("storage", subject=names.strip('"'))
         return Obstacle(because, clause, "provide a volume that suits the claim", more=more)
+
+    def _no_space(self, rows: Rows, nodes: Share) -> Obstacle:
+        found = self._no_volume(rows, nodes)
+        unbound = (name for name, volume in self._volumes().items() if volume is None and self._viewer.sees_nodes)
+        for claim in filter(None, (self._cluster.assumed_claims.get(name, self._namespace) for name in unbound)):
+            reports = self._cluster.objects.list(CSI_STORAGE_CAPACITY)
+            sizes = (
+                it.maximum_volume_size or it.capacity for it in reports if it.storage_class_name == claim.class_name
+            )
+            most = max(map(value, filter(None, sizes)), default=None)
+            asked = claim.spec.resources.requests.get(STORAGE, "0")
+            if most is not None and most < value(asked):
+                free = quantity_text(MEMORY, most)
+                clause = f'its claim "{claim.metadata.name}" asks for {asked}, and at most {free} are free'
+                return replace(found, clause=clause, advice="add disk space, or create the claim anew with less")
+        return found
 
     def _devices(self, _rows: Rows, nodes: Share) -> Obstacle:
         names = listed(f'"{it.resource_claim_name or it.name}"' for it in self._pod.pod.spec.resource_claims)

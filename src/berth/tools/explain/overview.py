@@ -1,4 +1,4 @@
-"""Groups pods by the first sentences of their explanations."""
+"""Groups pods by their causes."""
 
 from collections.abc import Callable, Hashable, Iterable
 from typing import Final
@@ -11,6 +11,7 @@ from berth.core.questions import Questions
 from berth.tools.explain.daemon_causes import daemon_key, for_nodes, own_node
 from berth.tools.explain.document import VERSION, Because, Explanation, Overview, SharedCause
 from berth.tools.explain.explanation import explain, last_message
+from berth.tools.explain.findings import cause_key, precedence
 from berth.tools.explain.last_attempt import gist
 from berth.tools.explain.words import natural
 
@@ -43,7 +44,7 @@ def overview(
             if cause:
                 nodes.setdefault(cause, []).append(own_node(questions.info(pod)))
             elif found.state != "fits":
-                cause = found.cause, apart_by(pod, found)
+                cause = cause_key(found), apart_by(pod, found)
             keys = by_cause.setdefault(cause, (found, []))[1]
             if group and _holds_for_all_members(found, group):
                 known[group_key] = keys
@@ -51,7 +52,7 @@ def overview(
                 known[key] = keys
         keys.append(pod.key)
     causes = (SharedCause(tuple(keys), for_nodes(it, nodes.get(cause, ()))) for cause, (it, keys) in by_cause.items())
-    return Overview(VERSION, tuple(sorted(causes, key=lambda cause: -len(cause.pods))))
+    return Overview(VERSION, tuple(sorted(causes, key=precedence)))
 
 
 def limited_overview(questions: Questions, pods: Iterable[Pod]) -> Overview:
@@ -61,7 +62,9 @@ def limited_overview(questions: Questions, pods: Iterable[Pod]) -> Overview:
     def explain_one(pod: Pod) -> Explanation:
         if len(answers) == MAX_EXPLAINED:
             cause = f"Only the first {MAX_EXPLAINED} different pods are explained."
-            return replace(answers[0], state="waiting", cause=cause, because=Because("not-asked"), message="")
+            return replace(
+                answers[0], state="waiting", cause=cause, because=Because("not-asked"), message="", finding=None
+            )
         answers.append(explain(questions, pod))
         return answers[-1]
 

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from typing import Final
 
 from berth.api.json_objects import parse_time, rfc3339
 from berth.api.pod import Pod
@@ -17,6 +18,8 @@ from berth.core.scheduling.shared_rules import BACKOFF, UNSCHEDULABLE
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Fact, Preemption, QueuePlace
 from berth.tools.explain.words import Viewer, counted, duration_text, listed
+
+NO_EVICTION_HELPS: Final = "no eviction can help"
 
 
 def queue_place(questions: Questions, pod: Pod) -> QueuePlace | None:
@@ -84,7 +87,7 @@ def preemption(attempt: Attempt, pod: Pod, viewer: Viewer, no_reclaim: str) -> P
         return Preemption(result.removesuffix(".")) if has_run else None
     helpful = [each for each in counts.split(", ") if "not helpful" not in each]
     if not helpful:
-        return Preemption("no eviction can help")
+        return Preemption(NO_EVICTION_HELPS)
     own = " of its own queue" * bool(no_reclaim)
     if all(each.endswith(NO_VICTIMS.message) for each in helpful):
         return Preemption(f"nobody{own} on these nodes is less important than priority {pod.priority}")

@@ -1,6 +1,7 @@
 """`Quotes`: adds to an explanation what kubelets, provisioners, autoscalers and Kueue say in statuses and events."""
 
 import re
+import shlex
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -13,34 +14,22 @@ from berth.core.cluster.volumes import claims_of
 from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import Snapshot
-from berth.tools.explain.document import Because, Explanation
+from berth.tools.explain.claim_facts import NO_PROVISIONER
+from berth.tools.explain.document import Because, Explanation, Finding
 from berth.tools.explain.events import Event, Events
-from berth.tools.explain.explanation import last_message, with_remedy
+from berth.tools.explain.explanation import last_message
+from berth.tools.explain.findings import FOR_KUEUE, NOT_STARTED, with_advice, with_finding
 from berth.tools.explain.kueue_objects import AllOf
 from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal, has_kueue_gate
-from berth.tools.explain.last_attempt import ON_COLLISION
-from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.taints import condition_text
+from berth.tools.explain.usual_fixes import NO_GUESS, usual_fix
 from berth.tools.explain.words import listed, quoted, sentence
 
-NOT_STARTED: Final = "not-started"
-
+DEAD_NODE: Final = "dead-node"
 _STARTING: Final = ("ContainerCreating", "PodInitializing")
 _OF_ACCESS_MODES: Final = re.compile(r"access ?mode|multi.?node|(Write|Only)Many|capabilit", re.IGNORECASE)
 _OF_SCALE_UP: Final = re.compile(r"No node is requested for it[^.]*\.")
 _OF_DELAY: Final = re.compile(r"waits for a new node until \S+ and then evicts other pods")
-_SANDBOX_IMAGE: Final = "sandbox image"  # in an event's message; the pod's pull secrets do not apply to this image
-_ADVICE: Final = {  # by a part of the reason of a container or an event
-    _SANDBOX_IMAGE: "let the container runtime of its node pull that image: check its name, and the runtime's login",
-    "DeviceAllocatedTwice": ON_COLLISION,
-    "Image": "correct the name of the image, or give the pod a pull secret",
-    "ConfigError": "create the Secret or ConfigMap that it names, or correct the container",
-    "CrashLoop": "read the log of that container",
-    "Attach": "check the volume's driver, and that no other node has the volume",
-    "Mount": "provide the volume, Secret or ConfigMap that it names",
-    "Sand": "check the network plugin and the container runtime of its node",
-    "Network": "check the network plugin of its node",
-}
 
 
 class Quotes:
@@ -53,19 +42,19 @@ class Quotes:
         self._has_all_nodes = source.version is not None and "nodes" not in source.refused
 
     def added_to(self, found: Explanation, pod: Pod) -> Explanation:
-        """Add quotes to an explanation. For a pod that Kueue gates or that has not started, also replace the cause."""
+        """Add quotes to an explanation. Kueue, the node and a provisioner go before the filters as the cause."""
         if found.state == "waiting" and has_kueue_gate(pod):
             return _refused_by_kueue(found, pod, self.kueue.of(pod.metadata))
-        if obstacle := self.start_obstacle(pod):
-            found = as_not_started(found, pod, obstacle)
-        if found.because.kind == "claim" and (refusal := self._refusal_of_provisioner(pod, found.because.subject)):
-            found = _refused_by_provisioner(found, pod, refusal)
+        if finding := self.start_obstacle(pod):
+            found = on_its_node(found, pod, finding)
+        elif found.because.kind == "claim" and (finding := self._refusal_of_provisioner(pod, found.because.subject)):
+            found = with_finding(found, finding)
         answer = self.events.autoscaler(pod) if found.state == "waiting" else None
         quotes = [sentence(each) for each in self._about_pod(pod, found)]
         if found.state == "waiting" and (remark := _OF_SCALE_UP.search(last_message(pod))):
             quotes.insert(0, remark[0])
         if found.because.kind == "preemption" and (delay := _OF_DELAY.search(last_message(pod))):
-            found = with_remedy(found, f"next step: none, because it {delay[0]}")
+            found = with_advice(found, f"none, because it {delay[0]}")
         if answer and answer.has_come:
             belief = f"believes that {pod.metadata.name} fits on a node that exists, and will add no other"
             quotes.insert(0, f"{answer.reporter} {belief}: {quoted(answer.message)}.")
@@ -73,50 +62,73 @@ class Quotes:
             verb = "has announced a node" if answer.is_coming else "adds no node"
             quotes.insert(0, f"{answer.reporter} {verb} for {pod.metadata.name}: {quoted(answer.message)}.")
             if answer.is_coming and not found.repairs:
-                found = with_remedy(found, "next step: wait for the node that was announced")
+                found = with_advice(found, "wait for the node that was announced")
         return replace(found, quotes=tuple(quotes))
 
-    def start_obstacle(self, pod: Pod) -> Obstacle | None:
-        """Return why a pod that has a node is still Pending, or None if it is not Pending or no reason is known."""
-        if not pod.spec.node_name or pod.status.phase != "Pending" or pod.metadata.deletion_timestamp:
+    def start_obstacle(self, pod: Pod) -> Finding | None:
+        """Return why a pod that has a node is still Pending, or cannot end. None if no reason is known."""
+        name = pod.spec.node_name
+        if not name or not (pod.status.phase == "Pending" or pod.metadata.deletion_timestamp):
             return None
-        node = self._get("Node", "", pod.spec.node_name)
+        node = self._get("Node", "", name)
+        condition = condition_text(decoded(node, Node), ("Ready",)) if node else ""
+        command = _kubectl("describe", f"node/{name}")
+        if pod.metadata.deletion_timestamp:
+            is_silent = any(
+                (each.get("type"), each.get("status")) == ("Ready", "Unknown")
+                for each in items(section(node or {}, "status"), "conditions")
+            )
+            advice = "bring that node back; force the deletion only if the machine is surely off, or two copies may run"
+            stuck = Finding(f"its node {name} does not answer", advice, "is stuck in Terminating", command=command)
+            return stuck if is_silent else None
         if node is None and self._has_all_nodes:
-            return _obstacle(f"its node {pod.spec.node_name} does not exist", "correct or remove spec.nodeName")
-        if node and (condition := condition_text(decoded(node, Node), ("Ready",))):
-            return _obstacle(condition, "bring that node back into service")
-        return self._of_kubelet(pod)
+            return Finding(f"its node {name} does not exist", "correct or remove spec.nodeName")
+        return (
+            Finding(condition, "bring that node back into service", command=command)
+            if condition
+            else self._of_kubelet(pod)
+        )
 
-    def _of_kubelet(self, pod: Pod) -> Obstacle | None:
+    def _of_kubelet(self, pod: Pod) -> Finding | None:
         status = self._status(pod)
         warning = self._warning(pod)
+        events = [(warning.reason, warning.message)] if warning else []
+        named = f"pod/{pod.metadata.name}", "-n", pod.metadata.namespace
+        describe = _kubectl("describe", *named)
         for noun, name, state in _containers(status):
-            reason = section(state, "waiting").get("reason")
+            waiting = section(state, "waiting")
+            reason = waiting.get("reason") or ""
+            logs = _kubectl("logs", *named, f"--container={name}")
+            if reason == "CrashLoopBackOff" or section(state, "terminated").get("exitCode"):
+                return Finding(f"its {noun} {name} keeps failing", "read its log", command=logs)
             if reason and reason not in _STARTING:
-                return _obstacle(_waiting_text(noun, name, state), _advice_on(reason))
+                pulls = [event for event in events if "Image" in reason and "pull image" in event[1]]
+                unknown = Finding(_waiting_text(noun, name, state), NO_GUESS, command=describe)
+                return usual_fix(pulls or [(reason, waiting.get("message") or "")]) or unknown
             if noun == "init container" and "running" in state and name not in _sidecars(pod):
-                return _obstacle(f"its init container {name} has not finished", "read the log of that container")
+                return Finding(f"its {noun} {name} has not finished", "read its log", command=logs, is_secondary=True)
         if warning:
-            reason = _SANDBOX_IMAGE if _SANDBOX_IMAGE in warning.message else warning.reason
-            return _obstacle(_event_text(warning), _advice_on(reason))
+            return usual_fix(events) or Finding(_event_text(warning), NO_GUESS, command=describe)
         if any(section(state, "waiting") for _, _, state in _containers(status)):
-            return _obstacle("its kubelet is still creating its containers", "wait, or read its events")
+            return Finding("its kubelet is still creating its containers", "wait, or read its events", command=describe)
         return None
 
-    def _refusal_of_provisioner(self, pod: Pod, name: str) -> Obstacle | None:
+    def _refusal_of_provisioner(self, pod: Pod, name: str) -> Finding | None:
         claim = self._get("PersistentVolumeClaim", pod.metadata.namespace, name)
-        if not claim or claim["spec"].get("volumeName") or not self._get("StorageClass", "", class_name_of(claim)):
+        storage_class = (claim and self._get("StorageClass", "", class_name_of(claim))) or {}
+        if not claim or claim["spec"].get("volumeName") or storage_class.get("provisioner") in (None, NO_PROVISIONER):
             return None
         refusals = (each for each in self.events.about(claim) if each.reason == "ProvisioningFailed")
         if (event := next(refusals, None)) is None:
             return None
         shared = [each for each in items(claim["spec"], "accessModes") if each.endswith("Many")]
-        advice = "correct what the message names, or show it to those who run the storage"
+        clause = f'the provisioner refuses its claim "{name}"'
         if shared and _OF_ACCESS_MODES.search(event.message):
             instead = f"with ReadWriteOnce instead of {listed(shared)}, or with a StorageClass that shares files"
-            advice = f"create the claim anew {instead}; it has no data yet"
-        clause = f'the provisioner refuses its claim "{name}": {quoted(event.message)}'
-        return Obstacle(Because("claim", subject=name), clause, advice)
+            return Finding(clause, f"create the claim anew {instead}; it has no data yet", quote=event.message)
+        if known := usual_fix([(event.reason, event.message)]):
+            return replace(known, clause=f"{clause}: {known.clause}")
+        return Finding(f"{clause}: {quoted(event.message)}", "show this message to those who run the storage")
 
     def _status(self, pod: Pod) -> JsonObject:
         return section(self._get("Pod", pod.metadata.namespace, pod.metadata.name) or {}, "status")
@@ -131,7 +143,8 @@ class Quotes:
     def _about_pod(self, pod: Pod, found: Explanation) -> Iterator[str]:
         status = self._status(pod)
         if found.because.kind == NOT_STARTED:
-            if (warning := self._warning(pod)) and quoted(warning.message) not in found.cause:
+            is_understood = found.finding is not None and bool(found.finding.quote)
+            if not is_understood and (warning := self._warning(pod)) and quoted(warning.message) not in found.cause:
                 yield f"an event of {pod.metadata.name} says {quoted(warning.message)}"
         elif found.state == "ended" and status.get("reason"):
             yield f"its status says {status['reason']}: {quoted(status.get('message') or '')}"
@@ -144,53 +157,34 @@ class Quotes:
         for name in dict.fromkeys(use.name for use in claims_of(pod, pod.spec.volumes)):
             claim = self._get("PersistentVolumeClaim", pod.metadata.namespace, name)
             if claim and section(claim, "status").get("phase") != "Bound":
-                telling = (it for it in self.events.about(claim) if not it.reason.startswith("WaitFor"))
+                telling = (
+                    it
+                    for it in self.events.about(claim)
+                    if not it.reason.startswith("WaitFor") and NO_PROVISIONER not in it.message
+                )
                 event = max(telling, key=lambda it: it.is_warning, default=None)
                 if event and quoted(event.message) not in found.cause:
                     yield f'an event of the claim "{name}" says {quoted(event.message)}'
 
 
-def _obstacle(clause: str, advice: str) -> Obstacle:
-    return Obstacle(Because(NOT_STARTED), clause, advice)
+def _kubectl(*words: str) -> str:
+    return shlex.join(("kubectl", *words))
 
 
-def as_not_started(found: Explanation, pod: Pod, obstacle: Obstacle) -> Explanation:
-    """Reword an explanation for a bound pod that has not started. The cause omits the node, so replicas share it."""
-    remedy = f"next step: {obstacle.advice}"
-    start = f"{pod.metadata.name} is bound to {pod.spec.node_name}"
-    return replace(
-        found,
-        state="bound",
-        summary=f"{start}, but has not started: {obstacle.clause}; {remedy}.",
-        cause=sentence(f"it is bound, but has not started: {obstacle.clause}"),
-        because=obstacle.because,
-        remedy=sentence(remedy),
-        nodes=(),
-        scores=(),
-        weights={},
-        limits=(),
-    )
-
-
-def _refused_by_provisioner(found: Explanation, pod: Pod, obstacle: Obstacle) -> Explanation:
-    remedy = f"next step: {obstacle.advice}"
-    summary = f"{pod.metadata.name} waits: {obstacle.clause}; {remedy}."
-    return replace(found, summary=summary, cause=sentence(obstacle.clause), remedy=sentence(remedy))
+def on_its_node(found: Explanation, pod: Pod, finding: Finding) -> Explanation:
+    """Explain a bound pod that cannot start or end. How the filters judge the nodes does not matter for it."""
+    found = replace(found, state="bound", nodes=(), scores=(), weights={}, limits=())
+    if pod.metadata.deletion_timestamp:
+        return with_finding(found, finding, Because(DEAD_NODE, subject=pod.spec.node_name))
+    lead = f"is bound to {pod.spec.node_name}, but has not started"
+    return with_finding(found, replace(finding, lead=lead), Because(NOT_STARTED))
 
 
 def _refused_by_kueue(found: Explanation, pod: Pod, refusal: Refusal) -> Explanation:
-    """Reword the explanation of a gated pod. To remove Kueue's gate is no repair, since it would evade the quota."""
-    remedy = f"next step: {refusal.advice}"
-    return replace(
-        found,
-        summary=f"{pod.metadata.name} waits for Kueue: {refusal.clause}; {remedy}.",
-        cause=f"Kueue holds it back: {refusal.clause}.",
-        because=Because("gate", subject=listed(gate.name for gate in pod.spec.scheduling_gates)),
-        remedy=sentence(remedy),
-        repairs=(),
-        searched="",
-        quotes=tuple(map(sentence, refusal.more)),
-    )
+    """Explain a gated pod. To remove Kueue's gate is no repair, since it would evade the quota."""
+    found = replace(found, repairs=(), searched="", quotes=tuple(map(sentence, refusal.more)))
+    because = Because("gate", subject=listed(gate.name for gate in pod.spec.scheduling_gates))
+    return with_finding(found, Finding(refusal.clause, refusal.advice, FOR_KUEUE), because)
 
 
 def _containers(status: JsonObject) -> Iterator[tuple[str, str, JsonObject]]:
@@ -211,7 +205,3 @@ def _waiting_text(noun: str, name: str, state: JsonObject) -> str:
 
 def _event_text(event: Event) -> str:
     return f"{event.reporter or 'an event'} reports {event.reason}, {quoted(event.message)}"
-
-
-def _advice_on(reason: str) -> str:
-    return next((advice for part, advice in _ADVICE.items() if part in reason), "correct what the message names")

@@ -75,6 +75,11 @@ def taint_text(taint: Taint) -> str:
     return f"{taint.key}={taint.value}" if taint.value else taint.key
 
 
+def names_one_node(key: str) -> bool:
+    """Say whether a label differs on each node, as the host name and the keys of drivers for local disks do."""
+    return bool(re.fullmatch(r"(node|host)[-_]?(name|id)?", key.rpartition("/")[2], re.IGNORECASE))
+
+
 def domain_noun(topology_key: str) -> str:
     """The noun for a topology key, such as ``zone``."""
     return "node" if topology_key == HOSTNAME else topology_key.rpartition("/")[2]
@@ -134,7 +139,7 @@ class Viewer(msgspec.Struct, frozen=True):
     def domains(self, topology_key: str, values: Sequence[str]) -> str:
         """Domains of a topology, such as ``zones a and b``."""
         noun = domain_noun(topology_key)
-        if topology_key == HOSTNAME:
+        if names_one_node(topology_key):
             return self.nodes(values)
         if not self.sees_nodes:
             return counted(len(values), noun)

@@ -15,13 +15,14 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, replaced, section
 from berth.api.requests import is_extended
 from berth.api.selectors import IN
+from berth.api.storage import ZONE
 from berth.core.cluster.columns import ABSENT
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.cluster.topology.tree import NetworkTree
 from berth.core.cluster.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.network_facts import HardLimits, hard_limits
-from berth.tools.explain.words import HOSTNAME, domain_noun
+from berth.tools.explain.words import domain_noun, names_one_node
 from berth.tools.repairs.changes import OPERATOR, Change, Offer, unit_of, units_in
 from berth.tools.repairs.edits import amount_in, exact_amount_text, exact_text, with_allocatable
 from berth.tools.repairs.node_roles import mended, states_a_fact
@@ -91,9 +92,17 @@ def _labels_of_no_node(world: SimulatedCluster, rejection: Rejection) -> dict[st
         key: values[0]
         for key, values in wanted
         if states_a_fact(rejection, key)
-        and key != HOSTNAME
+        and _can_be_chosen(rejection, key, values)
         and all(each.metadata.labels.get(key) not in values for each in rejection.all_nodes())
     }
+
+
+def _can_be_chosen(rejection: Rejection, key: str, values: Sequence[str]) -> bool:
+    """An operator chooses pool, type and zone. A driver sets its own keys, and its zone follows that of the node."""
+    if names_one_node(key) or not key.startswith("topology.") or key.startswith("topology.kubernetes.io/"):
+        return not names_one_node(key)
+    is_new_zone = all(node.metadata.labels.get(ZONE) not in values for node in rejection.all_nodes())
+    return key.endswith("/zone") and is_new_zone and key in rejection.node.metadata.labels
 
 
 def _more(

@@ -38,11 +38,8 @@ FAULTS: Final = {
     "node.cluster.x-k8s.io/uninitialized": ("waits for Cluster API", ""),
     "karpenter.sh/unregistered": ("waits for Karpenter", ""),
 }
-_SYSTEM_TAINTS: Final = (
-    "node-role.kubernetes.io/control-plane",
-    "node-role.kubernetes.io/master",
-    "CriticalAddonsOnly",
-)
+CONTROL_PLANE_TAINTS: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
+_SYSTEM_TAINTS: Final = (*CONTROL_PLANE_TAINTS, "CriticalAddonsOnly")
 
 
 def states_a_fact(rejection: Rejection, key: str) -> bool:

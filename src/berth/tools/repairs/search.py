@@ -63,6 +63,7 @@ from berth.tools.repairs.restart_offer import fresh_starts, restart_offers
 from berth.tools.repairs.rollout_offer import rollout_offers
 from berth.tools.repairs.storage_offers import storage_offers
 from berth.tools.repairs.thresholds import SizedAttempt, Sizes, least_sizes, thresholds
+from berth.tools.repairs.usual_repairs import usual_kind
 from berth.tools.repairs.wider_limit import wider_limits
 from berth.tools.repairs.wording import repair_of, with_side_effects
 
@@ -70,6 +71,7 @@ Offers = tuple[Offer, ...]
 
 _SHOWN: Final = 5  # repairs; they fit on a screen, and dearer ones need not be searched
 _MOST_RESTARTS_PRICED: Final = 20  # a rollout of any size stays cheaper than the surcharges
+_HARMLESS: Final = ("wait", "typo", "renew", "mend", "rollout", "uncordon")  # these stay ahead of the usual repair
 _SETS: Final = ("single changes", "pairs", "triples")
 _MANY_TRIALS: Final = 100  # about a second; a user then prefers a good answer to waiting for a cheaper one
 _STOPPED: Final = "The search ended early, because a remedy places all pods. --all tries further combinations."
@@ -116,6 +118,8 @@ def find_repairs(
         sentences = [search.run(has_others=bool(of_daemon_set))]
     waits = waits_for_node(prover.workload, Events(world.source.events, world.all("Node")), options.prices)
     repairs = sorted((*waits, *of_daemon_set, *search.best.values()), key=lambda each: (each.price, each.text))
+    if repairs and options.prices == DEFAULT_PRICES and (usual := usual_kind(world, pod)):
+        repairs.sort(key=lambda repair: repair.kind not in (usual, *_HARMLESS) or repair.places < repair.of)
     if prover.workload.is_too_large and repairs:
         sentences.append("The rollout is too large to be played: only the waiting pods were changed.")
     if own_plugins := sorted(search.rejecting & world.effective.user_plugins.keys()):

@@ -9,7 +9,8 @@ from berth.api.quantity import value
 from berth.api.selectors import IN
 from berth.core.cluster.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.words import HOSTNAME, counted, listed
+from berth.tools.explain.claim_facts import NO_PROVISIONER
+from berth.tools.explain.words import counted, listed, names_one_node
 from berth.tools.repairs.changes import OPERATOR, YOU, Change, Offer, pod_offer
 from berth.tools.repairs.edits import has_had_volume, pod_spec, with_spec
 from berth.tools.repairs.rejections import Rejection, waiting_members
@@ -18,8 +19,7 @@ from berth.tools.repairs.workload import Workload
 
 _CLAIM: Final = "PersistentVolumeClaim"
 _CLAIM_SIZE: Final = "1Gi"
-_NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
-_DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
+DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 _OF_BINDING: Final = ("pv.kubernetes.io/", "volume.kubernetes.io/")  # annotations that a new claim lacks
 _MOST_VOLUMES: Final = 8  # free ones, as candidates for one claim; each costs a trial
 
@@ -59,7 +59,7 @@ def _has_no_provisioner(world: SimulatedCluster, claim: JsonObject) -> bool:
     """Return True if the claim is unbound, and no provisioner serves its class. Replacing it loses no data."""
     storage_class = world.get("StorageClass", "", _class_of(claim)) or {}
     is_unbound = not claim["spec"].get("volumeName") and "deletionTimestamp" not in claim["metadata"]
-    return is_unbound and storage_class.get("provisioner", _NO_PROVISIONER) == _NO_PROVISIONER
+    return is_unbound and storage_class.get("provisioner", NO_PROVISIONER) == NO_PROVISIONER
 
 
 def _claim_typos(world: SimulatedCluster, namespace: str, missing: Sequence[str]) -> Iterator[Offer]:
@@ -97,7 +97,7 @@ def _other_classes(world: SimulatedCluster, workload: Workload, claims: Sequence
     exists = world.get("StorageClass", "", old) is not None
     for each in () if exists else world.all("StorageClass"):
         new = each["metadata"]["name"]
-        is_default = section(each["metadata"], "annotations").get(_DEFAULT_CLASS) == "true"
+        is_default = section(each["metadata"], "annotations").get(DEFAULT_CLASS) == "true"
         words = f"the StorageClass {new}" + (f" instead of {old}" if old else "")
         kind = "typo" if is_typo(old, new) else "class"
         change = _changed_claims(world, workload, alike, kind, words, {"storageClassName": new})
@@ -207,9 +207,8 @@ def _taken_volume(world: SimulatedCluster, workload: Workload, claim: JsonObject
 
 def _lost_volumes(world: SimulatedCluster, rejection: Rejection, claims: Sequence[JsonObject]) -> Iterator[Offer]:
     """Offer to replace claims by empty ones, if the node of their volumes has left the cluster. The volumes stay."""
-    hosts = {claim["metadata"]["name"]: _host_of(world, claim) for claim in claims}
-    existing = {each.metadata.labels.get(HOSTNAME) for each in rejection.all_nodes()} if any(hosts.values()) else set()
-    gone = {name: host for name, host in hosts.items() if host and host not in existing}
+    hosts = {claim["metadata"]["name"]: _lost_host_of(world, rejection, claim) for claim in claims}
+    gone = {name: host for name, host in hosts.items() if host}
     if not gone:
         return
     nodes = listed(dict.fromkeys(gone.values()))
@@ -227,13 +226,16 @@ def _lost_volumes(world: SimulatedCluster, rejection: Rejection, claims: Sequenc
     yield Offer("claim", "lost volume", partial(_constant, change))
 
 
-def _host_of(world: SimulatedCluster, claim: JsonObject) -> str:
-    """Return the only node that can reach the claim's volume, or an empty string if it is not tied to one node."""
+def _lost_host_of(world: SimulatedCluster, rejection: Rejection, claim: JsonObject) -> str:
+    """Return the only node that can reach the claim's volume, if the cluster lacks it."""
     volume = world.get("PersistentVolume", "", claim["spec"].get("volumeName", "")) or {}
     terms = items(section(section(section(volume, "spec"), "nodeAffinity"), "required"), "nodeSelectorTerms")
     rules = items(terms[0], "matchExpressions") if len(terms) == 1 else []
-    hosts = [host for it in rules if (it["key"], it["operator"]) == (HOSTNAME, IN) for host in items(it, "values")]
-    return hosts[0] if len(hosts) == 1 else ""
+    of_nodes = (rule for rule in rules if rule["operator"] == IN and names_one_node(rule["key"]))
+    hosts = [(rule["key"], host) for rule in of_nodes for host in items(rule, "values")]
+    if len(hosts) != 1 or world.get("Node", "", hosts[0][1]):
+        return ""
+    return "" if any(hosts[0] in node.metadata.labels.items() for node in rejection.all_nodes()) else str(hosts[0][1])
 
 
 def _unbound(claim: JsonObject) -> JsonObject:

@@ -3,19 +3,32 @@
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Final
 
 from msgspec.structs import replace
 
 from berth.api.requests import quantity_text
-from berth.tools.explain.document import Because, Explanation, NodeKind, Overview, QueuePlace, SharedCause, Verdict
+from berth.tools.explain.document import (
+    Because,
+    Explanation,
+    Finding,
+    NodeKind,
+    Overview,
+    QueuePlace,
+    SharedCause,
+    Verdict,
+)
+from berth.tools.explain.findings import IDS, evidence_of, first_sentence, headline
+from berth.tools.explain.pod_facts import NO_EVICTION_HELPS
 from berth.tools.explain.words import counted, listed, natural, resource_text
-from berth.tools.reports.repairs_text import repair_lines
+from berth.tools.reports.repairs_text import advice_lines, repair_lines
 from berth.tools.reports.terminal import safe, table
 
 _MOST_ROWS: Final = 10  # of a table without -o wide, so that the answer fits on a screen
 _INDENT: Final = " " * 7
 _FITS: Final = "It fits now. If it stays Pending, check that its scheduler runs."
+_RPC: Final = re.compile(r"rpc error: code = \w+ desc = ")
 _POD_STATES: Final = re.compile("^(Assigned|Target|Unscheduled|Unschedulable)")
 _ACTIONS: Final = re.compile("(Add|Delete|Update.*)$")
 _CLOUD_NODE: Final = re.compile(r"(?<![\w.=-])[a-z0-9][a-z0-9.-]*\.internal(?![\w/=-])")  # but no label's value
@@ -43,15 +56,51 @@ _WAKES: Final = {
 
 
 def explanation_text(found: Explanation, *, wide: bool = False) -> str:
-    """Format the explanation of one pod. *wide* adds a row for each node, raw scores, commands and the event."""
+    """Format the cause, what to do, and the evidence. *wide* leaves out nothing, and has a row for each node."""
     found = found if wide else _with_short_nodes(found)
+    finding = found.finding
+    first = headline(found.pod.partition("/")[2], finding) if finding else found.summary
+    remedies = repair_lines(found, wide)
+    found = found if wide or finding is None else _without_repeats(found)
     facts = [f"{label:12}{text}" for label, text in labelled_facts(replace(found, quotes=()), wide)]
-    blocks = [
-        [found.summary, *found.quotes, *_scores(found, wide)],
-        repair_lines(found, wide),
-        [*_nodes(found, wide), *facts],
-    ]
+    evidence = [*_evidence(finding, found.quotes, wide), *_scores(found, wide), *_nodes(found, wide), *facts]
+    return _blocks(first if wide else _brief(first), remedies, evidence)
+
+
+def _blocks(first: str, remedies: Sequence[str], evidence: Sequence[str]) -> str:
+    blocks = [first], remedies, ["Evidence", *(f"  {line}" for line in evidence)] if evidence else []
     return "\n\n".join("\n".join(map(safe, block)) for block in blocks if block)
+
+
+def _without_repeats(found: Explanation) -> Explanation:
+    """Leave out the facts that the cause has said, or that do not bear on it."""
+    is_of_claim = found.because.kind == "claim"
+    is_said = len(found.nodes) == 1 and (is_of_claim or len(found.nodes[0].no) == 1)
+    claims = (claim for claim in found.claims if not claim.text.startswith("bound to "))
+    is_moot = found.preemption and (found.preemption.text in found.cause or found.preemption.text == NO_EVICTION_HELPS)
+    return replace(
+        found,
+        nodes=() if is_said else found.nodes,
+        claims=tuple(claim for claim in claims if claim.name != found.because.subject),
+        preemption=None if is_moot else found.preemption,
+    )
+
+
+def _evidence(finding: Finding | None, quotes: Sequence[str], wide: bool) -> list[str]:
+    lines = [*(evidence_of(finding) if finding else ()), *quotes]
+    return lines if wide or finding is None else [_brief(line, finding.clause) for line in lines]
+
+
+def _brief(text: str, said: str = "") -> str:
+    """Shorten the message in a text: programs wrap each other's errors, and each repeats the names and the IDs."""
+    start, mark, message = text.partition(" '")
+    steps: list[str] = []
+    *wrappers, last = _RPC.sub("", IDS.sub("…", message)).split(": ")
+    for step in wrappers:  # such as: failed to pull image "NAME"
+        name = step.rpartition(" ")[2].strip('"')
+        is_name = step.endswith('"') or "/" in name
+        steps.append("…" if is_name and name in " ".join((said, *steps)) else step)
+    return start + mark + ": ".join([*(step for step, _ in groupby(steps)), last])
 
 
 def overview_text(found: Overview, *, wide: bool = False, in_full: bool = False) -> str:
@@ -65,10 +114,14 @@ def overview_text(found: Overview, *, wide: bool = False, in_full: bool = False)
         limits = tuple(each for each in (*same, *example.limits) if each != found.summary)
         text = explanation_text(replace(example, limits=limits, source=found.source), wide=wide)
         return f"{safe(found.summary)}\n\n{text}".lstrip()
+    if in_full and len(found.missing) == 1 and not found.causes and (finding := found.missing[0].finding):
+        facts = [*(f"Note        {note}" for note in found.limits), f"Source      {found.source}"]
+        remedies = advice_lines(finding, found.missing[0].remedy)
+        return _blocks(headline(found.missing[0].workload, finding), remedies, [*_evidence(finding, (), wide), *facts])
     lines = _first_lines(found)
     for cause in found.causes:
         lines += ["", *_cause_lines(cause, wide)]
-    if not wide and any(it.commands for each in found.causes for it in each.example.repairs[:1]):
+    if not wide and any(_commands(cause.example) for cause in found.causes):
         lines += ["", "For the commands, add -o wide. For further remedies, name a pod."]
     notes = dict.fromkeys(it for cause in found.causes for it in cause.example.limits if wide or "last real" not in it)
     notes |= dict.fromkeys(found.limits)
@@ -90,6 +143,7 @@ def causes_text(found: Explanation | Overview) -> str:
 
 def _with_short_nodes(found: Explanation) -> Explanation:
     """Leave out the domains of a cloud's node names, unless two nodes would then look alike. Commands keep them."""
+    finding = found.finding
     names = [name for kind in found.nodes for name in kind.names]
     hosts = Counter(name.partition(".")[0] for name in names)
     short = {name: host for name in names if hosts[host := name.partition(".")[0]] == 1}
@@ -104,6 +158,13 @@ def _with_short_nodes(found: Explanation) -> Explanation:
 
     return replace(
         found,
+        finding=finding
+        and replace(
+            finding,
+            clause=brief(finding.clause),
+            advice=brief(finding.advice),
+            evidence=tuple(map(brief, finding.evidence)),
+        ),
         summary=brief(found.summary),
         cause=brief(found.cause),
         remedy=brief(found.remedy),
@@ -126,16 +187,26 @@ def _first_lines(found: Overview) -> list[str]:
 
 
 def _cause_text(example: Explanation) -> str:
-    return _FITS if example.state == "fits" else example.cause
+    return _FITS if example.state == "fits" else first_sentence(example)
+
+
+def _commands(example: Explanation) -> Sequence[str]:
+    if example.finding and not example.finding.is_tried:
+        return list(filter(None, [example.finding.command]))
+    return example.repairs[0].commands if example.repairs else ()
 
 
 def _cause_lines(cause: SharedCause, wide: bool) -> list[str]:
     example = cause.example if wide else _with_short_nodes(cause.example)
-    commands = [f"  {command}" for each in example.repairs[:1] for command in each.commands if wide]
+    commands = [f"$ {command}" for command in _commands(example) if wide]
     if commands and len(cause.pods) > 1:
-        commands.insert(0, f"  # for {example.pod}, and the other pods of its workload")
-    lines = (*example.quotes, example.remedy, *commands, *(cause.pods if wide else [listed(cause.pods)]))
-    return [f"{len(cause.pods):5}  {_cause_text(example)}", *(_INDENT + each for each in lines if each)]
+        commands.insert(0, f"# for {example.pod}, and the other pods of its workload")
+    evidence = _evidence(example.finding, example.quotes, wide)
+    lines = (example.remedy, *commands, *evidence, *(cause.pods if wide else [listed(cause.pods)]))
+    return [
+        f"{len(cause.pods):5}  {_cause_text(example) if wide else _brief(_cause_text(example))}",
+        *(_INDENT + each for each in lines if each),
+    ]
 
 
 def _names(names: Sequence[str]) -> str:

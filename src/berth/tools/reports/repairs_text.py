@@ -1,26 +1,54 @@
-"""The repairs of an `Explanation` as text."""
+"""The block of an answer that says what to do."""
 
 from typing import Final
 
-from berth.tools.explain.document import Explanation
-from berth.tools.reports.terminal import table
+from berth.tools.explain.document import Explanation, Finding
+from berth.tools.explain.repair import Repair
+from berth.tools.explain.words import sentence
 
-_TITLE: Final = "What would help, each tried on a copy of the cluster"
-_PRICES: Final = " A price has no unit, and only sets the order; --price changes it."
+_PRICES: Final = "A price has no unit, and only sets the order; --price changes it."
+_MOST_COMMANDS: Final = 3  # without -o wide; more would push the evidence off the screen
+_ROUTINE: Final = (
+    "All single changes and all pairs were tried.",
+    "None of the changes that Berth knows helps, alone or in pairs.",
+)
+
+
+def advice_lines(finding: Finding | None, remedy: str) -> list[str]:
+    """Format advice that was not tried. Without a *finding*, there is only the sentence *remedy*."""
+    if not remedy:
+        return []
+    commands = [f"  $ {finding.command}"] if finding and finding.command else []
+    return ["Next step", f"  {sentence(finding.advice if finding else remedy.removeprefix('Next step: '))}", *commands]
 
 
 def repair_lines(found: Explanation, wide: bool) -> list[str]:
-    """Format the repairs as a table. *wide* adds prices and commands."""
-    repairs = found.repairs
-    columns = [[_TITLE, *(f"{number:3}  {each.text}" for number, each in enumerate(repairs, 1))]]
-    if any(each.of > 1 for each in repairs):
-        columns.append(["places", *(f"{each.places} of {each.of}" for each in repairs)])
+    """Format the advice and the repairs. The remedy has its commands, and *wide* adds all others and the prices."""
+    is_tried = found.finding.is_tried if found.finding else bool(found.repairs)
+    lines = [] if is_tried else advice_lines(found.finding, found.remedy)
+    if found.repairs:
+        lines.append("What helps" if is_tried else "What also helps")
+    has_more = False
+    for number, repair in enumerate(found.repairs, 1):
+        shown = repair.commands if wide else first_commands(repair) if is_tried and number == 1 else ()
+        has_more |= shown != repair.commands
+        lines += [f"{number:3}  {_with_details(repair, wide)}", *(f"     $ {command}" for command in shown)]
+    hint = _PRICES if wide and found.repairs else "For all commands, add -o wide." * has_more
+    searched = found.searched if wide or found.searched not in _ROUTINE else ""
+    return [*lines, f"  {f'{searched} {hint}'.strip()}"] if searched or hint else lines
+
+
+def first_commands(repair: Repair) -> tuple[str, ...]:
+    """Return a repair's commands, unless they are many, give up data, or only imitate hardware."""
+    is_imitation = any(command.startswith("#") and " for test" in command for command in repair.commands)
+    loses_data = any(change.get("losesData") for change in repair.changes)
+    return () if is_imitation or loses_data or len(repair.commands) > _MOST_COMMANDS else repair.commands
+
+
+def _with_details(repair: Repair, wide: bool) -> str:
+    details = [repair.who.partition(" (")[0]] if wide or repair.who != "you" else []
+    if repair.of > 1 and (wide or repair.places < repair.of):
+        details.append(f"places {repair.places} of {repair.of}")
     if wide:
-        columns.append(["price", *(f"{each.price + 1e-9:.1f}" for each in repairs)])
-    columns.append(["who can do it", *(each.who for each in repairs)])
-    head, *rows = table(list(zip(*columns, strict=True)), range(1, len(columns) - 1))
-    lines = [head] if repairs else []
-    for row, repair in zip(rows, repairs, strict=True):
-        lines += [row, *(f"       {command}" for command in repair.commands if wide)]
-    hint = _PRICES if wide else " For the commands, add -o wide."
-    return [*lines, found.searched + hint * bool(repairs)] if found.searched else lines
+        details.append(f"price {repair.price + 1e-9:.1f}")
+    return f"{repair.text} [{'; '.join(details)}]" if details else repair.text

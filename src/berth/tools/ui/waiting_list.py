@@ -8,9 +8,9 @@ from berth.api.pod import Pod
 from berth.core.framework.unfinished import Progress, Unfinished
 from berth.core.questions import Questions
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.daemon_causes import shared_part
 from berth.tools.explain.document import Explanation, Overview
 from berth.tools.explain.explanation import explain, last_message
+from berth.tools.explain.findings import first_sentence
 from berth.tools.explain.last_attempt import gist
 from berth.tools.explain.overview import explanation_inputs
 from berth.tools.explain.words import natural
@@ -90,7 +90,7 @@ def _reason(questions: Questions, pod: Pod) -> _Reason:
 
 
 def _reason_in(found: Explanation) -> _Reason:
-    return _FITS if found.state == "fits" else _Reason(found.because.kind, shared_part(found.cause))
+    return _FITS if found.state == "fits" else _Reason(found.because.kind, first_sentence(found))
 
 
 def _workloads(pods: Iterable[Pod]) -> list[WaitingWorkload]:

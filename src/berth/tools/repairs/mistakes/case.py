@@ -37,6 +37,7 @@ class Mistake(msgspec.Struct, frozen=True):
     keeps_cause: bool = False
     is_prior: bool = False
     because: str = ""
+    command: str = ""
 
 
 class Case:

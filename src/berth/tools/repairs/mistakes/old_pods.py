@@ -8,7 +8,7 @@ from berth.api.json_objects import JsonObject, items, section, without
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.simulated.controllers.revisions import REVISION_HASH
 from berth.simulated.controllers.state import controller_of
-from berth.tools.explain.quotes import NOT_STARTED
+from berth.tools.explain.findings import NOT_STARTED
 from berth.tools.explain.room import LIMIT_RANGER
 from berth.tools.explain.sent_pods import is_sent
 from berth.tools.explain.words import listed, resource_text

@@ -1,19 +1,22 @@
 """Mistakes with storage, where the obvious step would start an application without its data, or would not help."""
 
+import shlex
 from collections.abc import Iterator
 from functools import partial
 
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.node import Node
 from berth.simulated.controllers.state import controller_of
+from berth.simulated.controllers.volumes import class_name_of
 from berth.simulated.worlds.core_link import decoded
-from berth.tools.explain.claim_facts import users_of
+from berth.tools.explain.claim_facts import NO_PROVISIONER, users_of
 from berth.tools.explain.events import Events
-from berth.tools.explain.quotes import NOT_STARTED
+from berth.tools.explain.findings import NOT_STARTED
 from berth.tools.explain.taints import condition_text
 from berth.tools.explain.words import listed
 from berth.tools.repairs.changes import OPERATOR, Change, Offer
 from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.storage_offers import DEFAULT_CLASS
 from berth.tools.repairs.templates import workload_with_template
 
 _CLAIM = "PersistentVolumeClaim"
@@ -72,6 +75,25 @@ def claim_in_another_namespace(case: Case) -> Iterator[Mistake]:
             clause = f'its claim "{name}" does not exist in its namespace, but there is one in {listed(others)}'
             advice = "if that one has its data, run the pod in that namespace, because a new claim here would be empty"
             yield Mistake(clause, advice)
+
+
+def no_default_class(case: Case) -> Iterator[Mistake]:
+    """Find a claim without a class beside the only StorageClass. Once that is the default, waiting claims get it."""
+    world = case.world
+    classes = list(world.all("StorageClass"))
+    has_free_volume = any(section(volume, "status").get("phase") != "Bound" for volume in world.all("PersistentVolume"))
+    if len(classes) != 1 or classes[0].get("provisioner") == NO_PROVISIONER or has_free_volume:
+        return
+    meta = classes[0]["metadata"]
+    for name in _claim_names(case):
+        claim = world.get(_CLAIM, case.pod.metadata.namespace, name)
+        is_open = (
+            claim and not class_name_of(claim) and claim["spec"].keys().isdisjoint(("storageClassName", "volumeName"))
+        )
+        if is_open and section(meta, "annotations").get(DEFAULT_CLASS) != "true":
+            words = "kubectl", "annotate", f"storageclass/{meta['name']}", f"{DEFAULT_CLASS}=true", "--overwrite"
+            clause = f'its claim "{name}" names no StorageClass, and none is the default'
+            yield Mistake(clause, f"make {meta['name']} the default StorageClass", command=shlex.join(words))
 
 
 def disk_on_another_node(case: Case) -> Iterator[Mistake]:

@@ -11,11 +11,10 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
-from berth.tools.explain.document import Because, Explanation
-from berth.tools.explain.obstacles import Obstacle
-from berth.tools.explain.quotes import as_not_started
+from berth.tools.explain.document import Because, Explanation, Finding
+from berth.tools.explain.findings import with_finding
+from berth.tools.explain.quotes import DEAD_NODE, on_its_node
 from berth.tools.explain.repair import Repair
-from berth.tools.explain.words import sentence
 from berth.tools.repairs.mistakes.case import Case, Mistake
 from berth.tools.repairs.mistakes.devices import devices_added_up, devices_not_offered, failing_plugin, related_resource
 from berth.tools.repairs.mistakes.limits import request_from_limit
@@ -24,6 +23,7 @@ from berth.tools.repairs.mistakes.storage import (
     claim_in_another_namespace,
     data_of_a_deleted_claim,
     disk_on_another_node,
+    no_default_class,
 )
 from berth.tools.repairs.mistakes.unseen import claim_without_scheduler, held_for_another
 
@@ -44,6 +44,7 @@ _ROWS: Final = (
     _Row(("waiting",), older_than_template),
     _Row(("waiting",), data_of_a_deleted_claim),
     _Row(("waiting",), claim_in_another_namespace),
+    _Row(("claim",), no_default_class),
     _Row(("waiting",), devices_not_offered),
     _Row(("waiting",), related_resource),
     _Row(("waiting",), failing_plugin),
@@ -51,7 +52,7 @@ _ROWS: Final = (
     _Row(("waiting",), request_from_limit),
 )
 # A pod with such a cause is under way, is held back on purpose, or was not judged by the filters.
-_SETTLED: Final = ("preemption", "gate", "kept-room", "other-scheduler")
+_SETTLED: Final = ("preemption", "gate", "kept-room", "other-scheduler", DEAD_NODE)
 
 
 def mistakes_of(world: SimulatedCluster, pod: Pod, *states: str) -> Iterator[Mistake]:
@@ -80,16 +81,11 @@ def is_before_repairs(mistake: Mistake, repairs: Sequence[Repair]) -> bool:
 def with_mistake(found: Explanation, pod: Pod, mistake: Mistake) -> Explanation:
     """Make the *mistake* the first sentence of an explanation."""
     because = Because(mistake.because) if mistake.because else found.because
+    finding = Finding(mistake.clause, mistake.advice, command=mistake.command)
     if found.state == "bound":
-        return as_not_started(found, pod, Obstacle(because, mistake.clause, mistake.advice))
+        return on_its_node(found, pod, finding)
     if found.state == "fits":
         found = replace(found, state="waiting", node="", nodes=(), scores=(), weights={})
-    more = f" {found.cause}" if mistake.keeps_cause else ""
-    remedy = f"next step: {mistake.advice}"
-    return replace(
-        found,
-        summary=f"{pod.metadata.name} waits: {mistake.clause}; {remedy}.{more}",
-        cause=sentence(mistake.clause) + more,
-        because=because,
-        remedy=sentence(remedy),
-    )
+    if mistake.keeps_cause and (below := found.finding):
+        finding = replace(finding, evidence=(below.clause, *below.evidence), node=below.node)
+    return with_finding(found, finding, because)

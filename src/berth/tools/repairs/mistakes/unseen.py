@@ -8,7 +8,7 @@ from berth.api.json_objects import section
 from berth.api.storage import SELECTED_NODE, WAIT_FOR_FIRST_CONSUMER
 from berth.core.cluster.volumes import claims_of
 from berth.tools.explain.explanation import last_message
-from berth.tools.explain.quotes import NOT_STARTED
+from berth.tools.explain.findings import NOT_STARTED
 from berth.tools.explain.words import HOSTNAME
 from berth.tools.repairs.mistakes.case import Case, Mistake
 

@@ -1,0 +1,69 @@
+"""Words a `Finding`, and compares findings. Other modules change the finding, and never its sentences."""
+
+import re
+from collections.abc import Hashable
+from typing import Final
+
+from msgspec.structs import replace
+
+from berth.tools.explain.document import Because, Explanation, Finding, SharedCause
+from berth.tools.explain.words import quoted, sentence
+
+NOT_STARTED: Final = "not-started"
+FOR_KUEUE: Final = "waits for Kueue"
+
+IDS: Final = re.compile(r"(?:pvc-)?\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{16,}\b")
+_NUMBERS: Final = re.compile(r"\d+")  # in a message: addresses, ports, times and counts
+
+
+def with_finding(found: Explanation, finding: Finding, because: Because | None = None) -> Explanation:
+    found = replace(found, finding=finding, because=because or found.because)
+    remedy = f"{'what helps' if finding.is_tried else 'next step'}: {finding.advice}"
+    more = "".join(f" {text}" for text in evidence_of(finding))
+    summary = f"{headline(found.pod.partition('/')[2], finding).removesuffix('.')}; {remedy}.{more}"
+    return replace(found, summary=summary, cause=first_sentence(found) + more, remedy=sentence(remedy))
+
+
+def first_sentence(found: Explanation) -> str:
+    """Return the cause without the evidence and the name of the pod."""
+    if (finding := found.finding) is None:
+        return found.cause
+    if finding.lead == FOR_KUEUE:
+        return f"Kueue holds it back: {finding.clause}."
+    lead = "is bound, but has not started" if found.because.kind == NOT_STARTED else finding.lead
+    return sentence(finding.clause if lead == "waits" else f"it {lead}: {finding.clause}")
+
+
+def headline(name: str, finding: Finding) -> str:
+    return f"{name} {finding.lead}{': ' * bool(finding.clause)}{finding.clause.removesuffix('.')}."
+
+
+def evidence_of(finding: Finding) -> list[str]:
+    message = [f"The message is {quoted(finding.quote)}."] if finding.quote else []
+    return [*map(sentence, finding.evidence), *message]
+
+
+def with_advice(found: Explanation, advice: str, *, is_tried: bool = False) -> Explanation:
+    if found.finding is None:
+        return found
+    return with_finding(found, replace(found.finding, advice=advice, is_tried=is_tried, command=""))
+
+
+def cause_key(found: Explanation) -> Hashable:
+    """Return a key that is equal for causes that differ only in IDs, and in the names of pod and node."""
+    if (finding := found.finding) is None:
+        return found.cause
+    clause, _, message = without_ids(found, finding.clause).partition(" '")
+    evidence = () if finding.node else (without_ids(found, text) for text in finding.evidence)
+    return found.because.kind, clause, _NUMBERS.sub("", message), *evidence
+
+
+def without_ids(found: Explanation, text: str) -> str:
+    """The name of a pod counts as an ID within that of its claim, as in ``data-db-0``, and within a message."""
+    name = re.escape(found.pod.partition("/")[2])
+    return IDS.sub("", re.sub(rf"(?<=[-/]){name}\b|\b{name}(?=[-_])", "", text))
+
+
+def precedence(cause: SharedCause) -> tuple[bool, int]:
+    """Return the sort key of a cause. Pods that wait for other pods come last, however many they are."""
+    return bool(cause.example.finding and cause.example.finding.is_secondary), -len(cause.pods)

@@ -1,0 +1,137 @@
+"""The table from a message of a kubelet, a provisioner or the API server to its meaning and its usual fix."""
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from berth.tools.explain.document import Finding
+from berth.tools.explain.last_attempt import ON_COLLISION
+
+NO_GUESS: Final = "read its events, because Berth knows no usual fix for this message"
+
+_MOST_READ: Final = 2000  # characters of a message; tenants can write events
+_PULL: Final = r'image "(?P<image>[^"]+)".*'
+
+# A pattern, its meaning, and the usual fix. The first row that matches counts, and its groups fill the braces.
+_ROWS: Final = (
+    ("DeviceAllocatedTwice", "its device is allocated twice", ON_COLLISION),
+    # Images.
+    ("sandbox image", "its node cannot pull the sandbox image", "check that image's name, and the runtime's login"),
+    (_PULL + "too ?many ?requests", "the registry limits the pulls of {image}", "use a pull secret, or a mirror"),
+    (_PULL + "no match.* (platform|manifest)", "{image} is not built for its node", "use an image for that processor"),
+    (_PULL + "x509", "its node does not trust the registry of {image}", "give the runtime that registry's CA"),
+    (
+        _PULL + "HTTP response to HTTPS",
+        "the registry of {image} has no TLS",
+        "give it TLS, or let the runtime use HTTP",
+    ),
+    (_PULL + "no space left", "its node has no disk space for {image}", "free or enlarge that disk"),
+    (
+        _PULL + "(dial tcp|i/o timeout)",
+        "its node cannot reach the registry of {image}",
+        "check its name, DNS and proxy",
+    ),
+    (_PULL + "does not exist or may", "{image} is missing or private", "correct its name, or add a pull secret"),
+    (_PULL + "(authoriz|denied|forbidden|no basic auth)", "the registry refuses {image}", "add a valid pull secret"),
+    (_PULL + "(not found|manifest unknown)", "the image {image} does not exist", "correct its name or tag"),
+    (
+        _PULL + "policy of Never",
+        "its node lacks {image}, and may not pull it",
+        "load it there, or change imagePullPolicy",
+    ),
+    ("InvalidImageName", "the name of its image is malformed", "correct that name"),
+    (
+        r'(ErrImagePull|ImagePullBackOff): (Back-off pulling image "[^"]*")?$',
+        "its image cannot be pulled",
+        "check its name, and the pull secret",
+    ),
+    # Configuration and volumes.
+    (
+        r"find key (?P<key>\S+) in (?P<name>\w+ \S+)",
+        "the {name} lacks the key {key}",
+        "add that key, or correct its name",
+    ),
+    (r"non-existent (config|secret) key: (?P<key>\S+)", "a volume lacks the key {key}", "add it, or correct its name"),
+    (
+        r'(?P<name>(secret|configmap)s? "[^"]+") not found',
+        "the {name} does not exist",
+        "create it, or correct its name",
+    ),
+    ("has runAsNonRoot and image", "its image has no numeric user other than root", "set runAsUser to such a user"),
+    (
+        r"mount\.<type> helper",
+        "its node lacks the client for this file system",
+        "install it there, such as nfs-common for NFS",
+    ),
+    (
+        "mount.nfs4?: access denied",
+        "the NFS server refuses its node",
+        "check the path and the allowed hosts of the export",
+    ),
+    ("mount.nfs4?: .*No such file", "the NFS server lacks that path", "create and export it, or correct the path"),
+    (
+        "mount.nfs4?: (Connection|No route|Failed to resolve)",
+        "its node cannot reach the NFS server",
+        "check its address, and the firewall",
+    ),
+    (r"hostPath type check failed: (?P<fault>.+)", "on its node, {fault}", "provide it there, or correct the hostPath"),
+    (r'NewMounter.* path "(?P<path>[^"]+)" does not exist', "its node lacks {path}", "mount or create that path there"),
+    (
+        r"(driver name|not contain driver) (?P<name>\S+)( not found|$)",
+        "its node does not run the driver {name}",
+        "start the driver's pod there",
+    ),
+    ("Multi-Attach|Waiting for detach", "another node still has its volume", "end the pod that uses it there"),
+    # Network and runtime.
+    (
+        "assign an IP address|no IP addresses available",
+        "its node gets no IP address for it",
+        "add addresses to the subnet, or free some",
+    ),
+    (
+        "cni plugin not initialized|network is not ready|flannel/subnet.env|calico/nodename",
+        "its node's network plugin is not ready",
+        "start the plugin's pod there, or read its log",
+    ),
+    (
+        r'no runtime for (?P<name>"[^"]+")',
+        "its node lacks the runtime {name}",
+        "configure it there, or correct runtimeClassName",
+    ),
+    # Admission.
+    (
+        r"exceeded quota: (?P<name>[^,\s]+)",
+        "they would exceed the ResourceQuota {name}",
+        "have it raised, ask for less, or end other pods",
+    ),
+    ("failed quota", "a ResourceQuota demands requests or limits", "set them in each container"),
+    (
+        r'(?P<name>(serviceaccount|RuntimeClass) "[^"]+") not found',
+        "the {name} does not exist",
+        "create it, or correct its name",
+    ),
+    (
+        r"no PriorityClass with name (?P<name>\S+)",
+        "the PriorityClass {name} does not exist",
+        "create it, or correct its name",
+    ),
+    ("violates PodSecurity", "they break the namespace's Pod Security level", "set the fields that the message names"),
+    ("usage per|request ratio per", "they break the namespace's LimitRange", "keep requests and limits within it"),
+    (r'failed calling webhook (?P<name>"[^"]+")', "the webhook {name} fails", "bring it back into service"),
+    (r'webhook (?P<name>"[^"]+") denied', "the webhook {name} refuses them", "change the template as its message says"),
+    (
+        r"(pvc|claim) \S+ is being deleted",
+        "a claim is being deleted",
+        "first give its volume the reclaim policy Retain, or its data is destroyed; only then end the pods that use it",
+    ),
+)
+
+
+def usual_fix(reports: Iterable[tuple[str, str]]) -> Finding | None:
+    """Return the finding for the first of some reasons with messages that the table knows."""
+    for reason, message in reports:
+        text = " ".join([f"{reason}:", *(message[:_MOST_READ].split() or [""])])
+        for pattern, meaning, fix in _ROWS:
+            if match := re.search(pattern, text, re.IGNORECASE):
+                return Finding(meaning.format_map(match.groupdict()), fix, quote=message)
+    return None

@@ -1,0 +1,23 @@
+"""The cases in which operators make one repair, whatever its price. It comes first, unless a user has set prices."""
+
+from berth.api.pod import Pod
+from berth.api.requests import CPU, MEMORY
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.tools.repairs.edits import amount_in
+from berth.tools.repairs.node_roles import CONTROL_PLANE_TAINTS
+
+
+def usual_kind(world: SimulatedCluster, pod: Pod) -> str:
+    """Return the kind of the usual repair for a waiting pod, or an empty string."""
+    table = world.cluster.table
+    nodes = list(map(table.node, table.live_rows().tolist()))
+    workers = [node for node in nodes if all(taint.key not in CONTROL_PLANE_TAINTS for taint in node.spec.taints)]
+    if pod.metadata.is_of_daemon_set:
+        return "priority"  # moves would help only until the next node is full
+    if not workers:
+        return "untaint" if len(nodes) == 1 else ""  # each further pod would need a toleration too
+    asked = world.cluster.info(pod).asked
+    is_too_large = (
+        all(amount_in(node.status.allocatable, name) < asked.get(name, 0) for node in workers) for name in (CPU, MEMORY)
+    )
+    return "request" if len(workers) < len(nodes) and any(is_too_large) else ""
