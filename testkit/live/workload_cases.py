@@ -165,8 +165,8 @@ WORKLOAD_CASES = {
         [_MASTER, *_nodes("ab"), _p(6, topologySpreadConstraints=_spread(HOST))],
         f"let the spread over {HOST} leave out tainted nodes (nodeTaintsPolicy: Honor); 2 running pods restart",
     ),
-    "only a control plane": WorkloadCase([_MASTER, _p(2)], f"tolerate the taint {_CONTROL_PLANE}"),
-    "a job on a control plane": WorkloadCase([_MASTER, _p(2, "Job")], f"tolerate the taint {_CONTROL_PLANE}"),
+    "only a control plane": WorkloadCase([_MASTER, _p(2)], f"take the taint {_CONTROL_PLANE} off cp"),
+    "a job on a control plane": WorkloadCase([_MASTER, _p(2, "Job")], f"take the taint {_CONTROL_PLANE} off cp"),
     "full workers beside a control plane and GPUs": WorkloadCase(
         [_MASTER, _gpu_node(taints=[a_taint(_GPU)]), a_node("a"), _p(2, cpu="4")], "one more node, with 4 CPU or more"
     ),

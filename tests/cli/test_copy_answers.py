@@ -164,7 +164,7 @@ def test_another_scheduler_gets_the_default_rules_if_it_has_them(live, name, mes
 @pytest.mark.parametrize(
     ("line", "rights", "start"),
     [
-        ("db", ONE_NAMESPACE, "db waits: its scheduler reports: '0/1 nodes are available: 1 Insufficient cpu'; next"),
+        ("db", ONE_NAMESPACE, "db waits: its scheduler reports: '0/1 nodes are available: 1 Insufficient cpu'."),
         ("db", {"refused": ("pods",)}, "db waits: its scheduler reports"),
         ("gated", ONE_NAMESPACE, "gated waits: it is held back on purpose"),
         ("dbb", ONE_NAMESPACE, 'Error: no pod "dbb" in the namespace "default"; try db'),
@@ -203,7 +203,7 @@ NOT_STARTED = {
 
 @pytest.mark.parametrize("clause", NOT_STARTED)
 def test_a_pod_that_cannot_start_waits_too(live, clause):
-    assert f"but has not started: {clause}; next step: " in live("p", NODE, *NOT_STARTED[clause]).partition("\n")[0]
+    assert f"but has not started: {clause}.\n\nNext step" in live("p", NODE, *NOT_STARTED[clause])
     assert live("-A", NODE, *NOT_STARTED[clause]).startswith(
         f"1 pod waits.\n\n    1  It is bound, but has not started: {clause}."
     )
@@ -222,11 +222,9 @@ REFUSED = {
 @pytest.mark.parametrize("name", REFUSED)
 def test_a_refusal_to_create_pods_is_quoted(live, name):
     for line in (name, ""):
-        assert (
-            live(line, NODE, *REFUSED[name])
-            .partition("\n")[0]
-            .endswith("/w cannot create pods: 'exceeded quota: team'.")
-        )
+        text = live(line, NODE, *REFUSED[name])
+        assert "/w cannot create pods: they would exceed the ResourceQuota team." in text
+        assert "'exceeded quota: team'" in text
 
 
 def test_an_old_refusal_is_not_quoted(live):
@@ -260,9 +258,8 @@ def test_the_last_word_of_an_autoscaler_is_quoted(live, files, second, quote):
     refusal = an_event("Pod", "p", "FailedScheduling", "limit", by="karpenter", second=second)
     objects = NODE, rejected(a_pod("p", cpu="3"), NO_CPU), ANNOUNCED, refusal
     for text in (live("p", *objects), files("p --time=0", *objects)):
-        first, second_line = text.splitlines()[:2]
-        assert second_line == quote
-        assert ("wait for the node" in first) == ("announced" in quote)
+        assert f"\n  {quote}\n" in text
+        assert ("wait for the node" in text.lower()) == ("announced" in quote)
 
 
 @pytest.mark.parametrize(
@@ -278,7 +275,7 @@ def test_nobody_is_told_to_wait_for_a_node_that_has_come(files, reason, message,
     node = replaced(NODE, ("metadata", "creationTimestamp"), f"{created}-01-01T00:00:00Z")
     node = replaced(node, ("status", "conditions"), [{"type": "Ready", "status": "True"}])
     text = files("p", node, rejected(a_pod("p", cpu="3"), NO_CPU), an_event("Pod", "p", reason, message, by="it"))
-    assert ("wait for the node" in text, "will add no other" in text) == (not has_come, has_come)
+    assert ("wait for the node" in text.lower(), "will add no other" in text) == (not has_come, has_come)
 
 
 def test_a_pod_whose_volume_does_not_come_does_not_fit(live):
@@ -288,15 +285,15 @@ def test_a_pod_whose_volume_does_not_come_does_not_fit(live):
     refused = live("p", NODE, a_class("late"), claim, event, a_pod_with("p", "data"))
 
     assert waiting.startswith('p waits: its claim "data" is not bound: a node was chosen, but the provisioner disks.')
-    assert refused.startswith("p waits: the provisioner refuses its claim \"data\": 'no rights'; next step: correct")
+    assert refused.startswith("p waits: the provisioner refuses its claim \"data\": 'no rights'.")
 
 
 def test_a_block_disk_that_is_to_be_shared_gets_the_access_mode_that_works(live):
     claim = replaced(a_claim("data", "late"), ("metadata", "annotations"), {"volume.kubernetes.io/selected-node": "n"})
     claim = replaced(claim, ("spec", "accessModes"), ["ReadWriteMany"])
     event = an_event("PersistentVolumeClaim", "data", "ProvisioningFailed", "Volume capabilities not supported")
-    first = live("p", NODE, a_class("late"), claim, event, a_pod_with("p", "data")).splitlines()[0]
-    assert "create the claim anew with ReadWriteOnce instead of ReadWriteMany" in first
+    text = live("p", NODE, a_class("late"), claim, event, a_pod_with("p", "data"))
+    assert "Create the claim anew with ReadWriteOnce instead of ReadWriteMany" in text
 
 
 def test_an_event_of_another_uid_counts_unless_it_is_older_than_the_pod(files):
@@ -310,13 +307,13 @@ def test_a_pod_without_its_nodes_gets_the_words_of_its_scheduler(files):
 
 def test_a_hold_of_berth_needs_no_repair(files):
     text = files("p", a_node("n", taints=[a_taint(HOLD_KEY, "berth")]), a_pod("p"))
-    assert "; next step: run berth release-holds" in text
+    assert "Next step\n  Run berth release-holds" in text
     assert "TaintToleration (held by an earlier release of Berth)" in text
 
 
 def test_a_name_with_a_slash_ends_no_search(files):
     odd = existing(a_pod("a/b", cpu="2", nodeName="n"))
-    assert "what helps: " in files("p", NODE, odd, a_pod("p", cpu="1"))
+    assert "What helps" in files("p", NODE, odd, a_pod("p", cpu="1"))
 
 
 def test_a_terminal_gets_the_cause_before_the_search(tmp_path, monkeypatch, capsys):
@@ -387,9 +384,9 @@ def test_of_the_resources_that_lack_everywhere_devices_are_named_first(files):
         a_team_pod("default", "small", {GPU: 2, "cpu": 20}, nodeName="n"),
         a_team_pod("default", "p", {GPU: 8, "cpu": 80}),
     )
-    first = files("p --time=0", node, *pods).splitlines()[0]
-    assert first.startswith(f"p waits: no node has 8 {GPU} free;")
-    assert first.endswith("No node has 80 CPU free either.")
+    text = files("p --time=0", node, *pods)
+    assert text.startswith(f"p waits: no node has 8 {GPU} free.")
+    assert "No node has 80 CPU free either." in text
 
 
 @pytest.mark.parametrize("start", ["", "0/1 nodes are available: "])
@@ -397,7 +394,7 @@ def test_a_pod_whose_device_is_allocated_twice_is_told_to_stay(live, start):
     message = f"{start}resource claim default/gpu has a device that is allocated twice, and waits"
     text = live("db", NODE, BOUND_CLAIM, rejected(a_pod_with("db", "data"), message))
 
-    assert "next step: delete neither the pod nor its claim" in text
+    assert "Next step\n  Delete neither the pod nor its claim" in text
 
 
 RAY_JOB = "ray.io/v1", "RayJob"
@@ -486,3 +483,98 @@ def test_a_past_eviction_is_a_note_for_its_own_workload(live):
     answer = live("job/tune-big", NODE, event, *pods)
     assert answer.startswith("tune-big-fghij")
     assert RECLAIMED in answer
+
+
+def on_volume(key, value):
+    term = {"matchExpressions": [{"key": key, "operator": "In", "values": [value]}]}
+    volume = a_volume("pv", "disks", "", nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+    return a_class("disks"), volume, BOUND_CLAIM, a_pod_with("db", "data")
+
+
+@pytest.mark.parametrize("key", ["topology.topolvm.io/node", "openebs.io/nodename", "kubernetes.io/hostname"])
+def test_no_new_node_has_the_data_of_a_lost_one(files, key):
+    text = files("db", replaced(NODE, ("metadata", "labels", key), "n"), *on_volume(key, "lost"))
+    assert "bring the node lost back" in text
+    assert "more node" not in text
+
+
+def test_a_missing_label_of_a_driver_leads_to_that_driver(files):
+    node = replaced(NODE, ("metadata", "labels", "topology.kubernetes.io/zone"), "a")
+    text = files("db", node, *on_volume("topology.disks.example.com/zone", "a"))
+    assert "Check that the driver disks.example.com runs there." in text
+    assert "more node" not in text
+
+
+def test_a_class_without_a_provisioner_does_not_hide_a_released_volume(files):
+    manual = a_class("manual", mode="Immediate", provisioner="kubernetes.io/no-provisioner")
+    volume = a_volume("pv", "manual", "n", claimRef={"namespace": "default", "name": "data", "uid": "old"})
+    event = an_event("PersistentVolumeClaim", "data", "ProvisioningFailed", "no volume plugin matched")
+    storage = manual, existing(volume, phase="Released"), existing(a_claim("data", "manual"), phase="Pending"), event
+    assert "the volume pv is Released" in files("p", NODE, *storage, a_pod_with("p", "data")).splitlines()[0]
+
+
+def test_a_claim_that_names_a_volume_is_told_its_class(files):
+    claim = existing(replaced(a_claim("data", "disks"), ("spec", "volumeName"), "pv"), phase="Pending")
+    text = files("p", NODE, a_class("disks"), a_volume("pv", "", "n"), claim, a_pod_with("p", "data"))
+    assert 'Create the claim anew with storageClassName: "".' in text
+
+
+def test_claims_without_a_class_have_one_cause_and_are_offered_a_default(files):
+    objects = [NODE, a_class("disks")]
+    for name in ("db-0", "db-1"):
+        claim = existing(a_claim(f"data-{name}", ""), phase="Pending")
+        del claim["spec"]["storageClassName"]
+        objects += claim, a_pod_with(name, f"data-{name}")
+    (cause,) = json.loads(files("-A -o json", *objects))["causes"]
+    assert cause["example"]["remedy"] == "Next step: make disks the default StorageClass."
+
+
+def test_too_little_storage_is_given_in_sizes(files):
+    driver = an_object("storage.k8s.io/v1", "CSIDriver", "disks.example.com", spec={"storageCapacity": True})
+    capacity = an_object("storage.k8s.io/v1", "CSIStorageCapacity", "c", namespace="default")
+    capacity |= {"storageClassName": "lvm", "capacity": "7Gi", "nodeTopology": {}}
+    storage = driver, capacity, a_class("lvm"), a_claim("data", "lvm", size="20Gi")
+    assert "asks for 20Gi, and at most 7Gi are free" in files("p --time=0", NODE, *storage, a_pod_with("p", "data"))
+
+
+def renamed(pod, name):
+    return existing(replaced(pod, ("metadata", "name"), name))
+
+
+@pytest.mark.parametrize("fault", ["failed to assign an IP address", "an unknown fault"])
+def test_messages_that_differ_in_ids_are_one_cause(files, fault):
+    pods = [renamed(starting(CREATING), name) for name in "ab"]
+    events = [an_event("Pod", name, "FailedCreatePodSandBox", f'sandbox "{name * 64}": {fault}') for name in "ab"]
+    text = files("-A", NODE, *pods, *events)
+    assert text.count(fault) == 1
+    assert ("knows no usual fix" in text) == ("unknown" in fault)
+
+
+def test_a_missing_image_goes_before_the_pods_that_wait_for_it(files):
+    clients = [renamed(starting({"running": {}}, "initContainerStatuses"), name) for name in "ab"]
+    message = 'failed to pull image "db:9": failed to resolve reference "db:9": db:9: not found'
+    text = files("-A", NODE, *clients, starting({"waiting": {"reason": "ErrImagePull", "message": message}}))
+    assert text.index("the image db:9 does not exist") < text.index("has not finished")
+
+
+@pytest.mark.parametrize("line", ["p", "-A"])
+@pytest.mark.parametrize("ready", ["Unknown", "True"])
+def test_a_terminating_pod_is_stuck_only_on_a_silent_node(live, line, ready):
+    node = replaced(NODE, ("status", "conditions"), [{"type": "Ready", "status": ready}])
+    pod = replaced(a_pod("p", nodeName="n"), ("metadata", "deletionTimestamp"), "2026-01-01T00:00:00Z")
+    text = live(line, node, existing(pod, phase="Running"))
+    assert ("stuck in Terminating: its node n does not answer" in text) == (ready == "Unknown")
+
+
+def test_a_rollout_that_waits_for_its_own_pods_is_told_to_stop_one(live):
+    workload = existing(a_workload("Deployment", "w", replicas=2), conditions=[QUOTA], replicas=2, updatedReplicas=0)
+    assert '{"maxUnavailable":1}' in live("deploy/w", NODE, workload)
+
+
+def test_a_gang_that_exceeds_all_free_room_is_not_said_to_wait_for_pieces(files):
+    nodes = [a_node(name, cpu="4") for name in "ab"]
+    busy = [a_pod(f"on-{name}", cpu="2", nodeName=name) for name in "ab"]
+    group = an_object("scheduling.volcano.sh/v1beta1", "PodGroup", "g", namespace="default", spec={"minMember": 2})
+    in_group = {"scheduling.k8s.io/group-name": "g"}
+    members = [replaced(a_pod(name, cpu="4"), ("metadata", "annotations"), in_group) for name in "pq"]
+    assert "its group g needs 8 CPU, and 4 are free" in files("p --time=0", *nodes, *busy, group, *members)

@@ -168,6 +168,7 @@ def test_without_words_the_scheduler_runs_only_in_a_pod(ran, monkeypatch, capsys
         ("simulate example --drian n1", "--drain", 2),
         ("size example --zoens=1", "--zones", 2),
         ("size example -o jsno", "json", 2),
+        ("explain --hepl", "--help", 2),
         ("config chek a", "check", 2),
         ("config check a --plugni-dir b", "--plugin-dir", 2),
         *((f"{name} --hepl", "--help", 2) for name in ("queues", "ui", "demo", "sandbox", "example", "release-holds")),

@@ -23,7 +23,7 @@ from berth.tools.sources.files import read_files
 KEEPER = a_placeholder("team/train", "a")
 NAME = KEEPER["metadata"]["name"]
 NAMESPACE = KEEPER["metadata"]["namespace"]
-KEPT = "rival waits: it would fit on a, but Berth keeps that room for team/train; next step: wait until "
+KEPT = "rival waits: it would fit on a, but Berth keeps that room for team/train.\n\nNext step\n  Wait until "
 ITSELF = f"{NAME} is a placeholder with which Berth keeps room on a for team/train; it never runs"
 
 

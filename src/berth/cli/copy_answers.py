@@ -28,6 +28,7 @@ from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import Explanation, MissingPods, Overview, SharedCause
 from berth.tools.explain.evicted import being_evicted
 from berth.tools.explain.explanation import explain, explain_by_status, explain_placeholder, last_message, with_repairs
+from berth.tools.explain.findings import cause_key, precedence, without_ids
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.kueue_refusals import has_kueue_gate
 from berth.tools.explain.missing_pods import WORKLOADS, blocked_pods, no_pods, refused_workload
@@ -87,7 +88,8 @@ class CopyAnswers:
         if placeholder := self.world.cluster.placeholders.get(PodKey(f"{named.namespace}/{named.name}")):
             return replace(explain_placeholder(placeholder), source=self.source)
         pod = self.world.pod(f"{named.namespace}/{named.name}")
-        if victim := being_evicted(pod) if pod else past_evictions(self.world, named.namespace).get(named.name):
+        victim = being_evicted(pod) if pod else past_evictions(self.world, named.namespace).get(named.name)
+        if victim and not (pod and self._quotes.start_obstacle(pod)):
             return replace(victim, source=self.source)
         found = self.explained(one_pod(self.world, named))
         if self._may_be_repaired(found):
@@ -147,7 +149,7 @@ class CopyAnswers:
         last = victims[0]
         title = f"{named.kind.partition('.')[0]} {named.namespace}/{named.name}"
         count = counted(len({each.pod for each in victims}), "pod")
-        cause = f"{title} lost {count}. {last.summary.removesuffix(last.remedy).rstrip()}"
+        cause = f"{title} lost {count}. {last.pod.partition('/')[2]}{last.cause.removeprefix('It')}"
         if keys and not leaving:
             self._notes.append(cause)
             return []
@@ -185,13 +187,13 @@ class CopyAnswers:
         raise InputError(f"{absent}: {reason}" if reason else absent)
 
     def _pending(self, is_wanted: Callable[[Pod], bool]) -> list[Pod]:
-        """Return the wanted pods that have no node, or that cannot start on their node."""
+        """Return the wanted pods that have no node, or that cannot start or end on their node."""
         placed = filter(is_wanted, (each.info.pod for each in self.world.cluster.placed_pods()))
-        return [*filter(is_wanted, self.world.waiting()), *filter(self._cannot_start, placed)]
+        return [*filter(is_wanted, self.world.waiting()), *filter(self._is_stuck, placed)]
 
-    def _cannot_start(self, pod: Pod) -> bool:
+    def _is_stuck(self, pod: Pod) -> bool:
         if pod.status.phase != "Pending":
-            return False
+            return bool(self._quotes.start_obstacle(pod))
         return bool(self._quotes.start_obstacle(pod) or next(mistakes_of(self.world, pod, "bound"), None))
 
     def about_many(self, pods: Sequence[Pod], missing: Sequence[MissingPods] = ()) -> Overview:
@@ -225,7 +227,7 @@ class CopyAnswers:
         def workload(pod: Pod, found: Explanation) -> Hashable:
             group = questions.cluster.group_of(pod)
             if not self._may_be_repaired(found):
-                return found.remedy
+                return without_ids(found, found.remedy)
             return group.key if group else (pod.metadata.controller_uid, questions.info(pod).spec_template)
 
         return overview(questions, pods, explain_one, workload)
@@ -298,10 +300,10 @@ def _merged(causes: Iterable[SharedCause]) -> tuple[SharedCause, ...]:
     equal: dict[Hashable, SharedCause] = {}
     for cause in causes:
         example = cause.example
-        key = example.cause, example.remedy
+        key = cause_key(example), without_ids(example, example.remedy)
         known = equal.setdefault(key, replace(cause, pods=()))
         equal[key] = replace(known, pods=(*known.pods, *cause.pods))
-    return tuple(sorted(equal.values(), key=lambda cause: -len(cause.pods)))
+    return tuple(sorted(equal.values(), key=precedence))
 
 
 def answers_on(args: Namespace, snapshot: Snapshot, show_cause: ShowCause = show_nothing) -> CopyAnswers:

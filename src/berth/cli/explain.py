@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from berth.cli.copy_answers import CopyAnswers, answers_on
+from berth.cli.flag_parser import FlagParser
 from berth.cli.invocation import called
 from berth.cli.leader_answers import explain_live, is_for_leader
 from berth.cli.named_pods import Named, is_kind, names_in, parse_name, parse_selector
@@ -28,7 +29,7 @@ OUTPUTS: Final = ("text", "wide", "json", "yaml", "html")
 
 
 def explain_parser() -> ArgumentParser:
-    parser = ArgumentParser(
+    parser = FlagParser(
         prog=called("explain"),
         usage="%(prog)s [POD | KIND/NAME | -A | -l SELECTOR | -f FILE] [SOURCE ...] [flags]",
         description="Say why a pod waits and what would help, or why it has its node. "

@@ -21,7 +21,6 @@ from berth.simulated.controllers.state import Id, id_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.snapshot import InputError, Snapshot
 from berth.tools.explain.document import NOT_TRIED, VERSION, Explanation
-from berth.tools.explain.evicted import being_evicted
 from berth.tools.explain.explanation import NOT_STARTED_YET
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.quotes import Quotes
@@ -165,9 +164,9 @@ async def _ask(args: Namespace, named: Named, query: str = "", *, is_beside: boo
             raise InputError(f"API server {session.server}: {error}") from error
         except (ApiError, msgspec.DecodeError) as error:  # the lists may have the pod, or a similar name
             raise NoLeaderError(f"the pod cannot be read: {error}") from error
-        if victim := being_evicted(pod):
-            return replace(victim, source="the API server")
         args.scheduler_name = pod.spec.scheduler_name
+        if pod.metadata.deletion_timestamp and pod.spec.node_name:  # its conditions and those of its node tell more
+            raise NoLeaderError("the pod is terminating")
         leader = await (leader_for_copy if is_beside else leader_of)(args, session)
         told = await leader.read(f"/explain/{namespace}/{name}{query}", Explanation)
     if told.version != VERSION:

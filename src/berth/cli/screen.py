@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from rich.console import Console
     from rich.text import Text
 
-_WIDEST: Final = 120  # longer lines are hard to follow
+WIDEST: Final = 120  # longer lines are hard to follow
 _NARROWEST_COLUMN: Final = 30  # with fewer characters, a column has about three words to a line
 _COMMAND: Final = re.compile(r" +\$ ")
 _HEADING: Final = re.compile(r"[A-Z]\w*( \w+){0,2}")
@@ -38,7 +38,7 @@ def drawn(text: str, console: "Console") -> "Iterator[Text]":
     """Yield the lines for a console. Commands are never broken, so that they can be copied."""
     from rich.text import Text  # noqa: PLC0415 - the same
 
-    width = min(console.width, _WIDEST)
+    width = min(console.width, WIDEST)
     for number, plain in enumerate(text.split("\n")):
         if _COMMAND.match(plain):
             yield Text(plain, "cyan")

@@ -18,7 +18,7 @@ from berth.cli.invocation import called
 from berth.cli.make_room import add_plan_options, check_plan_options, print_plan
 from berth.cli.progress_line import step_line
 from berth.cli.saved_pages import simulation_html
-from berth.cli.screen import print_answer
+from berth.cli.screen import WIDEST, print_answer
 from berth.cli.source_options import (
     DEFAULT_CONFIG,
     SOURCES_HELP,
@@ -50,7 +50,6 @@ from berth.tools.simulate.table_jobs import with_fitted_jobs, with_gates_for_gan
 _OUTPUTS: Final = ("text", "wide", "json", "yaml", "html", "svg")
 _QUOTA: Final = Kind[Any]("ResourceQuota", dict, "v1", "resourcequotas")
 _LOADING: Final = "Loading the cluster"
-_WIDEST: Final = 120  # `print_answer` wraps longer lines
 _LEAST_CELL: Final = 10  # a narrower cell would break most words
 _WAITS: Final = 3  # exit code; 1 is for bad input, and 2 for bad flags
 _MAX_COUNT: Final = 150_000  # the pods of the largest cluster that Kubernetes supports
@@ -252,7 +251,7 @@ def _render(options: Namespace, simulation: Simulation) -> str:
 
 def _folded(rows: Sequence[Sequence[str]]) -> Iterator[Sequence[str]]:
     """Break the cells of runs that stand side by side, so that each stays in its column on the terminal."""
-    width = min(shutil.get_terminal_size().columns, _WIDEST)
+    width = min(shutil.get_terminal_size().columns, WIDEST)
     gap = len("  ")
     room = (width - gap - max(len(row[0]) for row in rows)) // (len(rows[-1]) - 1) - gap
     for title, *cells in rows:

@@ -75,14 +75,17 @@ def why(monkeypatch, capsys):
 @pytest.mark.parametrize("version", ["v1beta2", "v1beta1"])
 def test_a_job_without_quota_gets_kueues_words_the_use_and_its_place(why, version):
     objects = (each | {"apiVersion": f"kueue.x-k8s.io/{version}"} for each in (QUEUE, LOCAL, refused(JOB)))
-    assert why("job/train", JOB, *objects).splitlines()[:2] == [
-        (
-            'Job default/train is suspended until Kueue admits it from the queue "main". '
-            f"It gets no quota: '{FULL}'. "
-            f'The ClusterQueue "team" has reserved 6 of 8 {GPU} in the flavor any. '
-            'By priority and age, it has place 1 of 1 in the ClusterQueue "team". Its Workload is of-train.'
-        ),
-        "       Next step: wait for other Workloads to end, or have the quota raised.",
+    assert why("job/train", JOB, *objects).splitlines()[:-1] == [
+        'Job default/train is suspended until Kueue admits it from the queue "main".',
+        "",
+        "Next step",
+        "  Wait for other Workloads to end, or have the quota raised.",
+        "",
+        "Evidence",
+        f"  It gets no quota: '{FULL}'.",
+        f'  The ClusterQueue "team" has reserved 6 of 8 {GPU} in the flavor any.',
+        '  By priority and age, it has place 1 of 1 in the ClusterQueue "team".',
+        "  Its Workload is of-train.",
     ]
 
 
@@ -144,7 +147,7 @@ def test_the_place_in_line_is_given_only_if_all_waiting_workloads_are_seen(why, 
 def test_narrow_rights_are_named_and_never_taken_for_a_missing_object(why, pods):
     objects = JOB, QUEUE, LOCAL, refused(JOB)
     text = why("job/train", *objects, refused=["clusterqueues"], local=["workloads", "localqueues", *pods])
-    assert f"'{FULL}'. Its place in line is not known, since you may not list clusterqueues.kueue.x-k8s.io." in text
+    assert f"'{FULL}'.\n  Its place in line is not known, since you may not list clusterqueues.kueue.x-k8s.io." in text
     text = why("job/train", *objects, refused=["workloads"], local=pods)
     assert "The reason is not known, since you may not list workloads.kueue.x-k8s.io." in text
 
@@ -195,4 +198,6 @@ def test_an_unknown_workload_is_an_error_with_the_reason(why):
 def test_files_are_read_as_a_cluster_is(why, tmp_path):
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps({"kind": "List", "items": list(map(existing, (a_gpu_node("n"), JOB, refused(JOB))))}))
-    assert f"'{FULL}'. Its place in line is not known, since no source has its LocalQueue." in why(f"job/train {file}")
+    assert f"'{FULL}'.\n  Its place in line is not known, since no source has its LocalQueue." in why(
+        f"job/train {file}"
+    )

@@ -145,6 +145,6 @@ def test_cloud_names_are_short_except_in_wide_answers(asked):
 
 def test_a_taint_on_one_node_does_not_hide_the_cordon_of_another(asked):
     closed = node("b", unschedulable=True), node("c", taints=[Taint(key="dedicated", effect="NoSchedule")])
-    first = asked([node("a", "1"), *closed, a_workload("Job", "big", cpu="2")], "job/big").partition("\n")[0]
-    assert "1 node has room for it, but is cordoned; " in first
-    assert "the taint dedicated" in first
+    text = asked([node("a", "1"), *closed, a_workload("Job", "big", cpu="2")], "job/big")
+    assert "1 node has room for it, but is cordoned" in text
+    assert "is kept for others by the taint dedicated" in text

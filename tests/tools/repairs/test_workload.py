@@ -46,7 +46,7 @@ def test_the_table_says_how_many_pods_a_repair_places_and_what_a_price_is():
     world = ended(a_node("a"), a_workload("Deployment", "p", replicas=2, pod={"schedulerName": "x"}))
     repairs, searched = repairs_in(world, depth=1)
     found = explain(world.scheduler.questions(), world.waiting()[0], repairs=repairs, searched=searched)
-    assert "2 of 2  you" in explanation_text(found)
+    assert "[you; places 2 of 2;" in explanation_text(found, wide=True)
     assert "price" not in explanation_text(found)
     assert "A price has no unit" in explanation_text(found, wide=True)
 

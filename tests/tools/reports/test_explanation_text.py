@@ -25,12 +25,16 @@ def lines(found: Explanation, *, wide: bool = False) -> list[str]:
 def test_the_example() -> None:
     found = explained(six_nodes())
 
-    assert explanation_text(found).splitlines()[2:5] == [
-        "Nodes       free CPU  refused by",
-        "  all 6        1750m  NodeResourcesFit: Insufficient cpu, 250m short",
-        "Preemption  nobody on these nodes is less important than priority 0",
+    assert explanation_text(found).splitlines()[:7] == [
+        "indexer waits: no node has 2 CPU free in one piece.",
+        "",
+        "Next step",
+        "  Ask for less, make room, or add a node.",
+        "",
+        "Evidence",
+        "  The most is 1750m, on all 6 nodes; 10.5 CPU are free in total.",
     ]
-    assert lines(found)[6].startswith("woken when a pod leaves a node or asks for less, or a node comes or grows")
+    assert lines(found)[9].startswith("woken when a pod leaves a node or asks for less, or a node comes or grows")
     assert "node-06 1750m NodeResourcesFit: Insufficient cpu, 250m short" in lines(found, wide=True)
     assert f"Event {found.message}" in lines(found, wide=True)
 
@@ -50,10 +54,8 @@ def test_nodes_are_listed_by_how_little_keeps_the_pod_away() -> None:
     )
     repair = Repair("toleration", 1.25, "tolerate it", "you", ({},), "a100")
 
-    assert lines(replace(explained(world), repairs=(repair,)))[3:10] == [
-        "1 tolerate it you",
-        "",
-        f"Nodes free {GPU} refused by",
+    shown = lines(replace(explained(world), repairs=(repair,)))
+    assert shown[shown.index(f"Nodes free {GPU} refused by") + 1 :][:4] == [
         "1 a100 8 TaintToleration (workergroup=a100) ← one change away",
         f"1 h100 2 NodeResourcesFit: {GPU}, 4 asked, 2 free",
         f"11 web-0 … web-10 0 NodeResourcesFit: {GPU}, 4 asked, none there at all",

@@ -37,6 +37,7 @@ class Because(Part, frozen=True):
     - quota-limit, quota-access: its team's queue is full, or does not take it.
     - not-tried, last-attempt, not-asked: Berth did not judge the pod itself, as when it is too large for the leader.
     - not-started: the pod has a node, but cannot start there.
+    - evicted: a scheduler has evicted the pod.
     - dead-node: the pod cannot end, because its node does not answer.
     - plugin, error: another rejection, or a failure.
     """

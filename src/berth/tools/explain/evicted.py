@@ -2,7 +2,8 @@
 
 from berth.api.pod import Pod
 from berth.core.framework.preemption.eligibility import preemption_condition
-from berth.tools.explain.document import VERSION, Because, Explanation
+from berth.tools.explain.document import VERSION, Because, Explanation, Finding
+from berth.tools.explain.findings import with_finding
 from berth.tools.explain.words import quoted
 
 
@@ -13,9 +14,8 @@ def being_evicted(pod: Pod) -> Explanation | None:
 
 def evicted(key: str, message: str, detail: str) -> Explanation:
     """Explain an eviction with the scheduler's *message*. *detail* follows the words "was evicted"."""
-    clause = f"was evicted {detail}".rstrip() + f": {quoted(message)}."
-    remedy = "To make that rarer, give it a higher PriorityClass."
+    advice = "to make that rarer, give it a higher PriorityClass"
     if " asked back " in message:  # no priority protects borrowed room
-        remedy = "To avoid that, stay within your queue's guarantee, or have it raised."
-    summary = f"{key.partition('/')[2]} {clause} {remedy}"
-    return Explanation(VERSION, key, "ended", summary, f"It {clause}", Because("evicted"), remedy)
+        advice = "to avoid that, stay within your queue's guarantee, or have it raised"
+    finding = Finding(quoted(message), advice, f"was evicted {detail}".rstrip())
+    return with_finding(Explanation(VERSION, key, "ended", "", "", Because("evicted")), finding)

@@ -96,7 +96,7 @@ def test_a_stateful_set_whose_claim_is_being_deleted_is_told_to_keep_the_data():
     workload = existing(a_workload("StatefulSet", "db"), replicas=0)
     about = {"kind": "StatefulSet", "namespace": "default", "name": "db", "uid": "db"}
     event = {"involvedObject": about, "reason": "FailedCreate", "message": "pvc data-db-0 is being deleted"}
-    assert refusal_of(workload, Events([event])).advice.startswith("first give the claim's volume the reclaim policy")
+    assert refusal_of(workload, Events([event])).advice.startswith("first give its volume the reclaim policy")
 
 
 def test_a_sandbox_image_that_cannot_be_pulled_is_a_matter_of_the_node():
@@ -104,7 +104,7 @@ def test_a_sandbox_image_that_cannot_be_pulled_is_a_matter_of_the_node():
     message = 'failed to get sandbox image "example.com/pause": 401 Unauthorized'
     event = {"involvedObject": about, "type": "Warning", "reason": "FailedCreatePodSandBox", "message": message}
     found = why(a_node("n"), existing(a_pod("p", nodeName="n"), phase="Pending"), events=[event])
-    assert "next step: let the container runtime of its node pull that image" in found.summary
+    assert "its node cannot pull the sandbox image; next step: check" in found.summary
 
 
 def test_the_volume_of_a_lost_node_is_retained_before_its_claim_is_replaced():
