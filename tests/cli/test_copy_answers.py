@@ -308,7 +308,7 @@ def test_a_pod_without_its_nodes_gets_the_words_of_its_scheduler(files):
 def test_a_hold_of_berth_needs_no_repair(files):
     text = files("p", a_node("n", taints=[a_taint(HOLD_KEY, "berth")]), a_pod("p"))
     assert "Next step\n  Run berth release-holds" in text
-    assert "TaintToleration (held by an earlier release of Berth)" in text
+    assert "is held by an earlier release of Berth" in text
 
 
 def test_a_name_with_a_slash_ends_no_search(files):
@@ -513,9 +513,16 @@ def test_a_class_without_a_provisioner_does_not_hide_a_released_volume(files):
     assert "the volume pv is Released" in files("p", NODE, *storage, a_pod_with("p", "data")).splitlines()[0]
 
 
-def test_a_claim_that_names_a_volume_is_told_its_class(files):
+def test_a_claim_that_names_a_volume_is_told_its_class(live):
     claim = existing(replaced(a_claim("data", "disks"), ("spec", "volumeName"), "pv"), phase="Pending")
-    text = files("p", NODE, a_class("disks"), a_volume("pv", "", "n"), claim, a_pod_with("p", "data"))
+    text = live(
+        "p",
+        NODE,
+        a_class("disks"),
+        existing(a_volume("pv", "", "n"), phase="Available"),
+        claim,
+        a_pod_with("p", "data"),
+    )
     assert 'Create the claim anew with storageClassName: "".' in text
 
 
@@ -574,7 +581,7 @@ def test_a_rollout_that_waits_for_its_own_pods_is_told_to_stop_one(live):
 def test_a_gang_that_exceeds_all_free_room_is_not_said_to_wait_for_pieces(files):
     nodes = [a_node(name, cpu="4") for name in "ab"]
     busy = [a_pod(f"on-{name}", cpu="2", nodeName=name) for name in "ab"]
-    group = an_object("scheduling.volcano.sh/v1beta1", "PodGroup", "g", namespace="default", spec={"minMember": 2})
-    in_group = {"scheduling.k8s.io/group-name": "g"}
-    members = [replaced(a_pod(name, cpu="4"), ("metadata", "annotations"), in_group) for name in "pq"]
+    spec = {"schedulingPolicy": {"gang": {"minCount": 2}}}
+    group = an_object("scheduling.k8s.io/v1beta1", "PodGroup", "g", namespace="default", spec=spec)
+    members = [a_pod(name, cpu="4", schedulingGroup={"podGroupName": "g"}) for name in "pq"]
     assert "its group g needs 8 CPU, and 4 are free" in files("p --time=0", *nodes, *busy, group, *members)

@@ -23,7 +23,7 @@ from berth.tools.sources.files import read_files
 KEEPER = a_placeholder("team/train", "a")
 NAME = KEEPER["metadata"]["name"]
 NAMESPACE = KEEPER["metadata"]["namespace"]
-KEPT = "rival waits: it would fit on a, but Berth keeps that room for team/train.\n\nNext step\n  Wait until "
+KEPT = "rival waits: it would fit on a, but Berth keeps that room for team/train"
 ITSELF = f"{NAME} is a placeholder with which Berth keeps room on a for team/train; it never runs"
 
 
@@ -81,7 +81,7 @@ def test_the_saved_page_does_not_show_it(berth):
 
 def test_a_rival_gets_no_search_for_repairs(berth):
     found = json.loads(berth("explain rival c.json -n default -o json", *OTHERS, KEEPER, RIVAL)[1])
-    assert found["summary"].startswith(KEPT)
+    assert found["summary"].startswith(f"{KEPT}; next step: wait until ")
     assert not found.keys() & {"repairs", "searched"}
 
 
