@@ -293,7 +293,7 @@ def test_a_block_disk_that_is_to_be_shared_gets_the_access_mode_that_works(live)
     claim = replaced(claim, ("spec", "accessModes"), ["ReadWriteMany"])
     event = an_event("PersistentVolumeClaim", "data", "ProvisioningFailed", "Volume capabilities not supported")
     text = live("p", NODE, a_class("late"), claim, event, a_pod_with("p", "data"))
-    assert "Create the claim anew with ReadWriteOnce instead of ReadWriteMany" in text
+    assert "a StorageClass that shares files, or for a single pod with ReadWriteOnce" in text
 
 
 def test_an_event_of_another_uid_counts_unless_it_is_older_than_the_pod(files):
@@ -573,9 +573,33 @@ def test_a_terminating_pod_is_stuck_only_on_a_silent_node(live, line, ready):
     assert ("stuck in Terminating: its node n does not answer" in text) == (ready == "Unknown")
 
 
-def test_a_rollout_that_waits_for_its_own_pods_is_told_to_stop_one(live):
-    workload = existing(a_workload("Deployment", "w", replicas=2), conditions=[QUOTA], replicas=2, updatedReplicas=0)
-    assert '{"maxUnavailable":1}' in live("deploy/w", NODE, workload)
+@pytest.mark.parametrize(("replicas", "cpu", "helps"), [(2, 1, True), (2, 2, False), (1, 1, False)])
+def test_a_rollout_is_told_to_stop_an_old_pod_only_if_that_helps_without_an_outage(live, replicas, cpu, helps):
+    refusal = QUOTA | {"message": f"exceeded quota: team, requested: cpu={cpu}, used: cpu=2, limited: cpu=2"}
+    workload = existing(a_workload("Deployment", "w", replicas=replicas), conditions=[refusal], replicas=replicas)
+    assert ('{"maxUnavailable":1}' in live("deploy/w", NODE, workload)) == helps
+
+
+def test_different_images_and_claims_stay_different_causes(files):
+    pods = [a_pod_with(name, f"{name}-data") for name in ("web", "db")]
+    for name in ("redis", "nginx"):
+        waiting = {"reason": "ImagePullBackOff", "message": f'Back-off pulling image "corp/{name}:1"'}
+        pods.append(renamed(starting({"waiting": waiting}), name))
+    assert len(json.loads(files("-A -o json --time=0", NODE, *pods))["causes"]) == 4
+
+
+@pytest.mark.parametrize("image", ["corp/authorization:1", "x509-exporter:1"])
+def test_the_name_of_an_image_is_no_cause(files, image):
+    waiting = {"reason": "ErrImagePull", "message": f'failed to pull image "{image}": {image}: not found'}
+    assert f"the image {image} does not exist" in files("p", NODE, starting({"waiting": waiting}))
+
+
+def test_no_new_node_is_offered_while_all_nodes_lack_a_network(files):
+    not_ready = [{"type": "Ready", "status": "False", "message": "cni plugin not initialized"}]
+    node = replaced(a_node("n", taints=[a_taint("node.kubernetes.io/not-ready")]), ("status", "conditions"), not_ready)
+    text = files("p", node, a_pod("p"))
+    assert "Install a network plugin" in text
+    assert "more node" not in text
 
 
 def test_a_gang_that_exceeds_all_free_room_is_not_said_to_wait_for_pieces(files):

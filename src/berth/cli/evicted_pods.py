@@ -2,11 +2,13 @@
 
 from collections.abc import Collection
 
+from berth.api.meta import PodUid
 from berth.cli.named_pods import Named, known_owners
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.document import Explanation
 from berth.tools.explain.events import Events
 from berth.tools.explain.evicted import being_evicted, evicted
+from berth.tools.explain.findings import IDS
 
 
 def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Explanation]:
@@ -20,8 +22,12 @@ def past_evictions(world: SimulatedCluster, namespace: str) -> dict[str, Explana
         for name in names
         for event in events.about({"kind": "Pod", "metadata": {"namespace": namespace, "name": name}})[:1]
     ]
+
+    def with_names(message: str) -> str:
+        return IDS.sub(lambda uid: pod.info.key if (pod := world.cluster.placed(PodUid(uid[0]))) else uid[0], message)
+
     return {
-        name: evicted(f"{namespace}/{name}", event.message, event.time and f"at {event.time}")
+        name: evicted(f"{namespace}/{name}", with_names(event.message), event.time and f"at {event.time}")
         for event, name in sorted(last, reverse=True)
     }
 

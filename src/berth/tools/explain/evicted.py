@@ -14,7 +14,7 @@ def being_evicted(pod: Pod) -> Explanation | None:
 
 def evicted(key: str, message: str, detail: str) -> Explanation:
     """Explain an eviction with the scheduler's *message*. *detail* follows the words "was evicted"."""
-    advice = "to make that rarer, give it a higher PriorityClass"
+    advice = "if its replacement waits, ask about that; a higher PriorityClass makes evictions rarer"
     if " asked back " in message:  # no priority protects borrowed room
         advice = "to avoid that, stay within your queue's guarantee, or have it raised"
     finding = Finding(quoted(message), advice, f"was evicted {detail}".rstrip())

@@ -12,8 +12,8 @@ from berth.tools.explain.words import quoted, sentence
 NOT_STARTED: Final = "not-started"
 FOR_KUEUE: Final = "waits for Kueue"
 
-IDS: Final = re.compile(r"(?:pvc-)?\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{16,}\b")
-_NUMBERS: Final = re.compile(r"\d+")  # in a message: addresses, ports, times and counts
+IDS: Final = re.compile(r"(?:pvc-)?\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|(?<!:)\b[0-9a-f]{64}\b")
+_REPLICA: Final = re.compile(r"-(\d+|[b-df-hj-np-tv-xz24-9]{5})$")  # an index, or a suffix that Kubernetes generates
 
 
 def with_finding(found: Explanation, finding: Finding, because: Because | None = None) -> Explanation:
@@ -53,15 +53,14 @@ def cause_key(found: Explanation) -> Hashable:
     """Return a key that is equal for causes that differ only in IDs, and in the names of pod and node."""
     if (finding := found.finding) is None:
         return found.cause
-    clause, _, message = without_ids(found, finding.clause).partition(" '")
-    evidence = () if finding.node else (without_ids(found, text) for text in finding.evidence)
-    return found.because.kind, clause, _NUMBERS.sub("", message), *evidence
+    texts = finding.clause, finding.quote, *(() if finding.node else finding.evidence)
+    return found.because.kind, without_ids(found, "\n".join(texts))
 
 
 def without_ids(found: Explanation, text: str) -> str:
-    """The name of a pod counts as an ID within that of its claim, as in ``data-db-0``, and within a message."""
-    name = re.escape(found.pod.partition("/")[2])
-    return IDS.sub("", re.sub(rf"(?<=[-/]){name}\b|\b{name}(?=[-_])", "", text))
+    """The end of a replica's name counts as an ID, also within the name of its claim, as in ``data-db-0``."""
+    name = found.pod.partition("/")[2]
+    return IDS.sub("", text.replace(name, _REPLICA.sub("", name)))
 
 
 def precedence(cause: SharedCause) -> tuple[bool, int]:

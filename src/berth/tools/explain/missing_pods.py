@@ -1,5 +1,6 @@
 """The reasons why a workload lacks pods, from its spec, its conditions and its events."""
 
+import re
 import shlex
 from typing import Final
 
@@ -9,6 +10,7 @@ from msgspec.structs import replace
 from berth.api.json_objects import JsonObject, items, section, without_nulls
 from berth.api.kueue import QUEUE_LABEL, Workload
 from berth.api.meta import ObjectMeta
+from berth.api.quantity import QuantityError, nano_value
 from berth.simulated.worlds.snapshot import title_of
 from berth.tools.explain.document import Because, Finding, MissingPods
 from berth.tools.explain.events import Events
@@ -20,6 +22,7 @@ from berth.tools.explain.words import listed, quoted, sentence
 
 WORKLOADS: Final = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job")
 
+_QUOTA: Final = re.compile(r"exceeded quota: \S+ requested: (\S+) used: \S+ limited: (\S+)")
 _ONE_DOWN: Final = '{"spec":{"strategy":{"rollingUpdate":{"maxUnavailable":1}}}}'
 
 
@@ -93,14 +96,23 @@ def refusal_of(workload: JsonObject, events: Events) -> Finding | None:
     if not message:
         return None
     finding = usual_fix([("FailedCreate", message)]) or Finding(quoted(message), NO_GUESS)
-    if "exceeded quota" in message and _keeps_all_old_pods(workload):
+    if _keeps_all_old_pods(workload) and _may_fit_instead(message, workload["status"]["replicas"]):
         meta = workload["metadata"]
         command = shlex.join(("kubectl", "patch", f"deploy/{meta['name']}", "-n", meta["namespace"], "-p", _ONE_DOWN))
-        advice = "let the rollout stop an old pod first" + "; meanwhile none runs" * (
-            workload["status"]["replicas"] == 1
-        )
+        advice = "let the rollout stop an old pod first, or have the quota raised"
         finding = replace(finding, clause=f"beside the old ones, {finding.clause}", advice=advice, command=command)
     return replace(finding, lead="cannot create pods")
+
+
+def _may_fit_instead(message: str, replicas: int) -> bool:
+    """Say whether the quota of a *message* has room for all new *replicas*, and one can stop without an outage."""
+    if replicas <= 1 or not (match := _QUOTA.search(message)):
+        return False
+    asked, limits = (re.findall(r"=([^,]+)", amounts) for amounts in match.groups())
+    try:
+        return all(replicas * nano_value(one) <= nano_value(limit) for one, limit in zip(asked, limits, strict=False))
+    except QuantityError:  # the message is quoted, and gets the general advice
+        return False
 
 
 def _keeps_all_old_pods(workload: JsonObject) -> bool:

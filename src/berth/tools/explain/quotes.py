@@ -124,11 +124,11 @@ class Quotes:
         shared = [each for each in items(claim["spec"], "accessModes") if each.endswith("Many")]
         clause = f'the provisioner refuses its claim "{name}"'
         if shared and _OF_ACCESS_MODES.search(event.message):
-            instead = f"with ReadWriteOnce instead of {listed(shared)}, or with a StorageClass that shares files"
+            instead = "with a StorageClass that shares files, or for a single pod with ReadWriteOnce"
             return Finding(clause, f"create the claim anew {instead}; it has no data yet", quote=event.message)
         if known := usual_fix([(event.reason, event.message)]):
             return replace(known, clause=f"{clause}: {known.clause}")
-        return Finding(f"{clause}: {quoted(event.message)}", "show this message to those who run the storage")
+        return Finding(f"{clause}: {quoted(event.message)}", "read the log of that provisioner")
 
     def _status(self, pod: Pod) -> JsonObject:
         return section(self._get("Pod", pod.metadata.namespace, pod.metadata.name) or {}, "status")
@@ -143,8 +143,7 @@ class Quotes:
     def _about_pod(self, pod: Pod, found: Explanation) -> Iterator[str]:
         status = self._status(pod)
         if found.because.kind == NOT_STARTED:
-            is_understood = found.finding is not None and bool(found.finding.quote)
-            if not is_understood and (warning := self._warning(pod)) and quoted(warning.message) not in found.cause:
+            if (warning := self._warning(pod)) and quoted(warning.message) not in found.cause:
                 yield f"an event of {pod.metadata.name} says {quoted(warning.message)}"
         elif found.state == "ended" and status.get("reason"):
             yield f"its status says {status['reason']}: {quoted(status.get('message') or '')}"

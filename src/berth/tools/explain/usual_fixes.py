@@ -10,41 +10,33 @@ from berth.tools.explain.last_attempt import ON_COLLISION
 NO_GUESS: Final = "read its events, because Berth knows no usual fix for this message"
 
 _MOST_READ: Final = 2000  # characters of a message; tenants can write events
-_PULL: Final = r'image "(?P<image>[^"]+)".*'
+_IMAGE: Final = re.compile(r'(?:(?:pull|pulling|unpack|Container) image "|manifest for |access denied for )([^" ,]+)')
 
 # A pattern, its meaning, and the usual fix. The first row that matches counts, and its groups fill the braces.
+_PULL_ROWS: Final = (
+    ("sandbox image", "its node cannot pull the sandbox image", "check that image's name, and the runtime's login"),
+    ("too ?many ?requests", "the registry limits the pulls of {image}", "use a pull secret, or a mirror"),
+    (
+        "no match for platform|no matching manifest",
+        "{image} is not built for its node",
+        "use an image for that processor",
+    ),
+    ("x509", "its node does not trust the registry of {image}", "give the runtime that registry's CA"),
+    ("HTTP response to HTTPS", "the registry of {image} has no TLS", "give it TLS, or let the runtime use HTTP"),
+    ("no space left", "its node has no disk space for {image}", "free or enlarge that disk"),
+    ("dial tcp|timeout", "its node cannot reach the registry of {image}", "check its name, DNS and proxy"),
+    (r" 50\d ", "the registry of {image} fails", "wait for it, or use a mirror"),
+    ("does not exist or may", "{image} is missing or private", "correct its name, or add a pull secret"),
+    ("authoriz|denied|forbidden|no basic auth", "the registry refuses {image}", "add a valid pull secret"),
+    ("not found|manifest unknown", "the image {image} does not exist", "correct its name or tag"),
+    ("policy of Never", "its node lacks {image}, and may not pull it", "load it there, or change imagePullPolicy"),
+    ("Back-off pulling image$", "the image {image} cannot be pulled", "check its name, and the pull secret"),
+)
 _ROWS: Final = (
     ("DeviceAllocatedTwice", "its device is allocated twice", ON_COLLISION),
-    # Images.
-    ("sandbox image", "its node cannot pull the sandbox image", "check that image's name, and the runtime's login"),
-    (_PULL + "too ?many ?requests", "the registry limits the pulls of {image}", "use a pull secret, or a mirror"),
-    (_PULL + "no match.* (platform|manifest)", "{image} is not built for its node", "use an image for that processor"),
-    (_PULL + "x509", "its node does not trust the registry of {image}", "give the runtime that registry's CA"),
-    (
-        _PULL + "HTTP response to HTTPS",
-        "the registry of {image} has no TLS",
-        "give it TLS, or let the runtime use HTTP",
-    ),
-    (_PULL + "no space left", "its node has no disk space for {image}", "free or enlarge that disk"),
-    (
-        _PULL + "(dial tcp|i/o timeout)",
-        "its node cannot reach the registry of {image}",
-        "check its name, DNS and proxy",
-    ),
-    (_PULL + "does not exist or may", "{image} is missing or private", "correct its name, or add a pull secret"),
-    (_PULL + "(authoriz|denied|forbidden|no basic auth)", "the registry refuses {image}", "add a valid pull secret"),
-    (_PULL + "(not found|manifest unknown)", "the image {image} does not exist", "correct its name or tag"),
-    (
-        _PULL + "policy of Never",
-        "its node lacks {image}, and may not pull it",
-        "load it there, or change imagePullPolicy",
-    ),
+    _PULL_ROWS[0],
     ("InvalidImageName", "the name of its image is malformed", "correct that name"),
-    (
-        r'(ErrImagePull|ImagePullBackOff): (Back-off pulling image "[^"]*")?$',
-        "its image cannot be pulled",
-        "check its name, and the pull secret",
-    ),
+    ("(ErrImagePull|ImagePullBackOff):$", "its image cannot be pulled", "check its name, and the pull secret"),
     # Configuration and volumes.
     (
         r"find key (?P<key>\S+) in (?P<name>\w+ \S+)",
@@ -57,7 +49,7 @@ _ROWS: Final = (
         "the {name} does not exist",
         "create it, or correct its name",
     ),
-    ("has runAsNonRoot and image", "its image has no numeric user other than root", "set runAsUser to such a user"),
+    ("has runAsNonRoot and image", "it has runAsNonRoot, and its image may run as root", "set runAsUser above 0"),
     (
         r"mount\.<type> helper",
         "its node lacks the client for this file system",
@@ -81,8 +73,18 @@ _ROWS: Final = (
         "its node does not run the driver {name}",
         "start the driver's pod there",
     ),
-    ("Multi-Attach|Waiting for detach", "another node still has its volume", "end the pod that uses it there"),
+    (
+        "Multi-Attach|VolumeInUse|Waiting for detach",
+        "another node still has its volume",
+        "end the pod that uses it there",
+    ),
+    (
+        "UnauthorizedOperation|AccessDenied|AuthorizationFailed|NoCredentialProviders",
+        "the cloud does not accept the driver's credentials",
+        "give the driver's service account a role of the cloud with that permission",
+    ),
     # Network and runtime.
+    ("cloud controller manager", "its node waits for the cloud controller manager", "install that, or read its log"),
     (
         "assign an IP address|no IP addresses available",
         "its node gets no IP address for it",
@@ -90,8 +92,8 @@ _ROWS: Final = (
     ),
     (
         "cni plugin not initialized|network is not ready|flannel/subnet.env|calico/nodename",
-        "its node's network plugin is not ready",
-        "start the plugin's pod there, or read its log",
+        "its node lacks a working network plugin",
+        "install a network plugin, or read the log of its pod",
     ),
     (
         r'no runtime for (?P<name>"[^"]+")',
@@ -104,7 +106,11 @@ _ROWS: Final = (
         "they would exceed the ResourceQuota {name}",
         "have it raised, ask for less, or end other pods",
     ),
-    ("failed quota", "a ResourceQuota demands requests or limits", "set them in each container"),
+    (
+        "failed quota",
+        "a ResourceQuota demands requests or limits",
+        "set them in each container and init container that the message names",
+    ),
     (
         r'(?P<name>(serviceaccount|RuntimeClass) "[^"]+") not found',
         "the {name} does not exist",
@@ -117,7 +123,11 @@ _ROWS: Final = (
     ),
     ("violates PodSecurity", "they break the namespace's Pod Security level", "set the fields that the message names"),
     ("usage per|request ratio per", "they break the namespace's LimitRange", "keep requests and limits within it"),
-    (r'failed calling webhook (?P<name>"[^"]+")', "the webhook {name} fails", "bring it back into service"),
+    (
+        r'failed calling webhook (?P<name>"[^"]+")',
+        "the webhook {name} fails",
+        "bring it back into service; if it was uninstalled, delete its configuration",
+    ),
     (r'webhook (?P<name>"[^"]+") denied', "the webhook {name} refuses them", "change the template as its message says"),
     (
         r"(pvc|claim) \S+ is being deleted",
@@ -130,8 +140,11 @@ _ROWS: Final = (
 def usual_fix(reports: Iterable[tuple[str, str]]) -> Finding | None:
     """Return the finding for the first of some reasons with messages that the table knows."""
     for reason, message in reports:
-        text = " ".join([f"{reason}:", *(message[:_MOST_READ].split() or [""])])
-        for pattern, meaning, fix in _ROWS:
+        words = [f"{reason}:", *message[:_MOST_READ].split()]
+        named = _IMAGE.search(" ".join(words))
+        image = named[1] if named else ""
+        text = " ".join(word for word in words if not (image and (image in word or "/" in word)))  # names mean nothing
+        for pattern, meaning, fix in _PULL_ROWS if image else _ROWS:
             if match := re.search(pattern, text, re.IGNORECASE):
-                return Finding(meaning.format_map(match.groupdict()), fix, quote=message)
+                return Finding(meaning.format(image=image, **match.groupdict()), fix, quote=message)
     return None

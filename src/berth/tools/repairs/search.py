@@ -118,8 +118,9 @@ def find_repairs(
         sentences = [search.run(has_others=bool(of_daemon_set))]
     waits = waits_for_node(prover.workload, Events(world.source.events, world.all("Node")), options.prices)
     repairs = sorted((*waits, *of_daemon_set, *search.best.values()), key=lambda each: (each.price, each.text))
-    if repairs and options.prices == DEFAULT_PRICES and (usual := usual_kind(world, pod)):
-        repairs.sort(key=lambda repair: repair.kind not in (usual, *_HARMLESS) or repair.places < repair.of)
+    if repairs and options.prices == DEFAULT_PRICES and (usual := usual_kind(world, pod, repairs[0].kind)):
+        first = usual, *_HARMLESS
+        repairs.sort(key=lambda repair: repair.kind not in first or repair.cuts_deeply or repair.places < repair.of)
     if prover.workload.is_too_large and repairs:
         sentences.append("The rollout is too large to be played: only the waiting pods were changed.")
     if own_plugins := sorted(search.rejecting & world.effective.user_plugins.keys()):

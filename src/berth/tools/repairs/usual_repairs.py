@@ -7,8 +7,10 @@ from berth.tools.repairs.edits import amount_in
 from berth.tools.repairs.node_roles import CONTROL_PLANE_TAINTS
 
 
-def usual_kind(world: SimulatedCluster, pod: Pod) -> str:
-    """Return the kind of the usual repair for a waiting pod, or an empty string."""
+def usual_kind(world: SimulatedCluster, pod: Pod, cheapest: str) -> str:
+    """Return the kind of the usual repair for a waiting pod, or an empty string. *cheapest* is a kind too."""
+    if cheapest == "drop+restart" and any(owner.kind == "StatefulSet" for owner in pod.metadata.owner_references):
+        return "node"  # its members would share a node, and the restart may cost them their quorum
     table = world.cluster.table
     nodes = list(map(table.node, table.live_rows().tolist()))
     workers = [node for node in nodes if all(taint.key not in CONTROL_PLANE_TAINTS for taint in node.spec.taints)]

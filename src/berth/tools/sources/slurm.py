@@ -91,8 +91,8 @@ def _lines_of_jobs(rows: Mapping[int, Mapping[str, Cell]]) -> Iterator[int]:
         start = _text(row, "start") or _text(row, "arrival")
         is_within = _text(job, "start") <= start <= (_text(job, "end") or start)
         has_steps = _text(rows.get(next_line, {}), "name") in _FIRST_STEPS
-        is_further = is_step and not has_steps and _text(row, "arrival") in ("", start)
-        is_like_step = (is_within and is_further) or (bool(job) and _text(row, "name") in _FIRST_STEPS)
+        is_first = bool(job) and _text(row, "name") in _FIRST_STEPS
+        is_like_step = _text(row, "arrival") in ("", start) and (is_first or (is_step and is_within and not has_steps))
         if not (is_step := "." in row["id"].text if _CLEAR_ID.search(_text(row, "id")) else is_like_step):
             job = row
             yield line

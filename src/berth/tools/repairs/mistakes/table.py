@@ -25,7 +25,7 @@ from berth.tools.repairs.mistakes.storage import (
     disk_on_another_node,
     no_default_class,
 )
-from berth.tools.repairs.mistakes.unseen import claim_without_scheduler, held_for_another
+from berth.tools.repairs.mistakes.unseen import claim_without_scheduler, fault_of_all_nodes, held_for_another
 
 
 class _Row(NamedTuple):
@@ -44,6 +44,7 @@ _ROWS: Final = (
     _Row(("waiting",), older_than_template),
     _Row(("waiting",), data_of_a_deleted_claim),
     _Row(("waiting",), claim_in_another_namespace),
+    _Row(("taint",), fault_of_all_nodes),
     _Row(("claim",), no_default_class),
     _Row(("waiting",), devices_not_offered),
     _Row(("waiting",), related_resource),

@@ -1,4 +1,4 @@
-"""Causes that the filters of a copy cannot see: room that the leader holds, and a claim that no scheduler will bind."""
+"""Causes that the filters of a copy cannot see, such as room that the leader holds."""
 
 import re
 from collections.abc import Iterator
@@ -9,8 +9,10 @@ from berth.api.storage import SELECTED_NODE, WAIT_FOR_FIRST_CONSUMER
 from berth.core.cluster.volumes import claims_of
 from berth.tools.explain.explanation import last_message
 from berth.tools.explain.findings import NOT_STARTED
+from berth.tools.explain.usual_fixes import usual_fix
 from berth.tools.explain.words import HOSTNAME
 from berth.tools.repairs.mistakes.case import Case, Mistake
+from berth.tools.repairs.node_roles import fault_text
 
 _HELD: Final = re.compile(
     r"(room|quota) is held for the waiting ((?:pod|PodGroup) [-./\w]*\w(?: of another namespace)?)", re.IGNORECASE
@@ -46,3 +48,10 @@ def claim_without_scheduler(case: Case) -> Iterator[Mistake]:
             )
             advice = f"replace spec.nodeName by the node selector {HOSTNAME}={host}, and create the pod again"
             yield Mistake(clause, advice, is_prior=True, because=NOT_STARTED)
+
+
+def fault_of_all_nodes(case: Case) -> Iterator[Mistake]:
+    """Find a known fault that each node has. A new node would have it too."""
+    faults = list(map(fault_text, case.world.all("Node")))
+    if faults and all(faults) and (known := usual_fix([("", faults[0])])):
+        yield Mistake(known.clause.replace("its node", "each node"), known.advice, keeps_cause=True, is_prior=True)
