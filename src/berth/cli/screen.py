@@ -18,7 +18,7 @@ WIDEST: Final = 120  # longer lines are hard to follow
 _NARROWEST_COLUMN: Final = 30  # with fewer characters, a column has about three words to a line
 _COMMAND: Final = re.compile(r" +\$ ")
 _HEADING: Final = re.compile(r"[A-Z]\w*( \w+){0,2}")
-_LABEL: Final = re.compile(r"^ {0,2}[A-Z]\w*( \w+){0,2}(?=  )")
+_LABEL: Final = re.compile(r"^ {0,2}[A-Z][a-z]+( \S+){0,3}(?=  )")
 _QUOTE: Final = re.compile(r"(?<!\w)'.*'(?!\w)")
 _GAP: Final = re.compile(r"^ *| {2,}")
 
