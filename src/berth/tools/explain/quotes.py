@@ -102,7 +102,7 @@ class Quotes:
             if reason == "CrashLoopBackOff" or section(state, "terminated").get("exitCode"):
                 return Finding(f"its {noun} {name} keeps failing", "read its log", command=logs)
             if reason and reason not in _STARTING:
-                pulls = [event for event in events if "Image" in reason and "pull image" in event[1]]
+                pulls = [event for event in events if "Image" in reason and "pull " in event[1]]
                 unknown = Finding(_waiting_text(noun, name, state), NO_GUESS, command=describe)
                 return usual_fix(pulls or [(reason, waiting.get("message") or "")]) or unknown
             if noun == "init container" and "running" in state and name not in _sidecars(pod):

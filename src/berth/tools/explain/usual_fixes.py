@@ -35,6 +35,11 @@ _PULL_ROWS: Final = (
 _ROWS: Final = (
     ("DeviceAllocatedTwice", "its device is allocated twice", ON_COLLISION),
     _PULL_ROWS[0],
+    (
+        r"image pull secrets \((?P<name>[^)]+)\)",
+        "its pull secret {name} cannot be read",
+        "create it in the pod's namespace",
+    ),
     ("InvalidImageName", "the name of its image is malformed", "correct that name"),
     ("(ErrImagePull|ImagePullBackOff):$", "its image cannot be pulled", "check its name, and the pull secret"),
     # Configuration and volumes.
@@ -83,6 +88,7 @@ _ROWS: Final = (
         "the cloud does not accept the driver's credentials",
         "give the driver's service account a role of the cloud with that permission",
     ),
+    ("RUN fsck|'fsck' found errors", "the file system of its volume is damaged", "take a snapshot, and then run fsck"),
     # Network and runtime.
     ("cloud controller manager", "its node waits for the cloud controller manager", "install that, or read its log"),
     (
@@ -91,9 +97,14 @@ _ROWS: Final = (
         "add addresses to the subnet, or free some",
     ),
     (
-        "cni plugin not initialized|network is not ready|flannel/subnet.env|calico/nodename",
+        "cni plugin not initialized|network is not ready",
         "its node lacks a working network plugin",
         "install a network plugin, or read the log of its pod",
+    ),
+    (
+        "(?P<name>flannel|calico)/(subnet.env|nodename)",
+        "{name} is not ready on its node",
+        "read the log of its pod there",
     ),
     (
         r'no runtime for (?P<name>"[^"]+")',
@@ -102,9 +113,19 @@ _ROWS: Final = (
     ),
     # Admission.
     (
+        r"exceeded quota: (?P<name>[^,\s]+), requested: \S*(requests.storage|persistentvolumeclaims)",
+        "their claims would exceed the ResourceQuota {name}",
+        "have it raised",
+    ),
+    (
+        r"less than or equal to (?P<name>\S+) limit",
+        "they ask for more {name} than a LimitRange's default limit",
+        "set a limit of your own, or ask for less",
+    ),
+    (
         r"exceeded quota: (?P<name>[^,\s]+)",
         "they would exceed the ResourceQuota {name}",
-        "have it raised, ask for less, or end other pods",
+        "have it raised, or ask for less",
     ),
     (
         "failed quota",
