@@ -170,14 +170,23 @@ soak: env ## churn for MINUTES, and nothing grows
 fuzz: env ## write odd objects for SECONDS, and check that ordinary pods are not delayed; `make fuzz SEED=7`
 	@$(BIN)/python -m hack.suites.fuzz --seconds $(SECONDS) --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
-bench: env ## measure the manual's figures beside kube-scheduler; ARGS=--help lists the benchmarks, ARGS=NAME runs one
-	@$(BIN)/python -m hack.bench $(or $(ARGS),figures --kubernetes $(K8S))
+# Benchmarks run on the image's Python if that is on PATH.
+IMAGE_PYTHON := 3.13
+BENCH_ENV := $(if $(shell python$(IMAGE_PYTHON) -c 'print(1)' 2>/dev/null),build/bench,.venv)
+build/bench/.installed: pyproject.toml
+	@python$(IMAGE_PYTHON) -m venv --clear build/bench
+	@build/bench/bin/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
+	@touch $@
+
+bench: $(BENCH_ENV)/.installed ## measure the manual's figures beside kube-scheduler; ARGS=--help lists the benchmarks, ARGS=NAME runs one
+	@$(BENCH_ENV)/bin/python -m compileall -q src
+	@$(BENCH_ENV)/bin/python -m hack.bench $(or $(ARGS),figures --kubernetes $(K8S))
 
 manifests: env ## write the files of deploy/ from the Helm chart
 	@$(BIN)/python -m hack.manifests
 
 lock: $(RELEASE_TOOLS) ## the newest versions of all packages for the image, with their hashes
-	echo kubernetes | $(BIN)/uv pip compile --excludes=/dev/stdin --quiet --upgrade --universal --python-version=3.13 --generate-hashes --no-header \
+	echo kubernetes | $(BIN)/uv pip compile --excludes=/dev/stdin --quiet --upgrade --universal --python-version=$(IMAGE_PYTHON) --generate-hashes --no-header \
 		--annotation-style=line --output-file=requirements.lock pyproject.toml
 
 lowest: $(RELEASE_TOOLS) ## some tests with the lowest versions that pyproject.toml allows; ARGS names other tests

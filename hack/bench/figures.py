@@ -1,4 +1,4 @@
-"""The manual's figures: Berth beside kube-scheduler in six scenes, on a real API server. Takes 15 minutes.
+"""The manual's figures: Berth beside kube-scheduler in nine scenes, on a real API server. Takes 15 minutes.
 
     python -m hack.bench figures --scale 0.1 --minutes 0 --results trial.json --plot trial.svg
 
@@ -11,6 +11,7 @@ import argparse
 import asyncio
 import dataclasses
 import functools
+import math
 import os
 import platform
 import re
@@ -26,7 +27,8 @@ from e2e.controlplane import build
 from e2e.gobuild import AssetsError
 from hack.bench import results as results_file
 from hack.bench import workload as workloads
-from hack.bench.drain import Target, measure
+from hack.bench.arrivals import Arrivals, extender, extender_entry, measure_arrivals
+from hack.bench.drain import Measurement, Target, measure
 from hack.bench.realistic import realistic
 from hack.bench.results import BERTH, UPSTREAM, Results, Round, Scene
 from hack.bench.run import BERTH_COMMAND, UPSTREAM_COMMAND, built_assets, filled_in, scheduler_configuration
@@ -46,15 +48,29 @@ def scenes(scale: float) -> Iterator[tuple[str, Workload]]:
     """The title and the workload of each scene."""
 
     def sized(workload: Workload) -> Workload:
-        counts = {name: round(getattr(workload, name) * scale) for name in ("nodes", "initial_pods", "pods")}
+        counts = {name: math.ceil(getattr(workload, name) * scale) for name in ("nodes", "initial_pods", "pods")}
         return dataclasses.replace(workload, **counts)
 
-    yield "Plain pods", sized(workloads.load("basic", pods=10_000))
+    yield "One Deployment", sized(workloads.load("basic", pods=10_000))
     yield "Realistic cluster", sized(realistic(nodes=5000, initial_pods=20_000, pods=1500))
     yield "Anti-affinity", sized(workloads.load("anti-affinity"))
     yield "Topology spread", sized(workloads.load("spread"))
     yield "Preemption", sized(workloads.load("preemption"))
     yield "Small cluster", sized(dataclasses.replace(workloads.load("basic", nodes=100, pods=1000), name="small"))
+    lone = workloads.load("basic", nodes=20, pods=150, arrivals_per_s=5)
+    yield "Lone pods", sized(dataclasses.replace(lone, name="lone"))
+    yield "DaemonSet", sized(workloads.load("daemon-set"))
+    extended = workloads.load("basic", nodes=200, pods=200, arrivals_per_s=10)
+    yield "Extender", sized(dataclasses.replace(extended, name="extender", has_extender=True))
+
+
+async def measured(plane: ControlPlane, workload: Workload, template: str) -> Measurement | Arrivals:
+    port, extender_port = free_ports(2)
+    config = scheduler_configuration(plane, extenders=[extender_entry(extender_port)] if workload.has_extender else [])
+    command = filled_in(template, config=config, port=port, assets=plane.assets)
+    method = measure_arrivals if workload.arrivals_per_s else measure
+    async with extender(extender_port):
+        return await method(workload, command, Target.of(plane, TIMEOUT_S), plane.folder / "log")
 
 
 def one_round(assets: Path, workload: Workload, number: int) -> Round:
@@ -62,13 +78,10 @@ def one_round(assets: Path, workload: Workload, number: int) -> Round:
     found = {}
     for name in reversed(COMMANDS) if number % 2 else COMMANDS:
         with ControlPlane(assets, benchmark=True) as plane:
-            (port,) = free_ports(1)
-            command = filled_in(COMMANDS[name], config=scheduler_configuration(plane), port=port, assets=assets)
-            figures = asyncio.run(measure(workload, command, Target.of(plane, TIMEOUT_S), plane.folder / "log"))
+            figures = asyncio.run(measured(plane, workload, COMMANDS[name]))
         found[name] = {key: round(value, 3) for key, value in dataclasses.asdict(figures).items()}
-        rate = figures.pods_per_s_with_events
         cpu_ms = figures.cpu_ms_per_pod_with_events
-        print(f"{workload.name:15}{name:15}{rate:7.0f} pods/s{cpu_ms:7.2f} ms of CPU per pod", flush=True)
+        print(f"{workload.name:15}{name:15}{cpu_ms:7.2f} ms of CPU per pod", flush=True)
     return found
 
 
@@ -150,7 +163,13 @@ def main() -> int:
     results.ceilings = results_file.read().ceilings
     rounds: dict[str, Callable[[int], Round]] = {}
     for title, each in scenes(options.scale):
-        results.scenes[each.name] = Scene(title=title, nodes=each.nodes, running_pods=each.initial_pods, pods=each.pods)
+        results.scenes[each.name] = Scene(
+            title=title,
+            nodes=each.nodes,
+            running_pods=each.initial_pods,
+            pods=each.pods,
+            arrivals_per_s=each.arrivals_per_s,
+        )
         rounds[each.name] = functools.partial(one_round, assets, each)
 
     def save() -> None:

@@ -21,6 +21,11 @@ SERVED = {
     "storage.k8s.io/v1": "storageclasses csinodes csidrivers csistoragecapacities volumeattachments",
     "resource.k8s.io/v1": "resourceclaims resourceslices deviceclasses devicetaintrules",
 }
+OTHER_LISTS = {
+    "Namespace": "/api/v1/namespaces",
+    "Service": "/api/v1/services",
+    "ReplicaSet": "/apis/apps/v1/replicasets",
+}
 CREATED = "2026-01-01T00:00:00Z"
 POD_DEFAULTS = {
     "restartPolicy": "Always",
@@ -59,10 +64,11 @@ class InstantApi:
         pending = self._stored(workload.pod_bodies())
         self._pending = {decode(pod)["metadata"]["name"]: pod for pod in pending}
         self._lists = {
-            "/api/v1/namespaces": self._stored(encode(each).decode() for each in workload.objects),
             "/api/v1/nodes": self._stored(workload.node_bodies()),
             "/api/v1/pods": self._stored(workload.initial_pod_bodies()) + pending,
         }
+        for kind, path in OTHER_LISTS.items():
+            self._lists[path] = self._stored(encode(obj).decode() for obj in workload.objects if obj["kind"] == kind)
         self._list_version = self._version
         self._unwatched: list[bytes] = []  # confirmations from before the watch of pods began
         self._confirm: Callable[[bytes], None] = self._unwatched.append

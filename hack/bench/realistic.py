@@ -8,7 +8,7 @@ import json
 import random
 from typing import Any
 
-from hack.bench.workload import Done, Workload
+from hack.bench.workload import Done, Workload, owned, owners_of
 
 APPLICATIONS = 300
 NAMESPACES = 20
@@ -29,7 +29,7 @@ class Realistic(Workload):
 
     def pod_bodies(self) -> list[str]:
         applications = random.Random(0).choices(range(APPLICATIONS), k=self.pods)
-        return [json.dumps(pod_of(f"pod-{index}", each)) for index, each in enumerate(applications)]
+        return [json.dumps(owned(pod_of(f"pod-{index}", each))) for index, each in enumerate(applications)]
 
     def initial_pod_bodies(self) -> list[str]:
         chance = random.Random(1)
@@ -45,6 +45,7 @@ def realistic(*, nodes: int, initial_pods: int, pods: int) -> Workload:
     namespaces = tuple(
         {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": f"team-{index}"}} for index in range(NAMESPACES)
     )
+    owners = (owner for application in range(APPLICATIONS) for owner in owners_of(pod_of("", application)))
     return Realistic(
         name="realistic",
         nodes=nodes,
@@ -53,7 +54,7 @@ def realistic(*, nodes: int, initial_pods: int, pods: int) -> Workload:
         node={},
         pod={},
         done=Done.BOUND,
-        objects=namespaces,
+        objects=(*namespaces, *owners) if pods else namespaces,
     )
 
 

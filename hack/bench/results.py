@@ -10,7 +10,7 @@ BERTH = "Berth"
 UPSTREAM = "kube-scheduler"
 REQUESTS_PER_S = 5000  # more than either can use, so that neither waits for its own limit
 
-Round = dict[str, dict[str, float]]  # by scheduler, the fields of a `hack.bench.drain.Measurement`
+Round = dict[str, dict[str, float]]  # by scheduler, the fields of a `Measurement` or of `Arrivals`
 
 
 class Scene(msgspec.Struct, kw_only=True):
@@ -20,6 +20,7 @@ class Scene(msgspec.Struct, kw_only=True):
     nodes: int
     running_pods: int
     pods: int
+    arrivals_per_s: int = 0
     rounds: list[Round] = []
     failed_rounds: int = 0
 
@@ -56,9 +57,13 @@ class Results(msgspec.Struct, kw_only=True):
     scenes: dict[str, Scene]
     ceilings: dict[str, Ceiling] = {}
 
-    def measured(self) -> dict[str, Scene]:
-        """The scenes with at least one complete round."""
-        return {name: scene for name, scene in self.scenes.items() if scene.rounds}
+    def measured(self, *, has_arrivals: bool = False) -> dict[str, Scene]:
+        """The scenes with at least one complete round: those whose pods already wait, or else those with arrivals."""
+        return {
+            name: scene
+            for name, scene in self.scenes.items()
+            if scene.rounds and bool(scene.arrivals_per_s) == has_arrivals
+        }
 
 
 def read(path: Path = FILE) -> Results:

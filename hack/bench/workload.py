@@ -1,6 +1,8 @@
 """Loads the workloads of the benchmark from ``workloads/``.
 
-A file has counts, and a template for each kind of object. Templates may use ``$name``, ``$index`` and ``$zone``.
+A file has counts, and a template for each kind of object. Templates may use ``$name``, ``$index``, ``$zone``, and
+``$node`` for the node of the same index. Pods with the label ``app`` get a ReplicaSet and a Service, as a Deployment's
+pods have.
 """
 
 from __future__ import annotations
@@ -42,6 +44,8 @@ class Workload:
     initial_pods: int = 0
     initial_pod: dict[str, Any] | None = None
     objects: tuple[dict[str, Any], ...] = ()  # cluster-scoped or in default, such as priority classes
+    arrivals_per_s: int = 0  # with 0, all pods already wait when the scheduler starts
+    has_extender: bool = False
 
     def node_bodies(self) -> list[str]:
         return _rendered(self.node, "node", self.nodes, self.zones)
@@ -85,6 +89,9 @@ def load(name: str, **counts: int | None) -> Workload:
     try:
         done = Done(found.pop("done"))
         objects = tuple(found.pop("objects", ()))
+        if "app" in found["pod"]["metadata"].get("labels", {}):
+            objects += owners_of(found["pod"])
+            found["pod"] = owned(found["pod"])
         workload = Workload(name=name, done=done, objects=objects, **found)
     except (KeyError, TypeError, ValueError) as error:
         raise WorkloadError(f"{path.name}: {error}") from error
@@ -94,13 +101,35 @@ def load(name: str, **counts: int | None) -> Workload:
     return workload
 
 
+def owned(pod: dict[str, Any]) -> dict[str, Any]:
+    """Return the pod with a reference to its ReplicaSet. Both schedulers look that up by its name."""
+    app = pod["metadata"]["labels"]["app"]
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": app, "uid": app, "controller": True}
+    return pod | {"metadata": pod["metadata"] | {"ownerReferences": [owner]}}
+
+
+def owners_of(pod: dict[str, Any]) -> tuple[dict[str, Any], ...]:
+    """Return the ReplicaSet and the Service of a pod, which give it the default spread."""
+    labels = pod["metadata"]["labels"]
+    metadata = {"name": labels["app"], "namespace": pod["metadata"]["namespace"]}
+    replicas = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod["spec"]}}
+    service = {"selector": {"app": labels["app"]}, "clusterIP": "None"}
+    return (
+        {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": metadata, "spec": replicas},
+        {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service},
+    )
+
+
 def _name(kind: str, index: int) -> str:
     return f"{kind}-{index:06d}"
 
 
 def _rendered(template: dict[str, Any], kind: str, count: int, zones: int) -> list[str]:
     text = Template(json.dumps(template))
-    return [text.substitute(name=_name(kind, index), index=index, zone=index % zones) for index in range(count)]
+    return [
+        text.substitute(name=_name(kind, index), index=index, zone=index % zones, node=_name("node", index))
+        for index in range(count)
+    ]
 
 
 def _bound_to(body: str, node: str) -> str:

@@ -18,11 +18,15 @@ def headline() -> str:
     small = min(scenes.values(), key=lambda scene: scene.nodes)
     rates = sorted(scene.ratio(RATE) for scene in large)
     costs = sorted(scene.ratio(CPU) for scene in large)
+    arriving = run.measured(has_arrivals=True).values()
+    lone = ", ".join(f"{scene.ratio(CPU):.0%} in the scene *{scene.title}*" for scene in arriving)
     return (
         f"On {_count(large[0].nodes)} nodes, Berth has {rates[0]:.1f} to {rates[-1]:.1f} times kube-scheduler's rate, "
         f"and needs {costs[0]:.0%} to {costs[-1]:.0%} of its CPU time per pod. On {_count(small.nodes)} nodes, it has "
         f"{small.ratio(RATE):.1f} times the rate, with {small.ratio(CPU):.0%} of the CPU time.\n"
-        f"Each scheduler had `qps: {REQUESTS_PER_S}`, and shared {run.hardware} with the API server and etcd, "
+        + f"These are bursts. If pods arrive one by one in a small cluster, it needs {lone}.\n"
+        * bool(lone)
+        + f"Each scheduler had `qps: {REQUESTS_PER_S}`, and shared {run.hardware} with the API server and etcd, "
         "which favours the one that needs less CPU."
     )
 
@@ -31,7 +35,7 @@ def bench_setup() -> str:
     """The command, the hardware, and the sizes of the scenes."""
     run = results.read()
     rows = [
-        (scene.title, _count(scene.nodes), _count(scene.running_pods), _count(scene.pods), _rounds(scene))
+        (scene.title, _count(scene.nodes), _count(scene.running_pods), _pods(scene), _rounds(scene))
         for scene in run.scenes.values()
     ]
     sizes = table(("Scene", "Nodes", "Running pods", "Pods to schedule", "Rounds"), *rows)
@@ -47,6 +51,11 @@ def bench_rates() -> str:
     )
 
 
+def bench_arrivals() -> str:
+    waits = ("median_wait_ms", "Creation to binding, median ms", 0), ("longest_wait_ms", "Longest, ms", 0)
+    return _comparison((CPU, "CPU ms/pod", 2), *waits, has_arrivals=True)
+
+
 def bench_start() -> str:
     return _comparison(("start_s", "Start, s", 1), ("start_cpu_s", "Its CPU, s", 2), ("rss_mib", "Memory, MiB", 0))
 
@@ -54,9 +63,11 @@ def bench_start() -> str:
 def bench_losses() -> str:
     """Each comparison of the run that kube-scheduler won, and Berth's weakest scene."""
     scenes = list(results.read().measured().values())
+    arriving = list(results.read().measured(has_arrivals=True).values())
     lost = {
         "has a lower rate": [it for it in scenes if min(it.ratio(RATE), it.ratio("pods_per_s")) < 1],
-        "needs more CPU per pod": [it for it in scenes if it.ratio(CPU) > 1],
+        "needs more CPU per pod": [it for it in (*scenes, *arriving) if it.ratio(CPU) > 1],
+        "binds later": [it for it in arriving if it.ratio("median_wait_ms") > 1],
         **{meaning: [it for it in scenes if it.ratio(figure) > 1] for figure, meaning in COSTS.items()},
     }
     lines = [
@@ -65,7 +76,7 @@ def bench_losses() -> str:
         if where
     ]
     weakest = min(scenes, key=lambda it: it.ratio(RATE))
-    lines.append(f"- Its weakest scene is *{weakest.title}*, at {weakest.ratio(RATE):.1f} times the rate.")
+    lines.append(f"- Its weakest burst is *{weakest.title}*, at {weakest.ratio(RATE):.1f} times the rate.")
     return "\n".join(lines)
 
 
@@ -96,11 +107,11 @@ def bench_ceiling() -> str:
     )
 
 
-def _comparison(*columns: tuple[str, str, int]) -> str:
+def _comparison(*columns: tuple[str, str, int], has_arrivals: bool = False) -> str:
     """A row for each scene. A column is a figure, its title, and its number of decimals."""
     rows = [
         (scene.title, *(_cell(scene, figure, decimals) for figure, _, decimals in columns))
-        for scene in results.read().measured().values()
+        for scene in results.read().measured(has_arrivals=has_arrivals).values()
     ]
     return table(("Scene", *(title for _, title, _ in columns)), *rows)
 
@@ -114,6 +125,10 @@ def _titles(scenes: list[Scene]) -> str:
     return ", ".join(f"*{scene.title}*" for scene in scenes)
 
 
+def _pods(scene: Scene) -> str:
+    return f"{scene.pods}, at {scene.arrivals_per_s} a second" if scene.arrivals_per_s else _count(scene.pods)
+
+
 def _rounds(scene: Scene) -> str:
     return f"{len(scene.rounds)}, and {scene.failed_rounds} failed" if scene.failed_rounds else str(len(scene.rounds))
 
@@ -122,4 +137,4 @@ def _count(number: int) -> str:
     return f"{number:,}".replace(",", " ") if number >= 10_000 else str(number)
 
 
-PARTS = (headline, bench_setup, bench_rates, bench_start, bench_losses, bench_variation, bench_ceiling)
+PARTS = (headline, bench_setup, bench_rates, bench_arrivals, bench_start, bench_losses, bench_variation, bench_ceiling)
