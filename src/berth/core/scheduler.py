@@ -150,6 +150,7 @@ class Scheduler:
         if self._recorder is not None:
             self._recorder.event_begins(event, now_s)
         self._tasks.now_s = now_s
+        self._tasks.events += 1
         self._batch.advance(now_s)
         match event:
             case ObjectUpdated():

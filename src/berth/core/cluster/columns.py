@@ -51,6 +51,7 @@ class CodedColumn(Generic[V]):
         self.version = 0
         self._code_of: dict[V, int] = {absent: 0}
         self._integers: tuple[int, Mask, Amounts] | None = None  # the version, and the result of `integers`
+        self._indices: tuple[int, Rows, Indices, Amounts] | None = None  # the same for the last rows of `indices_of`
 
     def set(self, row: int, value: V) -> bool:
         """Set the value of a row. Returns True if it changed."""
@@ -81,6 +82,17 @@ class CodedColumn(Generic[V]):
     def codes_of(self, rows: Rows) -> Codes:
         """The codes of *rows*, as int32."""
         return self.codes.take(rows)  # at thousands of rows twice as fast as an index
+
+    def indices_of(self, rows: Rows) -> tuple[Indices, Amounts]:
+        """The codes of *rows* in the type that indexes fastest, and the number of rows with each code.
+
+        Equal pods mostly ask with the same array, so the last result is kept. Change neither of them.
+        """
+        last = self._indices
+        if last is None or last[0] != self.version or last[1] is not rows:
+            codes = self.codes_of(rows).astype(np.intp)
+            last = self._indices = self.version, rows, codes, np.bincount(codes, minlength=len(self.values))
+        return last[2:]
 
     def code_of(self, value: V) -> int | None:
         """The code of *value*; None if no row ever held it."""

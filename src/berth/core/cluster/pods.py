@@ -139,6 +139,15 @@ class PodSpecFacts:
         return _encode(self.spec)
 
     @_Lazy
+    def tolerations_key(self) -> bytes:
+        """A signature for the caches. Unlike tuples, bytes keep their hash."""
+        return _encode(self.spec.tolerations)
+
+    @_Lazy
+    def images_key(self) -> bytes:
+        return _encode([container.image for container in (*self.spec.init_containers, *self.spec.containers)])
+
+    @_Lazy
     def size(self) -> tuple[int, int]:
         """The size of the spec, in two numbers.
 

@@ -290,6 +290,10 @@ class Epochal(Plugin, Protocol):
         """Return the version of the cluster-wide state. A new value invalidates all cached results."""
 
 
+UNCONCERNED: Final = object()
+"""The signature of a pod to which a plugin gives the same score on each node, whatever runs there."""
+
+
 @runtime_checkable
 class SignPlugin(Plugin, Protocol):
     """A plugin that says which fields of a pod it reads, so that equal pods can share cached results.

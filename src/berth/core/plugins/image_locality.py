@@ -47,7 +47,7 @@ class ImageLocality:
         return self._table.images.version, len(self._table)
 
     def sign(self, pod: PodInfo) -> Hashable:
-        return tuple(_container_images(pod.pod)), tuple(_volume_images(pod.pod))
+        return pod.facts.images_key, *_volume_images(pod.pod)
 
     def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
         del state

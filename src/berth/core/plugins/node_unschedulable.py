@@ -47,7 +47,7 @@ class NodeUnschedulable:
         )
 
     def sign(self, pod: PodInfo) -> Hashable:
-        return pod.pod.spec.tolerations
+        return pod.facts.tolerations_key
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         del state, pod

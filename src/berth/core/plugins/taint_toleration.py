@@ -57,7 +57,7 @@ class TaintToleration:
         )
 
     def sign(self, pod: PodInfo) -> Hashable:
-        return pod.pod.spec.tolerations
+        return pod.facts.tolerations_key
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         del state, pod

@@ -41,9 +41,13 @@ def run_cycle(
 ) -> CycleOutcome:
     """Find a node and assume the pod there. The number of the *attempt* takes part in breaking ties."""
     observer = finder.steps.observer
-    state = CycleState(observer.plugin_timer(), progress)
+    paused = finder.take_paused(extenders) if extenders else None
+    state = paused.state if paused else CycleState(observer.plugin_timer(), progress)
     try:
-        outcome = finder.schedule(state, pod, attempt, extenders, in_full=observer.wants_nodes)
+        if paused:
+            outcome = paused.go_on()
+        else:
+            outcome = finder.schedule(state, pod, attempt, extenders, in_full=observer.wants_nodes)
     except CycleError as fault:
         return Failure(error(str(fault)))
     if isinstance(outcome, NoNodes):

@@ -74,11 +74,13 @@ class Tasks:
 
     Attributes:
         now_s: the time of the current event, in seconds since 1970.
+        events: the number of events so far.
         binding_writes: the ids of the writes that bindings wait for, without the slow ones.
     """
 
     def __init__(self) -> None:
         self.now_s = 0.0
+        self.events = 0
         self.binding_writes: set[int] = set()
         self._instructions: list[Instruction] = []
         self._ready: deque[Task[Any]] = deque()

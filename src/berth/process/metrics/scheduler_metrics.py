@@ -11,7 +11,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Final
 
 from berth.core.batch.quotas.quotas import Quotas
@@ -24,13 +24,14 @@ from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.shared_rules import AUDIT_LABELS
 from berth.process.metrics import buckets
 from berth.process.metrics.group_metrics import GroupFamilies, VictimSearchFamilies
-from berth.process.metrics.instruments import Gauge, MetricRegistry, Stability
+from berth.process.metrics.instruments import Counter, Gauge, MetricRegistry, Stability
 from berth.process.metrics.quota_metrics import QuotaMetrics
 from berth.process.metrics.versioned import VersionedRegistry
 
 SAMPLED_SHARE: Final = 0.1
 """The share of the cycles in which each plugin is timed."""
 
+_MOST_PLUGIN_LISTS: Final = 256  # a profile has four, and a few more for the plugins that some pods skip
 _MANY_ATTEMPTS: Final = 15  # as upstream, all higher numbers share one label value
 _ATTEMPTS: Final = tuple(str(attempts) for attempts in range(_MANY_ATTEMPTS))
 _RESIZE_GATE: Final = "InPlacePodVerticalScalingSchedulerPreemption"
@@ -312,6 +313,7 @@ class SchedulerMetrics(Observer):
         if gates.enabled("GenericWorkload"):
             _ = self._groups
         self._plugins = PluginFamilies(registry, row)
+        self._evaluations = lru_cache(_MOST_PLUGIN_LISTS)(self._counters_of)
         self._quotas = QuotaMetrics(registry)
 
     # -- attempts -------------------------------------------------------------------------------------------------
@@ -431,9 +433,11 @@ class SchedulerMetrics(Observer):
 
         This includes nodes whose result was cached, and nodes that an earlier filter rejected.
         """
-        evaluations = self._plugins.evaluations
-        for name in names:
-            evaluations[name, point, profile].value += count
+        for counter in self._evaluations(profile, point, tuple(names)):
+            counter.value += count
+
+    def _counters_of(self, profile: str, point: str, names: tuple[str, ...]) -> list[Counter]:
+        return [self._plugins.evaluations[name, point, profile] for name in names]
 
     def claim_created(self, ok: bool) -> None:
         self._cycle.claims_created["success" if ok else "failure", "false", "", "Pod"].inc()

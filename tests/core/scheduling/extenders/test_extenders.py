@@ -1,6 +1,7 @@
 """The order of decisions beside prompt, slow, dead and replaced extenders."""
 
 import random
+from unittest.mock import Mock
 
 import pytest
 from testkit.builders.config import a_document, decoded
@@ -11,6 +12,7 @@ from berth.core.scheduler import MAX_BINDINGS
 from berth.core.scheduling.core_events import Delayed
 from berth.core.scheduling.extenders.extender_calls import FilterReply
 from berth.core.scheduling.extenders.extenders import PATIENCE_S
+from berth.core.scheduling.nodes import find_nodes
 from berth.testing.builders import a_pod
 
 
@@ -139,3 +141,19 @@ def test_no_pod_is_lost_in_any_order_of_events(seed: int, caplog: pytest.LogCapt
     assert all(world.place(pod).startswith("assumed") for pod in world.listed.values())
     assert not any(world.scheduler.counts().queue.values())
     assert not [record for record in caplog.records if record.exc_info or "multiple places" in record.message]
+
+
+@pytest.mark.parametrize(("meanwhile", "searches"), [("nothing", 1), ("a tick", 2), ("a pod", 2)])
+def test_an_answer_repeats_the_search_only_if_something_else_has_happened(monkeypatch, meanwhile, searches):
+    pre_filter = Mock(wraps=find_nodes.run_pre_filter)
+    monkeypatch.setattr(find_nodes, "run_pre_filter", pre_filter)
+    world = ClusterWithExtenders(with_extender(prioritizeVerb="prioritize"), 4)
+    world.add(a_gpu_pod()).asked()
+    if meanwhile == "a tick":
+        world.tick()
+    elif meanwhile == "a pod":
+        world.add(a_pod("rival", cpu="1", on="n2"))
+    world.reply(FilterReply(["n1", "n2", "n3"]))
+    world.reply([("n2", 10), ("n3", 5), ("n4", 10)])
+    assert world.placements() == {"p": "n3" if meanwhile == "a pod" else "n2"}
+    assert pre_filter.call_count == searches

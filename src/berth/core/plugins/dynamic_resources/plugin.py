@@ -36,6 +36,7 @@ from berth.core.framework.handle import ClaimWriter, Handle, WriteError
 from berth.core.framework.interface import (
     ALL_NODES,
     SKIP_FILTER,
+    UNCONCERNED,
     NodeStatuses,
     PostFilterResult,
     PreFilterResult,
@@ -156,7 +157,7 @@ class DynamicResources:
         return (*follows, Follow(RESOURCE_SLICE, self._room.slice_changed)) if self._has_extra_resources else follows
 
     def sign(self, pod: PodInfo) -> Hashable:
-        return None if self._needs_devices(pod) else "no claims"
+        return None if self._needs_devices(pod) else UNCONCERNED
 
     def _needs_devices(self, pod: PodInfo) -> bool:
         classes = self._cluster.device_classes

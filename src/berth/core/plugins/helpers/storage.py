@@ -11,9 +11,8 @@ from berth.api.storage import PersistentVolumeClaim
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
 from berth.core.framework.events import Hint, Keys, Topic
+from berth.core.framework.interface import UNCONCERNED
 from berth.core.plugins.helpers.hints import before_and_after, queue_if
-
-_NO_VOLUMES: Final = "no volumes"
 
 
 def signature(pod: PodInfo) -> Hashable:
@@ -21,7 +20,7 @@ def signature(pod: PodInfo) -> Hashable:
 
     It is None for a pod with volumes, whose results cannot be cached because claims change.
     """
-    return None if pod.volumes else _NO_VOLUMES
+    return None if pod.volumes else UNCONCERNED
 
 
 def claim_not_found(name: str) -> str:

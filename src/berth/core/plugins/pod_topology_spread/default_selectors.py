@@ -18,6 +18,8 @@ from berth.core.cluster.objects import Follow, Objects
 
 WATCHED_KINDS: Final = (SERVICE, REPLICATION_CONTROLLER, REPLICA_SET, STATEFUL_SET)
 
+_compiled = bounded_cache(compile_label_selector)
+
 _Pair = tuple[str, str]
 _ByPair = dict[_Pair, list[dict[str, str]]]
 
@@ -60,7 +62,7 @@ class DefaultSelectors:
         if found is None:
             return ()
         try:
-            return compile_label_selector(found.spec.selector).requirements or ()
+            return _compiled(found.spec.selector).requirements or ()
         except SelectorError:
             return ()  # as upstream, a malformed selector of the owner is ignored
 

@@ -100,7 +100,7 @@ class DomainFinder:
         return tuple(self._domains(each, by_policies[each.honors_affinity, each.honors_taints]) for each in constraints)
 
     def _domains(self, constraint: Constraint, counting: Rows) -> Domains:
-        codes = domain_codes(self._table, constraint.topology_key, counting).astype(np.intp)
+        codes = _domain_codes(self._table, constraint.topology_key, counting).astype(np.intp)
         is_eligible: Mask = np.zeros(len(self._table.live), dtype=np.bool_)
         is_eligible[counting] = True
         label = self._table.label(constraint.topology_key)
@@ -115,7 +115,7 @@ class DomainFinder:
         return ~self._table.taints.mask(lambda taints: has_untolerated_taint(tolerations, taints, operators), rows)
 
 
-def domain_codes(table: NodeTable, topology_key: str, rows: Rows) -> Codes:
+def _domain_codes(table: NodeTable, topology_key: str, rows: Rows) -> Codes:
     """Return the code of the domain of each of *rows*. A missing label counts as the empty value."""
     column = table.label(topology_key)
     codes = column.codes_of(rows)

@@ -13,12 +13,12 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.core.cluster.columns import ABSENT, Amounts, Mask, Rows
+from berth.core.cluster.columns import ABSENT, Amounts, Mask, Rows, is_prefix
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.interface import MAX_NODE_SCORE, Scores
 from berth.core.plugins.pod_topology_spread.constraints import HOSTNAME, Constraint
-from berth.core.plugins.pod_topology_spread.domains import DomainFinder, Domains, domain_codes, matching_pods
+from berth.core.plugins.pod_topology_spread.domains import DomainFinder, Domains, matching_pods
 
 _HALF: Final = 0.5
 _Floats = NDArray[np.float64]
@@ -81,7 +81,11 @@ def _weight(table: NodeTable, constraint: Constraint, rows: Rows) -> float:
     """
     if constraint.topology_key == HOSTNAME:
         return math.log(len(rows) + 2)
-    return math.log(np.count_nonzero(np.bincount(domain_codes(table, constraint.topology_key, rows))) + 2)
+    label = table.label(constraint.topology_key)
+    _, sizes = label.indices_of(rows)
+    empty = label.code_of("")
+    has_both = bool(empty and sizes[empty] and sizes[ABSENT])  # a missing label counts as the empty value
+    return math.log(np.count_nonzero(sizes) - has_both + 2)
 
 
 def _sums(table: NodeTable, pod: PodInfo, constraint: Constraint, domains: Domains) -> Amounts:
@@ -98,32 +102,36 @@ def raw_scores(state: SoftState, rows: Rows, table: NodeTable) -> Scores:
 
     The result is undefined for ignored nodes.
     """
-    total: _Floats = np.zeros(len(rows), dtype=np.float64)
+    parts: list[_Floats] = []
     for constraint, weight, sums in zip(state.constraints, state.weights, state.sums, strict=True):
         if constraint.topology_key == HOSTNAME:
-            part = sums.take(rows) * weight
+            part = (sums[: len(rows)] if is_prefix(rows) else sums.take(rows)).astype(np.float64)
+            part *= weight
             part += constraint.max_skew - 1
             if (lacking := _lacking(table, (constraint,), rows)) is not None:
                 part[lacking] = 0.0
         else:
             by_domain = sums * weight + (constraint.max_skew - 1)
             by_domain[ABSENT] = 0.0
-            part = by_domain.take(table.label(constraint.topology_key).codes_of(rows))
+            part = by_domain.take(table.label(constraint.topology_key).indices_of(rows)[0])
+        parts.append(part)
+    total, *others = parts
+    for part in others:
         total += part
     total += _HALF  # rounds halves up; inexact only just below 0.5, and each weight is at least log 2
-    return np.floor(total, out=total).astype(np.int64)
+    return total.astype(np.int64)  # rounds down, because no total is negative
 
 
 def normalized(state: SoftState, scores: Scores) -> Scores:
-    """Scale raw *scores* to 0..100 in reverse, so that nodes with few matching pods score high. Ignored nodes get 0."""
+    """Scale raw *scores* to 0..100 in place, so that nodes with few matching pods score high. Ignored nodes get 0."""
     ignored = state.ignored
     counted = scores if ignored is None else scores[~ignored]
-    highest = int(counted.max(initial=0))
-    if highest:
-        lowest = int(counted.min(initial=highest))
-        result = MAX_NODE_SCORE * (highest + lowest - scores) // highest
+    if highest := counted.item(counted.argmax()) if len(counted) else 0:
+        np.subtract(highest + counted.item(counted.argmin()), scores, out=scores)
+        scores *= MAX_NODE_SCORE
+        scores //= highest
     else:
-        result = np.full_like(scores, MAX_NODE_SCORE)
+        scores[:] = MAX_NODE_SCORE
     if ignored is not None:
-        result[ignored] = 0
-    return result
+        scores[ignored] = 0
+    return scores

@@ -2,6 +2,7 @@
 
 A cycle cannot wait. If it lacks an answer, it ends with `Unanswered`, and later runs again from its start. Each step
 remembers the nodes of its first run, so no question is asked twice. An answer counts only for nodes that still fit.
+If nothing but the answer has happened meanwhile, the finder goes on from the step that asked.
 
 Pods that need an extender use upstream's sample of nodes, because extenders are built for requests of that size.
 
@@ -11,8 +12,8 @@ Source: k8s pkg/scheduler/extender.go; schedule_one.go, ``findNodesThatPassExten
 ``extendersBinding``; framework/preemption/preemption.go, ``callExtenders``.
 """
 
-from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 from typing import Any, Final, NoReturn
 
 import numpy as np
@@ -77,6 +78,7 @@ class Consultation:
         sample_start: the start of the first run's sample of nodes.
         offered, candidates: the nodes and the victims of the first run.
         restarts: the number of times that all answers were outdated.
+        world: equal for two runs between which the core has seen only their answers. None outside of an attempt.
     """
 
     def __init__(
@@ -99,6 +101,13 @@ class Consultation:
         self.offered: dict[str, dict[str, Node]] = {}  # by the last part of the question
         self.candidates: Mapping[str, Victims] = {}
         self.restarts = 0
+        self.world: Hashable = None
+        self._runs = 0
+
+    def begin_run(self, events: int) -> None:
+        """Take the number of the core's *events*. Each run is one of them, and so is each answer."""
+        self._runs += 1
+        self.world = events - self._runs - len(self.answers), self._table.changes.mark()
 
     def forget(self) -> None:
         """Drop all questions and answers."""
@@ -142,7 +151,7 @@ class Consultation:
     def prioritize(self, rows: Rows) -> Scores:
         """Return the sum of the extenders' weighted scores for each row. An extender that failed adds nothing."""
         nodes = [self._table.node(row) for row in rows.tolist()]
-        totals = Counter[str]()
+        totals = defaultdict[str, int](int)
         missing: dict[Question, ExtenderCall] = {}
         for position, extender in self._having("prioritize"):
             question: Question = "prioritize", position, ""

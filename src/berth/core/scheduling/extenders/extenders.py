@@ -117,6 +117,7 @@ class Extenders:
             attempt.consultation = kind(extenders, entry.pod, self._parts.cluster.table, finder.steps, self._bind)
             attempt.consulted_with = finder, configured
         consultation = attempt.consultation
+        consultation.begin_run(self._tasks.events)
         if not consultation.answers:
             consultation.pod = entry.pod
             for extender in consultation.required_filters():

@@ -12,7 +12,7 @@ from typing import Final, Generic, TypeVar
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.interface import Epochal, Plugin, Scope
+from berth.core.framework.interface import UNCONCERNED, Epochal, Plugin, Scope
 from berth.core.framework.profile import Profile
 from berth.core.framework.protocols import implements
 from berth.core.framework.run import FAULTS, fault_text
@@ -100,7 +100,9 @@ class EqualPods:
             epoch = self._epoch(name)
             signature = self._sign(name, pod)
             if signature is not None:
-                cache = recent.get(signature, epoch) or recent.add(signature, epoch, self._new_scores(scorer))
+                cache = recent.get(signature, epoch) or recent.add(
+                    signature, epoch, self._new_scores(scorer, signature)
+                )
                 cache.update(state, pod, filtered.is_feasible)
                 caches[scorer] = cache
         return caches
@@ -124,8 +126,9 @@ class EqualPods:
             cache = FilterCache(filters, self._table, self._table.changes, base)
         return cache if signature is None else recent.add(signature, epochs, cache)
 
-    def _new_scores(self, scorer: WeightedPlugin) -> ScoreCache:
-        log = self._table.node_changes if scorer.plugin.scope is Scope.NODE else self._table.changes
+    def _new_scores(self, scorer: WeightedPlugin, signature: Hashable) -> ScoreCache:
+        outlasts_pods = scorer.plugin.scope is Scope.NODE or signature is UNCONCERNED
+        log = self._table.node_changes if outlasts_pods else self._table.changes
         return ScoreCache(scorer, log, self._dtype)
 
     def _has_signatures(self, pod: PodInfo) -> bool:

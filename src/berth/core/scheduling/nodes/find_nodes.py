@@ -96,6 +96,15 @@ class _Filtered(msgspec.Struct, frozen=True, eq=False):
     by_extenders: Mapping[int, Status] | None = None  # the rows that they rejected
 
 
+class Paused(msgspec.Struct, frozen=True, eq=False):
+    """A search that waits for *extenders*. It may *go_on* with its *state* while their *world* is the same."""
+
+    extenders: Consultation
+    world: Hashable
+    state: CycleState
+    go_on: Callable[[], Outcome]
+
+
 class NodeFinder:
     """Finds nodes with the plugins of one profile.
 
@@ -136,6 +145,7 @@ class NodeFinder:
         own = profile.percentage_of_nodes_to_score
         self._percentage = percentage_of_nodes_to_score if own is None else own
         self.sampler = Sampler()
+        self._paused: Paused | None = None  # only the last one, because any other cycle outdates it
         self.nominated = NominatedPodsCache(cluster)
         self._promised = NominatedPodsCache(cluster, EveryNomination())
         self._preemptions = cluster.preemptions
@@ -206,9 +216,29 @@ class NodeFinder:
             raise
         steps.ran("Filter", "Success", start_s)  # even if no node fits, as upstream
         steps.evaluated("Filter", self._filter_names, state.skip_filter, filtered.evaluated)
-        if extenders and not nominated:
-            filtered = _filter_by_extenders(extenders, filtered)
-        return self._choose(state, pod, attempt, filtered, narrowed, extenders, in_full=in_full, num_all=num_all)
+
+        def choose(left: _Filtered) -> Outcome:
+            return self._choose(state, pod, attempt, left, narrowed, extenders, in_full=in_full, num_all=num_all)
+
+        if extenders is None or nominated:
+            return choose(filtered)
+        ask = partial(self._ask, extenders, state)
+        return ask(lambda: ask(partial(choose, _filter_by_extenders(extenders, filtered))))
+
+    def _ask(self, extenders: Consultation, state: CycleState, step: Callable[[], Outcome]) -> Outcome:
+        """Run a *step* that may wait for extenders. Nominations change without an event, so they rule out a pause."""
+        self._paused = None if self.nominated else Paused(extenders, extenders.world, state, step)
+        outcome = step()
+        self._paused = None
+        return outcome
+
+    def take_paused(self, extenders: Consultation) -> Paused | None:
+        """Return the search that has waited for *extenders*, if its results still hold."""
+        paused = self._paused
+        self._paused = None
+        if paused is None or paused.extenders is not extenders or extenders.world is None or self.nominated:
+            return None
+        return paused if paused.world == extenders.world else None
 
     def _choose(
         self,
