@@ -129,6 +129,7 @@ class Questions:
     @contextmanager
     def asking(self) -> Iterator[None]:
         """Open a block in which calls of plugins leave no trace: no write, no notice and no log line."""
+        self._parts.tasks.events += 1  # plugins may drop the codes of reasons, which a paused search still has
         with self.cluster.question(), muted():
             yield
 

@@ -74,7 +74,7 @@ class Tasks:
 
     Attributes:
         now_s: the time of the current event, in seconds since 1970.
-        events: the number of events so far.
+        events: the number of events and questions so far.
         binding_writes: the ids of the writes that bindings wait for, without the slow ones.
     """
 

@@ -157,3 +157,16 @@ def test_an_answer_repeats_the_search_only_if_something_else_has_happened(monkey
     world.reply([("n2", 10), ("n3", 5), ("n4", 10)])
     assert world.placements() == {"p": "n3" if meanwhile == "a pod" else "n2"}
     assert pre_filter.call_count == searches
+
+
+def test_a_suspended_extender_hides_no_change_of_the_pod():
+    extenders = [{"urlPrefix": f"http://{name}", "prioritizeVerb": "score", "weight": 1} for name in ("well", "dead")]
+    world = ClusterWithExtenders(decoded(a_document(extenders=extenders)))
+    for name in "abcde":
+        world.add(a_pod(name)).asked()
+        world.reply([])
+        world.reply(silence="timeout")
+    assert len(world.add(a_pod("p", cpu="1")).asked()) == 1
+    world.add(a_pod("p", cpu="8"))
+    world.reply([])
+    assert "2 Insufficient cpu" in world.message()

@@ -119,7 +119,7 @@ def raw_scores(state: SoftState, rows: Rows, table: NodeTable) -> Scores:
     for part in others:
         total += part
     total += _HALF  # rounds halves up; inexact only just below 0.5, and each weight is at least log 2
-    return total.astype(np.int64)  # rounds down, because no total is negative
+    return np.floor(total, out=total).astype(np.int64)
 
 
 def normalized(state: SoftState, scores: Scores) -> Scores:

@@ -105,9 +105,9 @@ class Consultation:
         self._runs = 0
 
     def begin_run(self, events: int) -> None:
-        """Take the number of the core's *events*. Each run is one of them, and so is each answer."""
+        """Take the number of the core's *events* other than extenders' answers. Each run is one of them."""
         self._runs += 1
-        self.world = events - self._runs - len(self.answers), self._table.changes.mark()
+        self.world = events - self._runs, self._table.changes.mark()
 
     def forget(self) -> None:
         """Drop all questions and answers."""

@@ -87,6 +87,7 @@ class Extenders:
         self._warnings = FewWarnings(_LOG, monotonic=parts.tasks.clock)
         self._health = defaultdict[Extender, _Health](_Health)
         self.calls_under_way = 0
+        self._answers = 0
         self.prioritizing = 0
 
     def answering_soon(self) -> set[Extender]:
@@ -117,7 +118,7 @@ class Extenders:
             attempt.consultation = kind(extenders, entry.pod, self._parts.cluster.table, finder.steps, self._bind)
             attempt.consulted_with = finder, configured
         consultation = attempt.consultation
-        consultation.begin_run(self._tasks.events)
+        consultation.begin_run(self._tasks.events - self._answers)
         if not consultation.answers:
             consultation.pod = entry.pod
             for extender in consultation.required_filters():
@@ -148,6 +149,7 @@ class Extenders:
         self.calls_under_way += 1
         self.prioritizing += call.verb == "prioritize"
         answers[question] = await self._send(call)
+        self._answers += 1
         self.calls_under_way -= 1
         self.prioritizing -= call.verb == "prioritize"
         self._health[call.extender].answered(answers[question], call.pod.uid, self._tasks.now_s)

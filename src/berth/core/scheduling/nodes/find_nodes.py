@@ -145,6 +145,7 @@ class NodeFinder:
         own = profile.percentage_of_nodes_to_score
         self._percentage = percentage_of_nodes_to_score if own is None else own
         self.sampler = Sampler()
+        self._has_users_plugins = any(traits.is_users for traits in profile.traits.values())
         self._paused: Paused | None = None  # only the last one, because any other cycle outdates it
         self.nominated = NominatedPodsCache(cluster)
         self._promised = NominatedPodsCache(cluster, EveryNomination())
@@ -222,12 +223,15 @@ class NodeFinder:
 
         if extenders is None or nominated:
             return choose(filtered)
+        # Held room, searches for devices and users' plugins can change without an event.
+        if self.nominated or self._has_users_plugins or within is not None or self.signature(pod) is None:
+            return choose(_filter_by_extenders(extenders, filtered))
         ask = partial(self._ask, extenders, state)
         return ask(lambda: ask(partial(choose, _filter_by_extenders(extenders, filtered))))
 
     def _ask(self, extenders: Consultation, state: CycleState, step: Callable[[], Outcome]) -> Outcome:
-        """Run a *step* that may wait for extenders. Nominations change without an event, so they rule out a pause."""
-        self._paused = None if self.nominated else Paused(extenders, extenders.world, state, step)
+        """Run a *step* that may wait for extenders, and keep it if it does."""
+        self._paused = Paused(extenders, extenders.world, state, step)
         outcome = step()
         self._paused = None
         return outcome
