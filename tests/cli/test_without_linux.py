@@ -1,0 +1,46 @@
+"""The commands that people run on their own computers need nothing of Linux."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+WITHOUT_LINUX = """
+import os, select, socket, sys, time
+
+for module, names in {
+    os: "memfd_create eventfd pidfd_open pipe2 sched_getaffinity O_TMPFILE",
+    select: "epoll",
+    socket: "TCP_KEEPIDLE TCP_USER_TIMEOUT",
+    time: "pthread_getcpuclockid CLOCK_BOOTTIME",
+}.items():
+    for name in names.split():
+        vars(module).pop(name, None)
+del sys.modules["selectors"]  # it has chosen epoll
+
+def refuse(event, arguments):
+    if event in ("open", "os.listdir", "os.scandir") and str(arguments[0]).startswith(("/proc", "/sys")):
+        raise FileNotFoundError(arguments[0])
+
+sys.addaudithook(refuse)
+from berth.cli.main import main
+sys.exit(main())
+"""
+
+
+@pytest.mark.parametrize(
+    ("line", "shown"),
+    [
+        ("explain indexer example", "What helps"),
+        ("simulate example", "1 pod waits"),
+        ("simulate example --plugin-dir examples/plugins/batch_on_spot", "1 pod waits"),
+        ("size example --node cpu=8,memory=32Gi", "2 nodes hold"),
+    ],
+)
+def test_a_command_answers(line, shown):
+    command = [sys.executable, "-c", WITHOUT_LINUX, *line.split()]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert shown in done.stdout
