@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 from testkit.builders.config import with_profile
-from testkit.builders.network import GPU, a_hyper_node, gpu_pod, network_profile, rack_of, racked, workers
+from testkit.builders.network import GPU, a_hyper_node, gpu_node, gpu_pod, network_profile, rack_of, racked, workers
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.recordings import Tape
 from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups, VolcanoGroups
@@ -244,3 +244,16 @@ def test_the_fewest_racks_are_not_claimed_for_a_gang_that_has_preempted(berth):
     urgent = VOLCANO.group("g", 2), *workers(VOLCANO, "g", range(2), priority=5)
     (run,) = json.loads(berth("simulate", "-ojson", *NODES, *low, *urgent, profile=BY_LABELS))["runs"]
     assert [(each["racks"], each.get("fewest")) for each in run["gangs"]] == [(1, None)]
+
+
+def test_nodes_whose_place_is_unknown_are_no_rack(why):
+    unknown = [gpu_node(name, block="no-imds-data", rack="no-imds-data") for name in "abc"]
+    assert why(*unknown, *racked(east=[2]), *gang(3), profile=BY_LABELS)["state"] == "waiting"
+    assert why(*unknown, *racked(east=[4]), *gang(3), profile=BY_LABELS)["node"].startswith("east")
+
+
+@pytest.mark.parametrize("levels", [("host", "rack"), ("rack", "host")])
+def test_a_level_below_single_machines_gets_a_note(why, levels):
+    nodes = [gpu_node(name, host=name, rack="r") for name in "abc"]
+    found = why(*nodes, *gang(3), profile=network_profile(*levels))
+    assert any("has single machines" in note for note in found["limits"]) == (levels[0] == "host")

@@ -14,6 +14,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.limits import Limit, TopologyError
 from berth.core.cluster.topology.ranks import HOSTNAME
 
+_UNKNOWN: Final = "no-imds-data"  # OKE's labeller writes this value if it does not know the place of a node
 _ALONE_IN_HOSTS: Final = 0.9  # of a level's nodes. Small machines may share a host, and a few racks have one node.
 
 
@@ -95,12 +96,16 @@ def tree_of_labels(table: NodeTable, keys: Sequence[str]) -> NetworkTree:
     inputs = []
     for number, key in enumerate(keys):
         column = table.label(key)
-        values = [each or "" for each in column.values]
+        values = ["" if value in (None, _UNKNOWN) else str(value) for value in column.values]
         has_label = table.live & np.array(values, dtype=object).astype(np.bool_)[column.codes]
         inputs.append(LevelValues(key, len(keys) - number, np.where(has_label, column.codes, 0), values))
     tree = nested(inputs, joins_names=True)
     unused = (each.name for each in inputs if len(table) and not each.indices.any())
-    return replace(tree, notes=tuple(f"No node has the label {key}, which is a level of the network" for key in unused))
+    notes = [f"No node has the label {key}, which is a level of the network" for key in unused]
+    for above, below in pairwise(inputs):
+        if above.indices.any() and not _is_shared(tree.by_name[above.name].codes) and _is_shared(below.indices):
+            notes.append(f"The level {above.name} has single machines, and splits {below.name}; list it after that")
+    return replace(tree, notes=tuple(notes))
 
 
 def nested(inputs: Sequence[LevelValues], *, joins_names: bool) -> NetworkTree:
@@ -116,13 +121,13 @@ def nested(inputs: Sequence[LevelValues], *, joins_names: bool) -> NetworkTree:
             names.append("/".join(filter(None, (above, values[index]))))
         levels.append(Level(name, tier, np.where(indices == 0, ABSENT, inverse + 1), inverse + 1, names))
     in_use = tuple(each for each in levels if each.name != HOSTNAME and each.codes.any())
-    shared = tuple(filter(_is_shared, in_use)) or in_use
+    shared = tuple(level for level in in_use if _is_shared(level.codes)) or in_use
     return NetworkTree(tuple(levels), shared_levels=shared, by_name={each.name: each for each in levels})
 
 
-def _is_shared(level: Level) -> bool:
+def _is_shared(codes: Indices) -> bool:
     """False for a level of hosts."""
-    sizes = np.bincount(level.codes[level.codes != ABSENT])
+    sizes = np.bincount(codes[codes != ABSENT])
     return bool(np.count_nonzero(sizes == 1) < _ALONE_IN_HOSTS * sizes.sum())
 
 
