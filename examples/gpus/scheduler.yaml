@@ -1,0 +1,16 @@
+# The profile volcano that the chart makes of values.yaml, for berth simulate.
+apiVersion: kubescheduler.config.k8s.io/v1
+kind: KubeSchedulerConfiguration
+profiles:
+  - schedulerName: volcano
+    plugins:
+      multiPoint:
+        enabled:
+          - {name: CapacityScheduling}
+          - {name: DevicePacking, weight: 100}
+          - {name: NetworkTopology}
+          - {name: VolcanoGangs}
+    pluginConfig:
+      - {name: CapacityScheduling, args: {queuesFrom: Volcano}}
+      - {name: DevicePacking, args: {onlyPodsWithDevices: true, respectPreferences: true}}
+      - {name: NetworkTopology, args: {levels: [example.com/rack]}}

@@ -1,0 +1,26 @@
+"""The guide for GPUs can be simulated, with the profile that the chart makes of its values."""
+
+import re
+
+import yaml
+from e2e import helm
+from hack.pages.parts.markdown import CHART, DOCS
+
+from berth.cli.main import main
+
+PAGE = (DOCS / "start" / "gpus.md").read_text("utf-8")
+EXAMPLE = DOCS.parent / "examples" / "gpus"
+
+
+def test_the_simulation_prints_what_the_page_shows(monkeypatch, capsys):
+    [(command, shown)] = re.findall(r"```console\n\$ berth (.*?)\n(.*?)```", PAGE, re.DOTALL)
+    monkeypatch.chdir(EXAMPLE)
+    assert main(command.split()) == 0
+    assert re.search(re.escape(shown).replace("…", ".*"), capsys.readouterr().out, re.DOTALL)
+
+
+def test_the_configuration_has_the_profile_of_the_chart():
+    rendered = helm.render(CHART, "berth", "kube-system", f"--values={EXAMPLE / 'values.yaml'}")
+    [data] = [each["data"] for each in yaml.safe_load_all(rendered) if each and "config.yaml" in each.get("data", ())]
+    [profile] = yaml.safe_load((EXAMPLE / "scheduler.yaml").read_text("utf-8"))["profiles"]
+    assert profile in yaml.safe_load(data["config.yaml"])["profiles"]
