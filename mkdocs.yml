@@ -39,6 +39,8 @@ nav:
       - How it works, and glossary: how-it-works.md
   - Operate:
       - operate/install.md
+      - operate/production.md
+      - operate/share-nodes.md
       - operate/cloud.md
       - CHANGELOG.md
       - operate/differences.md
