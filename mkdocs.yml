@@ -49,6 +49,8 @@ nav:
       - operate/security.md
   - Ask:
       - ask/pending.md
+      - ask/evicted.md
+      - ask/guarantee.md
       - ask/web-page.md
       - ask/capacity.md
       - ask/make-room.md
