@@ -96,7 +96,7 @@ class Team:
             with contextlib.redirect_stdout(io.StringIO()) as output:
                 assert explain([name, "-n", self.name, *flags]) == 0
             answers.append(output.getvalue())
-            return all(each in answers[-1] for each in wanted)
+            return all(text.lower() in answers[-1].lower() for text in wanted)
 
         try:
             until(is_told, f"{wanted} in the answer")

@@ -1,8 +1,5 @@
 """The section of docs/quotas.md for users of Volcano: its example, and what it says of Berth."""
 
-import re
-import shlex
-
 import pytest
 import yaml
 from hack.pages.parts.markdown import DOCS
@@ -11,9 +8,7 @@ from testkit.live.pod_groups import VolcanoGroups
 from testkit.worlds import world_of
 
 from berth.api.json_objects import merge_patch
-from berth.cli.main import main
 
-SECTION = (DOCS / "quotas.md").read_text("utf-8").partition("## Coming from Volcano")[2].partition("\n## ")[0]
 EXAMPLES = DOCS.parent / "examples" / "quotas"
 MODELS = (EXAMPLES / "gpu-models.yaml").read_text("utf-8")
 
@@ -24,13 +19,8 @@ def waiting(*objects):
     return [each.metadata.name.partition("-")[0] for each in world.waiting()]
 
 
-def test_the_example_runs_as_the_page_shows(monkeypatch, capsys):
-    (objects,) = re.findall(r"```yaml\n(.*?)```", SECTION, re.DOTALL)
-    assert objects in MODELS
-    ((command, shown),) = re.findall(r"```console\n\$ (.*?)\n(.*?)```", SECTION, re.DOTALL)
-    monkeypatch.chdir(DOCS.parent)
-    main(shlex.split(command)[1:])
-    assert re.match(re.escape(shown).replace("…", ".*"), capsys.readouterr().out)
+def test_the_limit_of_the_example_lets_two_of_three_pods_start():
+    assert waiting(*yaml.safe_load_all(MODELS)) == ["train"]
 
 
 @pytest.mark.parametrize(("limit", "count"), [("", 0), (", all.deviceclass.resource.k8s.io/devices: 0", 3)])

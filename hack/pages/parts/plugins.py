@@ -7,7 +7,15 @@ from berth.core.config.gates import resolve_gates
 from berth.core.config.versions import DEFAULT
 from berth.core.registry import IN_TREE
 
-DESCRIBED = ("DefaultPreemption", "CapacityScheduling", "Coscheduling", "VolcanoGangs", "KueueGangs", "NetworkTopology")
+DESCRIBED = (
+    "DefaultPreemption",
+    "CapacityScheduling",
+    "CapacitySchedulingModels",
+    "Coscheduling",
+    "VolcanoGangs",
+    "KueueGangs",
+    "NetworkTopology",
+)
 """The plugins that have a section, because Kubernetes' documentation does not cover all that they do."""
 
 # By the method that a plugin has for the point.

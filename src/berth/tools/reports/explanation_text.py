@@ -81,7 +81,7 @@ def _without_repeats(found: Explanation) -> Explanation:
     return replace(
         found,
         nodes=() if is_said else found.nodes,
-        claims=tuple(claim for claim in claims if claim.name != found.because.subject),
+        claims=tuple(claim for claim in claims if not (is_of_claim and claim.name == found.because.subject)),
         nomination=None if is_of_claim else found.nomination,
         preemption=None if is_moot else found.preemption,
     )

@@ -13,7 +13,7 @@ from berth.simulated.worlds.snapshot import title_of
 from berth.simulated.worlds.workloads import has_template
 from berth.tools.explain.events import Events
 from berth.tools.explain.missing_pods import refusal_of, true_condition
-from berth.tools.explain.words import counted, listed
+from berth.tools.explain.words import counted, listed, quoted
 from berth.tools.simulate.owners import Owners
 
 _KINDS: Final = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job")
@@ -55,7 +55,7 @@ def _sentence(workload: JsonObject, pods: list[JsonObject], events: Events) -> s
     wanted = 0 if is_terminating(workload) else _wanted(workload)
     lacking = wanted - sum(map(is_active, pods))
     if (refusal := refusal_of(workload, events)) and (lacking > 0 or _is_rolling(workload)):
-        return f"{title_of(workload)} {refusal.clause}."
+        return f"{title_of(workload)} {refusal.lead}: {quoted(refusal.quote) if refusal.quote else refusal.clause}."
     if lacking > 0 and not pods and has_template(workload) and controller_of(workload) is None:
         return f"{title_of(workload)} wants {counted(wanted, 'pod')}, but no source has one."
     return ""

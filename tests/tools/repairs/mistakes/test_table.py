@@ -255,7 +255,9 @@ def test_a_running_pod_with_the_old_anti_affinity_is_recreated_if_its_budget_all
     apart = {"affinity": keep_apart_from("p", HOST)}
     workload = a_workload("StatefulSet", "p", replicas=3, pod=apart, podManagementPolicy="Parallel")
     workload["spec"]["updateStrategy"] = {"type": "OnDelete"}
-    first = why(*ended(PLAIN, workload, *budgets).snapshot().objects, depth=2).repairs[0]
+    repairs = why(*ended(PLAIN, workload, *budgets).snapshot().objects, depth=2).repairs
+    assert "restart" not in repairs[0].kind  # it may cost the members their quorum
+    first = min(repairs, key=lambda repair: repair.price)
     assert (first.kind, first.places, "pod/p-0" in first.commands[-1]) == (kind, 2, not budgets)
     assert not caplog.records
 

@@ -9,6 +9,8 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from berth.api.node import Node
+from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
@@ -19,7 +21,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope
 from berth.core.framework.status import Status, unresolvable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.helpers.hints import assigned_pod, for_all_pods
+from berth.core.plugins.helpers.hints import assigned_pod, for_all_pods, required
 
 NO_LABEL: Final = "node(s) had no label for their GPU model"
 
@@ -61,8 +63,10 @@ class CapacitySchedulingModels:
     def events_to_register(self) -> Sequence[Registration]:
         """A gang's failure names the filters of one model, so this plugin stands for those of the others."""
         changes = Action.ADD | Action.UPDATE_NODE_LABEL | Action.UPDATE_NODE_TAINT | Action.UPDATE_NODE_ALLOCATABLE
-        events = ClusterEvent(Resource.NODE, changes), ClusterEvent(self._assigned_pod, Action.DELETE)
-        return [for_all_pods(event, lambda _old, _new: True) for event in events]
+        return [
+            for_all_pods(ClusterEvent(Resource.NODE, changes), lambda _old, new: bool(required(Node, new))),
+            for_all_pods(ClusterEvent(self._assigned_pod, Action.DELETE), lambda old, _new: bool(required(Pod, old))),
+        ]
 
     def sign(self, pod: PodInfo) -> Hashable:
         return self._allowed(pod) or ()

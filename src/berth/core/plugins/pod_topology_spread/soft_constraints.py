@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.core.cluster.columns import ABSENT, Amounts, Mask, Rows, is_prefix
+from berth.core.cluster.columns import ABSENT, Amounts, Mask, Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.interface import MAX_NODE_SCORE, Scores
@@ -105,7 +105,7 @@ def raw_scores(state: SoftState, rows: Rows, table: NodeTable) -> Scores:
     parts: list[_Floats] = []
     for constraint, weight, sums in zip(state.constraints, state.weights, state.sums, strict=True):
         if constraint.topology_key == HOSTNAME:
-            part = (sums[: len(rows)] if is_prefix(rows) else sums.take(rows)).astype(np.float64)
+            part = sums.take(rows).astype(np.float64)
             part *= weight
             part += constraint.max_skew - 1
             if (lacking := _lacking(table, (constraint,), rows)) is not None:
