@@ -39,7 +39,7 @@ import berth
 
 PLOT = Path(__file__).parents[2] / "docs" / "assets" / "figures.svg"
 COMMANDS = {BERTH: BERTH_COMMAND, UPSTREAM: UPSTREAM_COMMAND}
-TIMEOUT_S = 150.0  # of one scheduler in one scene, which takes less than a minute on two idle cores
+TIMEOUT_S = 300.0  # of one scheduler in one scene; kube-scheduler needs over two minutes for the largest
 ROUNDS = 3  # the fewest whose median ignores one disturbed round
 SMALLEST_SCALE = 0.02  # below it, the realistic cluster has no room for all of its pods
 

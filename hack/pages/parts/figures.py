@@ -24,7 +24,7 @@ def headline() -> str:
         f"On {_count(large[0].nodes)} nodes, Berth has {rates[0]:.1f} to {rates[-1]:.1f} times kube-scheduler's rate, "
         f"and needs {costs[0]:.0%} to {costs[-1]:.0%} of its CPU time per pod. On {_count(small.nodes)} nodes, it has "
         f"{small.ratio(RATE):.1f} times the rate, with {small.ratio(CPU):.0%} of the CPU time.\n"
-        + f"These are bursts. If pods arrive one by one in a small cluster, it needs {lone}.\n"
+        + f"If pods arrive one by one in a small cluster, its CPU time against kube-scheduler's is {lone}.\n"
         * bool(lone)
         + f"Each scheduler had `qps: {REQUESTS_PER_S}`, and shared {run.hardware} with the API server and etcd, "
         "which favours the one that needs less CPU."
