@@ -2,9 +2,9 @@
 
 A pod with 2 GPUs on an L4 node counts 2 of ``nvidia.com/gpu``, and 2 of ``nvidia.com/gpu.model.L4``.
 
-If some queue is guaranteed H100, a plain guarantee must not protect these. So all GPUs of models that nobody is
-guaranteed count under a third name, ``nvidia.com/gpu of other models``, and a plain guarantee is read as one of that
-name. Each GPU then falls under exactly one guarantee, and the other rules need not know of models.
+A plain guarantee must not protect the H100 that another queue is guaranteed. So it covers only the models that no
+guarantee names. Their GPUs count under a third name, ``nvidia.com/gpu of other models``. Each GPU then falls under
+exactly one guarantee, and the other rules need not know of models.
 """
 
 from collections import Counter

@@ -101,7 +101,7 @@ def _with_plain_sums(amounts: Demand, models: Models) -> Demand:
 
 
 def _uncovered_models(queue: QuotaQueue, used: Demand, guaranteed: Demand) -> Demand:
-    """Return the use of the models that nobody is guaranteed, unless a plain guarantee may cover some of it."""
+    """Return a queue's use of the models that no guarantee names. Leave out those that its plain guarantee covers."""
     plain = {written_resource(name) for name, amount in queue.guarantee.items() if amount}
     others = (name for name in used if model_in(name) and name not in guaranteed)
     return {name: used[name] for name in others if plain_resource(name) not in plain}
