@@ -40,6 +40,5 @@ class Guarantee:
 def _as_important(unit: Unit, pods: Sequence[Pod]) -> Amounts:
     """Sum the *pods* that have at least the priority of a unit. `preemptable: false` is above all priorities."""
     first = unit.pods[0]
-    return total(
-        pod for pod in pods if not pod.is_preemptable or (first.is_preemptable and pod.priority >= first.priority)
-    )
+    least = not first.is_preemptable, first.priority
+    return total(pod for pod in pods if (not pod.is_preemptable, pod.priority) >= least)

@@ -98,4 +98,5 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
         for level in snapshot.path(pod.queue)
         for each in (demand, *(member.demand | demand for member in (group.members if group else ())))
     )
-    return is_due or (pod.priority == holder.priority and bool(pod.message))  # after a wait, its team may go first
+    has_waited = any(member.message for member in members if not member.node)
+    return is_due or (pod.priority == holder.priority and has_waited)  # then its team may go first

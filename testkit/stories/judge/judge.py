@@ -136,7 +136,7 @@ class Judge:
 
     def snapshot(self, model: str = "", nodes: Mapping[str, str] | None = None) -> Snapshot:
         """Waiting pods that may have any GPU model count for this one, or for that of their *nodes*."""
-        snapshot = Snapshot(self._objects, self._admitted)
+        snapshot = Snapshot(self._objects, self._admitted, self._stale_marks)
         if any(self._models):
             nodes = {**self.insight.nominated(), **self.insight.placed(), **(nodes or {})}
             count_models(snapshot, model or self._models[0], nodes, self.insight.held_models())
@@ -287,7 +287,7 @@ class Judge:
             takers = [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)]
             decided = max((self._bound_at_failure.get(pod.uid, 0) for pod in takers), default=0)
             bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
-            leaving = [pod for pod in before.bound if pod.is_leaving and pod.uid not in self._stale_marks]
+            leaving = [pod for pod in before.bound if pod.is_leaving]
             self._preemptions[preemptor] = Preemption(
                 before,
                 takers,
@@ -309,11 +309,14 @@ class Judge:
 
     def _end_preemptions(self) -> None:
         all_victims = [victim for it in self._preemptions.values() for victim in it.victims]
+        chosen: list[Pod] = []
         for it in self._preemptions.values():
+            chosen += it.victims
             if not it.takers or any(victim.is_leaving for victim in it.victims):
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            self.note(judge_preemption(it, [it.before.pods[victim.uid] for victim in all_victims]))
+            so_far, in_all = ([it.before.pods[pod.uid] for pod in pods] for pods in (chosen, all_victims))
+            self.note(judge_preemption(it, so_far, in_all))
             self._judge_choice(it)
             if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):

@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -86,7 +86,7 @@ class Pod:
         lacks_group: True if it names a PodGroup that does not exist.
         devices: those that are allocated to its claim, as node and name.
         message: why it waits. Empty before its first failure.
-        is_leaving: True if it terminates, or is marked as a victim.
+        is_leaving: True if it terminates, or the present leader has marked it as a victim.
         disruptions: how many pods of its job a PodDisruptionBudget lets go. Infinite without one.
         shared_claim: the key of its claim, if that is for all pods of its job.
         joined_gpus: those of that claim, if it waits and bound pods use them. They are not in its *demand*.
@@ -174,7 +174,8 @@ def names(pods: Iterable[Pod]) -> str:
 class Snapshot:
     """Nodes, queues, groups and pods. A bound pod is in the queue that has *admitted* it, by its uid."""
 
-    def __init__(self, objects: Iterable[JsonObject], admitted: Mapping[str, str]) -> None:
+    def __init__(self, objects: Iterable[JsonObject], admitted: Mapping[str, str], stale_marks: Container[str]) -> None:
+        self._stale_marks = stale_marks
         kinds: dict[str, list[JsonObject]] = {}
         for obj in objects:
             kinds.setdefault(obj.get("kind", ""), []).append(obj)
@@ -243,6 +244,7 @@ class Snapshot:
             demand[GPU] += claim["spec"]["devices"]["requests"][0]["exactly"]["count"]
         allocations = (section(section(section(claim, "status"), "allocation"), "devices") for claim in claims)
         named = (group and group.queue) or annotations.get("scheduling.volcano.sh/queue-name", "")
+        is_marked = "DisruptionTarget" in conditions and meta["uid"] not in self._stale_marks
         pod = Pod(
             uid=meta["uid"],
             name=meta["name"],
@@ -268,7 +270,7 @@ class Snapshot:
             controller="".join(owner["kind"] for owner in items(meta, "ownerReferences")),
             run_s=int(annotations.get("example.com/run-s", 0)),
             has_deadline="activeDeadlineSeconds" in spec,
-            is_leaving="deletionTimestamp" in meta or "DisruptionTarget" in conditions,
+            is_leaving="deletionTimestamp" in meta or is_marked,
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
             is_picky=_PICKY in meta["labels"],
             limits=limits_of(obj, group.manifest) if group else Limits(),
