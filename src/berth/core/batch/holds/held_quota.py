@@ -127,6 +127,8 @@ class HeldQuotas:
         group = self._cluster.group_of(first.pod)
         if group and group.scheduled and (group.missing > 0 or group.spec.min_resources):
             return True  # its running pods cannot end without these
+        if group and group is self._cluster.group_of(held.pods[0].pod):
+            return True
         if all(now_s + longest_run_s(pod.pod) <= (held.lent_until_s or 0.0) for pod in unit.pods):
             return True
         if unit.queue.name != held.leaf and self._quotas.is_due(unit):

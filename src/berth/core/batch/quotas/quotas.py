@@ -627,6 +627,10 @@ class Quotas(Accounts):
             growth = at.booked.growth(self._uncounted(unit))
             bounds = self._sum_allocatable() if at is self.root else at.spec.limit
             for name in filter(bounds.__contains__, unit.demand):
+                if unit.queue.booked.amounts.get(name, 0) + growth.get(name, 0) <= unit.queue.spec.reserved.get(
+                    name, 0
+                ):
+                    continue  # it takes only the reserve of its own queue
                 if idle := self._reserves.idle_with(unit.queue, name, growth.get(name, 0), at):
                     of_others = 0 if at.path else self.requested(name) - at.placed.amounts.get(name, 0)
                     yield at, name, bounds[name] - idle, max(0, of_others)

@@ -141,10 +141,7 @@ class OverQuota:
 
     def _evictable(self, refusal: Refusal) -> object:
         """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes."""
-        own = self._quotas.queue_of(refusal.pods[0].pod)
-        table = self._cluster.table
-        of_queue = own and (dict(own.priorities), dict(own.use.amounts))
-        return refusal.held, of_queue, dict(self._quotas.root.use.amounts), len(table), int(table.pod_count.sum())
+        return refusal.held, self._quotas.mark(), self._cluster.table.mark(), self._parts.queue.rooms.version
 
     # -- refusals -------------------------------------------------------------------------------------------------
 
