@@ -76,7 +76,7 @@ class PreemptionBackoff:
 
     Attributes:
         streaks: those of the members of groups, and of the pods of queues.
-        awaiting_reports: the nominated pods whose victims may still be in the report of their node.
+        awaiting_reports: the pods whose evictions may be missing from the reports of nodes.
     """
 
     def __init__(self) -> None:

@@ -213,6 +213,7 @@ class UnfitGroup(Protocol):
         protected: the pods that must stay, because an extender has refused victims on their node.
         domains, segment_domains: the hard limit of the whole group, and that of its first segment, if any.
         is_placed_close: it should take few racks.
+        is_refused_by_report: a plugin that reads the reports of nodes has rejected a member.
         failed_policies: the policies under which a plugin has found no victims in this attempt.
     """
 
@@ -229,6 +230,7 @@ class UnfitGroup(Protocol):
     domains: Domains | None
     segment_domains: Domains | None
     is_placed_close: bool
+    is_refused_by_report: bool
     progress: Progress | None
     failed_policies: list[PreemptionPolicy]
 

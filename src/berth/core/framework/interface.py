@@ -235,6 +235,9 @@ class NodeStatuses(Protocol):
     def unschedulable_rows(self) -> Rows:
         """Return the rows of the nodes where evictions might help, in ascending order."""
 
+    def is_refused_by_report(self) -> bool:
+        """Say whether a plugin that reads the reports of nodes has rejected one that evictions might help."""
+
     def cached_message(self, key: Hashable) -> str | None:
         """Return the message cached for an equal pod, or None if a node or a nomination has changed since."""
 

@@ -140,6 +140,10 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
         """Return the names of the plugins that enforce one of *rules*, at PreFilter or at Filter."""
         return frozenset(name for name, traits in self.traits.items() if traits.checks in rules)
 
+    def report_readers(self) -> frozenset[str]:
+        """Return the names of the plugins that may refuse a node only because its last report is outdated."""
+        return frozenset(name for name, traits in self.traits.items() if traits.reads_node_reports)
+
     def signers(self) -> tuple[SignPlugin, ...] | None:
         """Return the plugins whose results are cached by a pod's signature, or None if one of them cannot sign."""
         plugins = {p.name: p for p in (*self.pre_filter, *self.filter, *self.pre_score, *self.score)}

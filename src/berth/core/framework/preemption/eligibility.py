@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/plugins/defaultpreemption/default_preemption
 from collections.abc import Collection
 from typing import Final
 
-from berth.api.meta import Condition, PodUid
+from berth.api.meta import Condition
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
@@ -22,6 +22,7 @@ FUTILE: Final = (
     "which Berth could not hold; see berth doctor."
 )
 PAUSED: Final = "not eligible for now, because it has evicted pods three times or more without starting."
+LATE_REPORT: Final = "not eligible for now, because it has just evicted pods, and the report of a node may be outdated."
 
 
 def why_stopped(cluster: Cluster, pods: Collection[PodInfo], now_s: float) -> str:
@@ -34,10 +35,14 @@ def why_stopped(cluster: Cluster, pods: Collection[PodInfo], now_s: float) -> st
 
 def terminating_victims(cluster: Cluster, node_name: str, preemptor: Preemptor) -> tuple[PodInfo, ...]:
     """Return the preempted pods on a node that *preemptor* must wait for before it evicts others."""
+    return evictable(cluster, preemptor, preempted_on(cluster, node_name))
+
+
+def preempted_on(cluster: Cluster, node_name: str) -> list[PodInfo]:
+    """Return the victims that terminate on a node, without those that take too long."""
     row = cluster.table.row_of(node_name)
     there = () if row is None else cluster.table.pods(row).values()
-    preempted = [pod for pod in there if _is_preempted(pod.pod) and pod.uid not in cluster.preemptions.stuck]
-    return evictable(cluster, preemptor, preempted)
+    return [pod for pod in there if _is_preempted(pod.pod) and pod.uid not in cluster.preemptions.stuck]
 
 
 def needs_devices_of_victims(cluster: Cluster, pod: PodInfo) -> bool:
@@ -57,9 +62,9 @@ def awaits_devices(cluster: Cluster, pod: PodInfo, node_names: Collection[str]) 
     return not cluster.device_claims.nodes_of_abandoned(cluster.placed).isdisjoint(node_names)
 
 
-def awaits_reports(cluster: Cluster, nominated: Collection[PodUid]) -> bool:
-    """Say whether victims that are gone may still be in the NUMA reports for the nodes of these pods."""
-    return not cluster.preemption_backoff.awaiting_reports.isdisjoint(nominated)
+def awaits_reports(cluster: Cluster, pods: Collection[PodInfo]) -> bool:
+    """Say whether a pod or the members of a group have evicted so lately that reports may not show the outcome."""
+    return any(pod.uid in cluster.preemption_backoff.awaiting_reports for pod in pods)
 
 
 def obstacle_text(cluster: Cluster, policy: PreemptionPolicy, preemptor: Preemptor) -> str:

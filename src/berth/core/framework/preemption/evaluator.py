@@ -40,6 +40,7 @@ from berth.core.framework.interface import (
 )
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
+    LATE_REPORT,
     NEVER,
     awaits_devices,
     awaits_reports,
@@ -234,6 +235,11 @@ class Evaluator:
             which = "assigned" if self._is_resize(pod) else "nominated"
             text = f"not eligible due to a terminating pod on the {which} node."
             return _not_eligible(pod, text)._replace(awaited=awaited)
+        if awaits_reports(self._cluster, [pod]) and statuses.is_refused_by_report():
+            awaited = Eviction(
+                preemptor=pod, node_name=pod.pod.status.nominated_node_name, victims=(), plugin=self._plugin_name
+            )
+            return _not_eligible(pod, LATE_REPORT)._replace(awaited=awaited if awaited.node_name else None)
         if reason := why_stopped(self._cluster, [pod], self._clock()):
             return _not_eligible(pod, reason)._replace(nominated_node_name="")
         return None
@@ -246,7 +252,7 @@ class Evaluator:
         elif not name or statuses.get(name).code is Code.UNSCHEDULABLE_AND_UNRESOLVABLE:
             return None
         victims = terminating_victims(self._cluster, name, Preemptor.of(pod))
-        if not (victims or awaits_devices(self._cluster, pod, [name]) or awaits_reports(self._cluster, [pod.uid])):
+        if not (victims or awaits_devices(self._cluster, pod, [name])):
             return None
         return Eviction(preemptor=pod, node_name=name, victims=victims, plugin=self._plugin_name)
 

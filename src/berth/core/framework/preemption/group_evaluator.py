@@ -16,6 +16,7 @@ from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGro
 from berth.core.framework.handle import Handle
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
+    LATE_REPORT,
     NEVER,
     awaits_devices,
     awaits_reports,
@@ -55,6 +56,11 @@ class GroupEvaluator:
             result = GroupPostFilterResult(unschedulable(why_not))
         elif ((awaited := self._awaited(group)) or self._awaits_devices(group)) and not self._has_lost_a_node(group):
             result = GroupPostFilterResult(_ONGOING, group.nominated, awaited, is_ongoing=True)
+        elif group.is_refused_by_report and awaits_reports(self._cluster, group.members):
+            status = _ONGOING if group.nominated else unschedulable(LATE_REPORT)
+            result = GroupPostFilterResult(
+                status, group.nominated, is_ongoing=status.ok, remark=f"preemption: {LATE_REPORT}"
+            )
         elif reason := why_stopped(self._cluster, group.members, self._clock()):
             result = GroupPostFilterResult(unschedulable(reason), remark=f"preemption: {reason}")
         else:
@@ -84,8 +90,6 @@ class GroupEvaluator:
         return tuple(pod for name in names for pod in terminating_victims(self._cluster, name, preemptor))
 
     def _awaits_devices(self, group: UnfitGroup) -> bool:
-        if awaits_reports(self._cluster, group.nominated):
-            return True
         return awaits_devices(self._cluster, group.members[0], group.nominated.values())
 
     def _has_lost_a_node(self, group: UnfitGroup) -> bool:

@@ -37,7 +37,8 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_events import Answered, WriteResult
 from berth.core.scheduling.evicting.brake import begin_round, review_pauses
-from berth.core.scheduling.evicting.inherited import await_reports, finish_evictions, restore_nominations
+from berth.core.scheduling.evicting.inherited import finish_evictions, restore_nominations
+from berth.core.scheduling.evicting.late_reports import LateReports
 from berth.core.scheduling.evicting.taken_room import TakenRoom
 from berth.core.scheduling.failures import Failure, failed_scheduling, requeue
 from berth.core.scheduling.instructions import DeletePod, PatchPodStatus, RecordEvent, Write
@@ -87,6 +88,7 @@ class Evictions:
         self._terminating: dict[PodUid, _Terminating] = {}
         self._marked: set[PodUid] = set()  # victims that have their condition, and are still to be deleted
         self._taken_room = TakenRoom(parts)
+        self._late_reports = LateReports(parts)
         self._has_led = False
         self.running = 0
 
@@ -96,7 +98,7 @@ class Evictions:
             self._has_led = True
             finish_evictions(self._parts)
             restore_nominations(self._parts)
-            await_reports(self._parts)
+            self._late_reports.begin(self._nominations.pods())
 
     def start(self, entry: QueueEntry, failure: Failure) -> bool:
         """If there are victims to evict, take over the failed attempt and return True."""
@@ -131,6 +133,7 @@ class Evictions:
         running = (victim for victim in victims if victim.pod.metadata.deletion_timestamp is None)
         new = [victim for victim in running if victim.uid not in preemptions.leaving]
         preemptions.leaving.update(preemptions.policy.reclaims(preemptors, new))
+        self._late_reports.begin(preemptors if victims else ())
         return new
 
     def let_stay(self, victims: Sequence[PodInfo]) -> None:
@@ -381,6 +384,7 @@ class Evictions:
                 self.give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
         self._queue.activate(cluster.preemption_backoff.ended(now_s))
         review_pauses(self._parts)
+        self._late_reports.review()
 
     def _ours_on(self, node_name: str) -> list[PodInfo]:
         profiles = self._parts.profiles.by_name

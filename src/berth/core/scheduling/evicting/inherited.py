@@ -1,4 +1,4 @@
-"""Takes over the evictions of an earlier leader, so that no broken gang keeps its room, and no pod evicts twice.
+"""Takes over the evictions of an earlier leader, so that no broken gang keeps its room.
 
 All victims of a gang get their condition before the first is deleted. So the eviction has begun for certain if all
 running members of the gang or of a segment have the condition, or if some have it and the gang is below its minimum.
@@ -8,18 +8,15 @@ Only a scheduler or an administrator can write that condition, and the controlle
 import logging
 from typing import Final
 
-from berth.api.quantity import QuantityError
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.segments import running_segments
 from berth.core.framework.preemption.eligibility import preemption_condition
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.beside.one_node import free_on, lacks
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.instructions import DeletePod, RecordEvent
 
 _LOG = logging.getLogger(__name__)
 _RETRY_S: Final = 5.0  # after a deletion that may succeed later; the room of the gang idles meanwhile
-_REPORT_LAG_S: Final = 10.0  # short, because a pod waits in vain if the earlier leader has not evicted its victims
 _NOTE: Final = "Preempted with its gang, whose eviction an earlier leader began"
 
 
@@ -48,42 +45,6 @@ def restore_nominations(parts: Parts) -> None:
         is_waiting = pod.status.nominated_node_name and not (entry.gated or pod.spec.node_name)
         if is_waiting and (cluster.group_of(pod) or cluster.preemptions.policy.has_queue(pod)):
             cluster.nominations.add(entry.info)
-
-
-def await_reports(parts: Parts) -> None:
-    """Keep the nominated pods whose victims seem to be gone from evicting, until their nodes can have reported that.
-
-    A plugin that reads such reports takes out the pods that it has seen leave. A new leader's plugin has seen none.
-    """
-    cluster = parts.cluster
-    units: dict[object, list[PodInfo]] = {}
-    for pod in cluster.nominations.pods():
-        profile = parts.profiles.by_name.get(pod.pod.spec.scheduler_name)
-        if profile and any(profile.traits[plugin.name].reads_node_reports for plugin in profile.filter):
-            units.setdefault(cluster.group_of(pod.pod) or pod.uid, []).append(pod)
-    if ready := [pod for pods in units.values() if all(_has_room(parts, pod) for pod in pods) for pod in pods]:
-        cluster.preemption_backoff.awaiting_reports.update(pod.uid for pod in ready)
-        parts.tasks.start(_end_wait(parts, ready))
-
-
-def _has_room(parts: Parts, pod: PodInfo) -> bool:
-    """Say whether the requests of a pod fit on its nominated node, once the terminating pods are gone."""
-    cluster = parts.cluster
-    name = cluster.nominations.node_of(pod.uid) or ""
-    if (row := cluster.table.row_of(name)) is None:
-        return False
-    terminating = (other for other in cluster.table.pods(row).values() if other.pod.metadata.deletion_timestamp)
-    nominated = (other for other in cluster.nominations.pods_on(name) if other.uid != pod.uid)
-    try:
-        return not lacks(cluster, free_on(cluster.table, row, terminating, nominated), pod)
-    except QuantityError:
-        return False
-
-
-async def _end_wait(parts: Parts, pods: list[PodInfo]) -> None:
-    await parts.tasks.sleep_until(parts.tasks.now_s + _REPORT_LAG_S)
-    parts.cluster.preemption_backoff.awaiting_reports.clear()
-    parts.queue.activate(pod.pod for pod in pods if parts.cluster.placed(pod.uid) is None)
 
 
 def _is_our_victim(parts: Parts, pod: PodInfo) -> bool:

@@ -98,6 +98,7 @@ class GroupWhatIf:
         self.segment_domains = segment_domains_of(self._profile, self._leaves)
         self._levels = next(filter(None, map(self._levels_for, self._leaves)), ())
         self.is_placed_close = bool(self._levels)
+        self.is_refused_by_report = not self._profile.report_readers().isdisjoint(failed.rejecting_plugins)
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
         self.protected = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
         self.obstacles = {EXTENDER} if self.protected else set[str]()

@@ -531,6 +531,12 @@ class _Statuses(msgspec.Struct, eq=False):
     def unschedulable_rows(self) -> Rows:
         return self.nodes.rows_of(Code.UNSCHEDULABLE)
 
+    def is_refused_by_report(self) -> bool:
+        readers = self.profile.report_readers()
+        return any(
+            status.plugin in readers and status.code is Code.UNSCHEDULABLE for status in self.nodes.by_node().values()
+        )
+
     def cached_message(self, key: Hashable) -> str | None:
         cached = self.cache.message if self.cache else None
         return cached[1] if cached and cached[0] == (self.nominations_version, key) else None
