@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from testkit.stories.judge.limits import Place
 from testkit.stories.judge.racks import keeps_limits, places_of_members
-from testkit.stories.judge.snapshot import MODEL, REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
+from testkit.stories.judge.snapshot import GPU, MODEL, REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
 from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of, with_segments
 
 
@@ -132,7 +132,10 @@ def could_start(
     free = {}
     for node in snapshot.nodes.values():
         taken = total(pod for pod in staying if pod.node == node.name)
-        free[node] = node.offered - sum((each.on_nodes.get(node.name, Amounts()) for each in promised), taken)
+        coming = [promise.on_nodes.get(node.name, Amounts()) for promise in promised]
+        free[node] = node.offered - sum(coming, taken)
+        if node.has_zones and free[node][GPU] == 1 and any(amounts[GPU] > 1 for amounts in coming):
+            del free[node][GPU]  # two single GPUs may be in different zones, and the promised pod needs a whole one
     members = places_of_members(snapshot, unit.first)
     return any(
         unit.min_resources <= sum(domain.values(), Amounts()) and _can_place(unit.pods, domain, members, nodes)
