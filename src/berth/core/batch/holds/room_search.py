@@ -54,6 +54,7 @@ class _Lack(enum.Enum):
     ROOM = enum.auto()
     VICTIMS = enum.auto()
     TIME = enum.auto()
+    MEMBERS = enum.auto()  # the needed ones have come after the start of the last attempt
 
 
 class _NoBudgets(Budgets):
@@ -155,6 +156,8 @@ class RoomSearch:
         cluster = self._cluster
         leaves = {leaf.group.key: leaf for leaf in _needed_leaves(self._parts, entry)}
         tree = subtree_of(cluster.groups, entry.root, leaves)
+        if not tree.whole.members:
+            return _Lack.MEMBERS
         rows = [row for row in map(cluster.table.row_of, preferred) if row is not None]
         with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
             search.greedy.renew_time(_LONGEST_SEARCH_S)
