@@ -18,6 +18,9 @@ class CoreInsight:
         cluster = self._core.cluster
         return {uid: cluster.placed(uid).node_name for uid in self._uids() if cluster.is_assumed(uid)}
 
+    def chosen(self) -> list[str]:
+        return list(self._core.cluster.preemptions.leaving)
+
     def nominated(self) -> dict[str, str]:
         return {uid: node for uid in self._uids() if (node := self._core.cluster.nominations.node_of(uid))}
 

@@ -133,7 +133,7 @@ class Leader(GroupSimulation):
 
     def send(self, event: CoreEvent) -> None:
         super().send(event)
-        self.judge.holds_may_have_changed()
+        self.judge.event_handled()
         self.judge.note(Violation("void promise", text) for text in self.scheduler.void_promises())
         for instruction in self.instructions:
             match instruction:

@@ -25,6 +25,9 @@ class Insight(Protocol):
     def placed(self) -> Mapping[str, str]:
         """Return the nodes of the pods that have one, but are not bound yet, by uid."""
 
+    def chosen(self) -> list[str]:
+        """Return the uids of the victims that are chosen under quotas, and not deleted yet."""
+
     def nominated(self) -> Mapping[str, str]:
         """Return the nodes that are promised to preemptors, by uid."""
 

@@ -102,6 +102,8 @@ class Judge:
         self._has_extender = has_extender
         self._looked_s = -math.inf
         self._placed_before_marks: Mapping[str, str] = {}
+        self._placed_at_choice: dict[str, Mapping[str, str]] = {}  # by victim; a binding may fail before its mark
+        self._chosen: list[str] = []
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
         self._before_marks: Snapshot | None = None
@@ -241,8 +243,11 @@ class Judge:
                 is_old = hold.since_s < self._clock()  # else another member has got one
                 self.note([stays] if has_ended and is_old else judge_size(hold))
 
-    def holds_may_have_changed(self) -> None:
+    def event_handled(self) -> None:
         self._promises.see(self.insight.holds())
+        chosen = self.insight.chosen()
+        self._placed_at_choice |= {uid: self.insight.placed() for uid in chosen if uid not in self._chosen}
+        self._chosen = chosen
 
     def time_passes(self) -> None:
         """The leader has done all that is due."""
@@ -293,7 +298,7 @@ class Judge:
                 takers,
                 [],
                 leaving,
-                self._placed_before_marks,
+                {**self._placed_at_choice.get(uid, {}), **self._placed_before_marks},
                 self.insight.nominated(),
                 bound_since,
                 self._cancelled.setdefault(preemptor, []),

@@ -49,7 +49,7 @@ class Scripted(Player):
         """Hold 2 GPUs on nodes, or in a queue."""
         seats = tuple(Seat(self.uid(name), node) for node in place.split(", "))
         self.judge.insight.holds = lambda: [Held(place if place == QUOTA else "", seats)] if place else []
-        self.judge.holds_may_have_changed()
+        self.judge.event_handled()
         return self
 
     def idle(self, seconds):

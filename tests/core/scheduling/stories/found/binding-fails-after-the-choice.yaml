@@ -1,0 +1,41 @@
+# Q2 owned: the bindings of owned pods failed between the choice of a victim and its mark
+features: {"gangs": "volcano", "gangs_first": true, "groups_for_all": true, "places": ["b1/r0", "", "b0/r0", "b0/r0", "b0/r1", "b0/r1"], "hyper_nodes": true, "plugin": true, "other_scheduler": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n3", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"cpu": 14}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"cpu": 14}}
+- {"do": "Queue", "name": "team-c", "guarantee": {"cpu": 14}}
+- {"do": "Queue", "name": "team-d", "guarantee": {"cpu": 14}, "limit": {"cpu": 14}}
+- {"do": "Job", "name": "j00", "team": "free", "asked": {"cpu": 4}, "size": 2, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j01", "team": "team-a", "asked": {"cpu": 1}, "size": 8, "grace_s": 2, "shape": "plain", "is_picky": true}
+- {"do": "Rest"}
+- {"do": "PodFails", "job": "j01"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j03", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "grace_s": 5, "shape": "plain"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "PodFails", "job": "j00"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j05", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "grace_s": 5, "shape": "plain"}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j06", "team": "free", "asked": {"cpu": 4}, "size": 8, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j07", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 8, "grace_s": 2, "shape": "plain", "spare": 1, "run_s": 20, "is_picky": true}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j08", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 16, "shape": "plain", "spare": 1, "run_s": 20}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "PodFails", "job": "j00"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j10", "team": "team-d", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 12, "grace_s": 5, "shape": "plain", "run_s": 20, "is_picky": true}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j11", "team": "free", "asked": {"cpu": 2}, "size": 6, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "PodFails", "job": "j03"}
+- {"do": "Rest"}
+- {"do": "PodFails", "job": "j00"}
+- {"do": "Wait", "seconds": 0.1}
