@@ -29,19 +29,25 @@ class CountColumn:
     Attributes:
         counts: int64, shape (capacity,); rows without a node count like all others.
         total: their sum.
+        version: grows with each change.
+        last_row: the row of the last change; None if that concerned several.
     """
 
-    __slots__ = ("_sums", "counts", "total")
+    __slots__ = ("_sums", "counts", "last_row", "total", "version")
 
     def __init__(self, capacity: int) -> None:
         self.counts: Amounts = np.zeros(capacity, dtype=np.int64)
         self.total = 0
+        self.version = 0
+        self.last_row: int | None = None
         self._sums: dict[CodedColumn[Any], _Sums] = {}
 
     def move(self, row: int, by: int) -> None:
         """Add *by* to the number of one row."""
         self.counts[row] += by
         self.total += by
+        self.version += 1
+        self.last_row = row
         for labels, sums in self._sums.items():
             if sums.version == labels.version:
                 sums.by_code[labels.codes[row]] += by
@@ -51,6 +57,8 @@ class CountColumn:
         count = np.fromiter(rows.values(), dtype=np.int64, count=len(rows)) * weight
         self.counts[np.fromiter(rows, dtype=np.intp, count=len(rows))] += count
         self.total += int(count.sum())
+        self.version += 1
+        self.last_row = None
         self._sums.clear()
 
     def sums(self, labels: CodedColumn[Any]) -> Amounts:

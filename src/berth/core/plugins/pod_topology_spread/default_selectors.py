@@ -33,15 +33,25 @@ class DefaultSelectors:
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
         self._services: dict[str, _ByPair] = {}
+        self._last: tuple[object, Selector] | None = None  # the pods of a workload often come in a row
 
     def follows(self) -> Sequence[Follow]:
-        return (Follow(SERVICE, self._service_changed),)
+        return (Follow(SERVICE, self._service_changed), *(Follow(kind, self._forget_last) for kind in WATCHED_KINDS))
 
     def of(self, pod: Pod) -> Selector:
         """Return a selector with the conditions of the pod's Services and of its owner.
 
         It is empty if the pod has neither.
         """
+        key = pod.metadata.namespace, pod.metadata.labels, pod.metadata.owner_references
+        if self._last is None or self._last[0] != key:
+            self._last = key, self._derive(pod)
+        return self._last[1]
+
+    def _forget_last(self, _old: object, _new: object) -> None:
+        self._last = None
+
+    def _derive(self, pod: Pod) -> Selector:
         wanted = self._wanted_by_services(pod)
         owner = _controller_of(pod)
         if owner is None:

@@ -139,7 +139,13 @@ def matching_pods(table: NodeTable, pod: PodInfo, constraint: Constraint) -> Cou
 
 def _key(pod: PodInfo, constraints: Sequence[Constraint]) -> Hashable:
     """The fields of the pod and its constraints that the domains depend on."""
-    shapes = tuple((each.topology_key, each.honors_affinity, each.honors_taints) for each in constraints)
-    affinity = pod.required_node_affinity if any(each.honors_affinity for each in constraints) else None
-    tolerations = pod.pod.spec.tolerations if any(each.honors_taints for each in constraints) else None
-    return shapes, affinity, tolerations
+    return tuple(
+        [
+            (
+                constraint.topology_key,
+                constraint.honors_affinity and pod.required_node_affinity,
+                constraint.honors_taints and pod.pod.spec.tolerations,
+            )
+            for constraint in constraints
+        ]
+    )

@@ -25,8 +25,9 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Checks, Traits
-from berth.core.plugins.pod_topology_spread.constraints import HARD, SOFT, Constraint, Constraints
+from berth.core.plugins.pod_topology_spread.constraints import HARD, HOSTNAME, SOFT, Constraint, Constraints
 from berth.core.plugins.pod_topology_spread.default_selectors import WATCHED_KINDS
+from berth.core.plugins.pod_topology_spread.default_spread import DefaultSpread, KindScores
 from berth.core.plugins.pod_topology_spread.domains import DomainFinder, matching_pods
 from berth.core.plugins.pod_topology_spread.hard_constraints import MISSING_LABEL, UNEVEN, HardConstraint
 from berth.core.plugins.pod_topology_spread.soft_constraints import SoftState, normalized, raw_scores, soft_state
@@ -36,7 +37,7 @@ REASON: Final = "node(s) didn't match pod topology spread constraints"
 REASON_MISSING_LABEL: Final = f"{REASON} (missing required label)"
 
 HARD_STATE: Final = StateKey[list[HardConstraint]]("PreFilterPodTopologySpread", is_brief=True)
-_SOFT: Final = StateKey[SoftState]("PreScorePodTopologySpread", is_brief=True)
+_SOFT: Final = StateKey[SoftState | KindScores]("PreScorePodTopologySpread", is_brief=True)
 
 
 class PodTopologySpread:
@@ -51,6 +52,7 @@ class PodTopologySpread:
         self._constraints = Constraints(args, handle)
         operators = handle.gates.enabled("TaintTolerationComparisonOperators")
         self._finder = DomainFinder(self._table, comparison_operators=operators)
+        self._default_spread: DefaultSpread | None = None  # of the last pod
         self._hints = SpreadHints(self._constraints, handle.behaviours)
         self._rejections = {UNEVEN: unschedulable(REASON), MISSING_LABEL: unresolvable(REASON_MISSING_LABEL)}
 
@@ -93,16 +95,28 @@ class PodTopologySpread:
         need_all = bool(pod.pod.spec.topology_spread_constraints) or not self._constraints.system_defaulted
         if need_all:
             constraints = self._deciding(constraints)
-        state.write(_SOFT, soft_state(self._table, self._finder, pod, constraints, rows, need_all=need_all))
+        by_kind = None if need_all else self._scores_by_kind(pod, constraints, rows)
+        state.write(_SOFT, by_kind or soft_state(self._table, self._finder, pod, constraints, rows, need_all=need_all))
         return SUCCESS
+
+    def _scores_by_kind(self, pod: PodInfo, defaults: tuple[Constraint, ...], rows: Rows) -> KindScores | None:
+        if not self._table.all_have_label(HOSTNAME):
+            return None
+        column = matching_pods(self._table, pod, defaults[0])
+        _, zones = self._finder.of(pod, defaults, need_all=False)
+        if self._default_spread is None or not self._default_spread.update(column, zones, rows):
+            self._default_spread = DefaultSpread(self._table, defaults, column, zones, rows)
+        return self._default_spread.scores()
 
     def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
         del pod
-        return raw_scores(state.read(_SOFT), rows, self._table)
+        soft = state.read(_SOFT)
+        return soft.raw() if isinstance(soft, KindScores) else raw_scores(soft, rows, self._table)
 
     def normalize(self, state: CycleState, pod: PodInfo, scores: Scores) -> Scores:
         del pod
-        return normalized(state.read(_SOFT), scores)
+        soft = state.read(_SOFT)
+        return soft.normalized() if isinstance(soft, KindScores) else normalized(soft, scores)
 
     def _deciding(self, constraints: tuple[Constraint, ...]) -> tuple[Constraint, ...]:
         """The constraints to evaluate.

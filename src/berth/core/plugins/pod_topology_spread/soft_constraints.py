@@ -20,7 +20,7 @@ from berth.core.framework.interface import MAX_NODE_SCORE, Scores
 from berth.core.plugins.pod_topology_spread.constraints import HOSTNAME, Constraint
 from berth.core.plugins.pod_topology_spread.domains import DomainFinder, Domains, matching_pods
 
-_HALF: Final = 0.5
+HALF: Final = 0.5
 _Floats = NDArray[np.float64]
 
 
@@ -58,7 +58,7 @@ def soft_state(
     domains = finder.of(pod, constraints, need_all=need_all)
     return SoftState(
         constraints=constraints,
-        weights=tuple(_weight(table, each, scored) for each in constraints),
+        weights=tuple(weight_of(table, each, scored) for each in constraints),
         sums=tuple(_sums(table, pod, each, where) for each, where in zip(constraints, domains, strict=True)),
         ignored=ignored,
     )
@@ -74,7 +74,7 @@ def _lacking(table: NodeTable, constraints: tuple[Constraint, ...], rows: Rows) 
     return mask
 
 
-def _weight(table: NodeTable, constraint: Constraint, rows: Rows) -> float:
+def weight_of(table: NodeTable, constraint: Constraint, rows: Rows) -> float:
     """The weight of a constraint in the score.
 
     It grows with the number of domains, so that constraints on a few large domains do not outweigh the others.
@@ -118,8 +118,8 @@ def raw_scores(state: SoftState, rows: Rows, table: NodeTable) -> Scores:
     total, *others = parts
     for part in others:
         total += part
-    total += _HALF  # rounds halves up; inexact only just below 0.5, and each weight is at least log 2
-    return np.floor(total, out=total).astype(np.int64)
+    total += HALF  # rounds halves up; inexact only just below 0.5, and each weight is at least log 2
+    return total.astype(np.int64)
 
 
 def normalized(state: SoftState, scores: Scores) -> Scores:
