@@ -138,7 +138,7 @@ class GatedCall:
         return self
 
     async def __aexit__(self, *fault: object) -> None:
-        self._gate.watched.pop(self, None)
+        self._gate.unwatch(self)
         self._end()
 
     def sent(self) -> None:
@@ -185,7 +185,7 @@ class CallGate:
     def __init__(self, slow_at_once: int = SLOW_AT_ONCE) -> None:
         self._slow_at_once = slow_at_once
         self.watched: dict[GatedCall, float] = {}
-        self._is_watching = False
+        self._timer: asyncio.TimerHandle | None = None
         self._groups: dict[str, _Group] = {}
         self._slow_groups: set[str] = set()
 
@@ -220,17 +220,23 @@ class CallGate:
         """Mark *call* as slow if it is still running after `SLOW_AFTER_S`."""
         loop = asyncio.get_running_loop()
         self.watched[call] = due_s = loop.time() + SLOW_AFTER_S
-        if not self._is_watching:
-            self._is_watching = True
-            loop.call_at(due_s, self._mark_slow_calls, loop)
+        if self._timer is None:
+            self._timer = loop.call_at(due_s, self._mark_slow_calls, loop)
+
+    def unwatch(self, call: GatedCall) -> None:
+        """Forget a call that has ended. After the last one, the timer would wake an idle process for nothing."""
+        self.watched.pop(call, None)
+        if self._timer is not None and not self.watched:
+            self._timer.cancel()
+            self._timer = None
 
     def _mark_slow_calls(self, loop: asyncio.AbstractEventLoop) -> None:
         """Mark calls as slow whose time is up. One timer serves all calls."""
         while self.watched:
             call, due_s = next(iter(self.watched.items()))
             if due_s > loop.time():
-                loop.call_at(due_s, self._mark_slow_calls, loop)
+                self._timer = loop.call_at(due_s, self._mark_slow_calls, loop)
                 return
             del self.watched[call]
             call.slow()
-        self._is_watching = False
+        self._timer = None

@@ -67,6 +67,14 @@ def test_no_pause_follows_a_silence(line):
     assert line.pauses == []
 
 
+def test_a_short_exchange_after_a_quiet_time_causes_no_pause(line):
+    line.silence_s = 2 * LONGEST_PAUSE_S
+    line.read(b"pod")
+    line.silence_s = 0.0
+    assert [line.read(b"answer"), line.read(timeout=PAUSE_S)] == [b"answer", b""]
+    assert line.pauses == []
+
+
 def test_pauses_end_with_the_traffic(line):
     line.is_steady = False
     assert [line.read(b"x"), line.read(timeout=PAUSE_S), line.read(timeout=PAUSE_S)] == [b"x", b"", b""]

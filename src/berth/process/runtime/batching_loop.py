@@ -34,7 +34,8 @@ class BatchingSelector(selectors.DefaultSelector):
     """A selector that, under steady traffic, begins each wait with a pause. A timer ends the pause; input does not.
 
     Attributes:
-        pause_s: returns the length of the next pause. Traffic is steady if the last input came within that time.
+        pause_s: returns the length of the next pause. Traffic is steady if the last input came within that time, and
+            the last quiet time ended before it. So the few answers for a lone pod cause no long pause.
     """
 
     def __init__(self, sleep: Callable[[float], None], monotonic: Callable[[], float] = time.monotonic) -> None:
@@ -43,12 +44,13 @@ class BatchingSelector(selectors.DefaultSelector):
         self._monotonic = monotonic
         self._sleep = sleep
         self._silence_s = math.inf  # the length of the last wait, without its pause
+        self._busy_since_s = -math.inf  # the end of the last quiet time
 
     def select(self, timeout: float | None = None) -> _Ready:
         if timeout == 0:
             return super().select(0)
         pause_s = self.pause_s()
-        if pause_s >= max(_SHORTEST_PAUSE_S, self._silence_s):
+        if max(_SHORTEST_PAUSE_S, self._silence_s) <= pause_s <= self._monotonic() - self._busy_since_s:
             if ready := super().select(0):
                 return ready
             if timeout is not None:
@@ -57,7 +59,10 @@ class BatchingSelector(selectors.DefaultSelector):
             self._sleep(pause_s)
         began_s = self._monotonic()
         ready = super().select(timeout)
-        self._silence_s = self._monotonic() - began_s if ready else math.inf
+        now_s = self._monotonic()
+        self._silence_s = now_s - began_s if ready else math.inf
+        if now_s - began_s > LONGEST_PAUSE_S:
+            self._busy_since_s = now_s
         return ready
 
 

@@ -85,7 +85,8 @@ class SchedulerLoop:
                 self._burst()
                 if self._scheduler.wake_at_s < self._tick_at_s:
                     self._set_timer()
-                await asyncio.sleep(0)
+                if self._may_have_work.is_set():  # otherwise the wait lets other tasks run
+                    await asyncio.sleep(0)
         finally:
             self._has_ended = True
             if self._timer is not None:
