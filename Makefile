@@ -20,13 +20,13 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest prepare release release-check released clean
+.PHONY: help env runtime demo sandbox kind test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest prepare release release-check publish released clean
 
 help: ## this list
 	@for target in $(COMMON); do $(DESCRIBED) | grep "^$$target "; done
 	@echo; echo "More:"
 	@$(DESCRIBED) | grep -v $(COMMON:%=-e '^% ')
-COMMON := demo sandbox test test-all unit fix docs image
+COMMON := demo sandbox kind test test-all unit fix docs image
 DESCRIBED = sed -nE 's/^([a-z0-9-]+):[^\#]*\#\# /\1 - /p' $(MAKEFILE_LIST)
 
 env: $(TOOLS) ## .venv with all that a developer needs
@@ -73,6 +73,9 @@ demo: runtime ## schedule some pods in a sandbox cluster, and show their nodes
 
 sandbox: runtime ## the demo's cluster, kept running
 	@$(BIN)/berth sandbox $(ARGS)
+
+kind: ## a cluster in kind with Berth's image and chart, and a scheduled pod; needs Docker, kind, kubectl and Helm
+	@$(PYTHON) -m e2e.kind
 
 # A file's tests stay on one worker, in order. Each worker has its own servers and ports. WORKERS=0 runs serially.
 PARALLEL := --numprocesses=$(WORKERS) --dist=loadfile --no-loadscope-reorder
@@ -224,6 +227,9 @@ release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the
 	@$(BIN)/python -m hack.release.check
 	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak stories compat
 	@$(MAKE) --no-print-directory release
+
+publish: ## push the images and the chart of `make release` to their registry; needs buildah
+	@$(PYTHON) -m hack.release.publish
 
 released: ## install the last release in build/released, and print its command; `make released COMMIT=3f2e8f1` for another
 	@$(PYTHON) -m e2e.released $(if $(COMMIT),'$(COMMIT)')

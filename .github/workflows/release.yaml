@@ -9,7 +9,7 @@ jobs:
     timeout-minutes: 180
     permissions:
       contents: write # the release page and its files
-      packages: write # the image
+      packages: write # the image and the chart
       id-token: write # the signature
       attestations: write # the same
     steps:
@@ -17,17 +17,37 @@ jobs:
         with: {persist-credentials: false, fetch-depth: 0}
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with: {python-version: "3.13"}
-      - run: make release-check REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
       - uses: docker/setup-qemu-action@1f40c72289eff860ee54a304f1438e3cff362e0a # v4.3.0
-      - uses: docker/setup-buildx-action@f87e5991a6d7451dcb8d9637bfbc97413f497069 # v4.4.1
+      - run: buildah --version # before the long checks, because `make publish` needs it
+      # Each processor gets a build of its own, which Docker's default builder can do.
+      - run: make release-check REGISTRY="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" PLATFORM="linux/amd64 linux/arm64"
       - uses: docker/login-action@dbcb813823bdd20940b903addbd779551569679f # v4.6.0
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
-      # The name comes from the released files, so that they cannot name another image.
-      - run: make image IMAGE="$(cat dist/images.txt)" PLATFORM=linux/amd64,linux/arm64 ARGS=--push
+      - id: published
+        run: make --silent publish >>"$GITHUB_OUTPUT"
+      - uses: actions/attest-build-provenance@00014ed6ed5efc5b1ab7f7f34a39eb55d41aa4f8 # v3.1.0
+        with:
+          subject-name: ${{ steps.published.outputs.image }}
+          subject-digest: ${{ steps.published.outputs.digest }}
+          push-to-registry: true
       - uses: actions/attest-build-provenance@00014ed6ed5efc5b1ab7f7f34a39eb55d41aa4f8 # v3.1.0
         with: {subject-path: dist/*}
       - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes-file dist/notes.md
         env: {GH_TOKEN: "${{ github.token }}"}
+  # A job of its own, so that no code of the checks runs with the right to publish the package.
+  package-index:
+    needs: release
+    if: vars.PUBLISH_TO_PYPI == 'true'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: pypi
+    permissions:
+      contents: read # the files of the release
+      id-token: write # trusted publishing
+    steps:
+      - run: gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --pattern 'kube_berth-*' --dir dist
+        env: {GH_TOKEN: "${{ github.token }}"}
+      - run: pipx run uv==0.13.15 publish --trusted-publishing always dist/*
