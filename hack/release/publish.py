@@ -3,6 +3,7 @@
 It builds nothing, so the registry gets the same images as the release page. It prints the image's name and digest.
 """
 
+import gzip
 import shutil
 import subprocess
 import sys
@@ -26,7 +27,9 @@ def push_images(name: str, archives: list[Path], *, needs_tls: bool) -> str:
         digest = Path(folder) / "digest"
         run(*buildah, "create", "berth")
         for archive in archives:
-            run(*buildah, "add", "berth", f"docker-archive:{archive}")
+            plain = Path(folder) / archive.stem  # not every version of buildah reads a compressed one
+            plain.write_bytes(gzip.decompress(archive.read_bytes()))
+            run(*buildah, "add", "berth", f"docker-archive:{plain}")
         options = ("--all", "--rm", f"--tls-verify={needs_tls}", f"--digestfile={digest}")
         run(*buildah, "push", *options, "berth", f"docker://{name}")
         return digest.read_text("utf-8").strip()

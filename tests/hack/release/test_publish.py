@@ -25,8 +25,8 @@ def test_both_images_go_before_the_chart(registry, needs_tls, tmp_path, monkeypa
     publish(a_release(tmp_path, registry))
     output, calls = capfd.readouterr()
     _, first, second, push, chart = calls.splitlines()
-    assert first.endswith("amd64.tar.gz")
-    assert second.endswith("arm64.tar.gz")
+    assert first.endswith("amd64.tar")
+    assert second.endswith("arm64.tar")
     assert f"--tls-verify={needs_tls}" in push
     assert chart.endswith(f"oci://{registry}/charts --plain-http={not needs_tls}")
     assert output == f"image={registry}/berth\ndigest=sha256:1\n"
