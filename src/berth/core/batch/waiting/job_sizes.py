@@ -58,13 +58,13 @@ def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> Job
 
 
 def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: AbstractSet[str]) -> JobSize | None:
-    """The size has the demand on the quota, which includes `minResources`, and each spec's number and requests."""
+    """The size has the whole demand, with `minResources`, and each spec's number and requests."""
     profile = parts.profiles.by_name[entry.profile]
     unit = quotas_of(parts.cluster).unit_of(pods)
     if unit is None or parts.profiles.config.extenders or not _lacks_only_room(profile, rejecting):
         return None
     shapes = sorted(Counter((_wishes(pod), tuple(sorted(pod.asked.items()))) for pod in pods).items())
-    demand = dict(sorted(unit.demand.items()))
+    demand = dict(sorted((Counter(unit.demand) + Counter(unit.rest)).items()))
     names = tuple((wishes, tuple(dict(asked))) for (wishes, asked), _ in shapes)
     size = (*demand.values(), *(amount for (_, asked), count in shapes for amount in (count, *dict(asked).values())))
     line = unit.queue, entry.info.pod.metadata.namespace, entry.profile, tuple(demand), names
