@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from testkit.stories.judge.guarantees import Guarantee, giving_levels
 from testkit.stories.judge.room import Waiting, is_surely_due
-from testkit.stories.judge.snapshot import Pod, Snapshot, total
+from testkit.stories.judge.snapshot import GPU, Amounts, Pod, Snapshot, total
 from testkit.stories.judge.units import Order, Unit, owned_in, pods_of, units_of
 
 
@@ -31,7 +31,8 @@ def less_important(snapshot: Snapshot, unit: Waiting, units: list[Unit]) -> list
     for level in snapshot.path(first.queue):
         if level.guarantee and not is_surely_due(snapshot, unit, level):
             wanted = total(snapshot.below(level, snapshot.running)) + unit.demand
-            exceeded = {name for name, most in level.guarantee.items() if unit.demand[name] and wanted[name] > most}
+            uses = unit.demand + Amounts({GPU: first.joined_gpus})
+            exceeded = {name for name, most in level.guarantee.items() if uses[name] and wanted[name] > most}
             is_named = any(total(unit.pods)[name] for name in exceeded)
             owned = owned_in(snapshot, level, units)
             victims = [it for it in victims if it not in owned or (is_named and exceeded <= it.demand.keys())]

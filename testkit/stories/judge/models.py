@@ -30,7 +30,8 @@ def count_models(snapshot: Snapshot, assumed: str, nodes: Mapping[str, str], hel
         pod.demand[MODEL + pod.model] = pod.demand[GPU]
     for group in snapshot.groups.values():
         if gpus := group.min_resources[GPU]:
-            model = next((pod.model for pod in group.members if pod.model), of_holders.get(group.uid, assumed))
+            models = (pod.model for pod in group.members if pod.model and not pod.is_leaving)
+            model = next(models, of_holders.get(group.uid, assumed))
             group.min_resources[MODEL + model] = gpus
 
 
