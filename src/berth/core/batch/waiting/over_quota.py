@@ -140,8 +140,18 @@ class OverQuota:
         return has_changed and self._places.backoff.expiration_s(entry) <= self._clock()
 
     def _evictable(self, refusal: Refusal) -> object:
-        """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes."""
-        return refusal.held, self._quotas.mark(), self._cluster.table.mark(), self._parts.queue.rooms.version
+        """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes.
+
+        A trial must not change it, or two gangs would wake each other for ever.
+        """
+        own = self._quotas.queue_of(refusal.pods[0].pod)
+        of_queue = own and (dict(own.priorities), dict(own.use.amounts))
+        of_nodes = (
+            self._cluster.nodes_version,
+            int(self._cluster.table.pod_count.sum()),
+            self._parts.queue.rooms.version,
+        )
+        return refusal.held, of_queue, dict(self._quotas.root.use.amounts), of_nodes
 
     # -- refusals -------------------------------------------------------------------------------------------------
 
