@@ -259,8 +259,11 @@ class UnfitGroup(Protocol):
     def most(self, rows: Rows) -> int:
         """Return a cheap upper bound for the number of members that fit on *rows*."""
 
-    def place(self, rows: Rows) -> GroupFit:
-        """Try to place the group on *rows*, and undo the placement. Raises `PluginError` if a plugin fails."""
+    def place(self, rows: Rows, wanted: int = 0) -> GroupFit:
+        """Try to place the group on *rows*, and undo the placement. Raises `PluginError` if a plugin fails.
+
+        If fewer than the *wanted* members fit at first, other orders are tried.
+        """
 
     def is_overcommitted(self, member: PodInfo) -> bool:
         """Return whether the member's node lacks a resource that the member requests.

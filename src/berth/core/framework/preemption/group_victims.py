@@ -404,7 +404,7 @@ class VictimSearch:
             nonlocal left
             before = self._group.steps
             may_fit = left > 0 and self._most_without(units, rows, len(units)) >= count
-            fit = self._group.place(rows) if may_fit else None
+            fit = self._group.place(rows, count) if may_fit else None
             left -= self._group.steps - before
             if fit and fit.status.ok and len(fit.members) >= count:
                 return plan_for(self._group, self._allowed, fit.members, units)

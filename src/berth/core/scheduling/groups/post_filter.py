@@ -211,10 +211,17 @@ class GroupWhatIf:
                 shape.slots[rows] = np.minimum(shape.slots[rows], left)
         return int(bounds.most([rows]).item())
 
-    def place(self, rows: Rows) -> GroupFit:
+    def place(self, rows: Rows, wanted: int = 0) -> GroupFit:
+        fit = self._place(self._leaves, rows)
+        leaf, *others = self._leaves
+        if not fit.status.ok or len(fit.members) >= wanted or others or len(self._specs) == 1:
+            return fit
+        return self._place([replace(leaf, min_count=leaf.scheduled + wanted)], rows)  # only a failed search looks ahead
+
+    def _place(self, leaves: Sequence[Leaf], rows: Rows) -> GroupFit:
         self.search.renew_budget()
         try:
-            decision = place_root(self.search, self.root, self._leaves, rows)
+            decision = place_root(self.search, self.root, leaves, rows)
         finally:
             self.search.trial.undo_to(0)
         if decision.status.code is Code.ERROR:
