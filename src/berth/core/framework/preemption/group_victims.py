@@ -344,7 +344,7 @@ class VictimSearch:
             high = min(2 * high, len(order))
         wanted = min(wanted, most(high))
         high = bisect_left(range(high), wanted, key=most)
-        fit = self._fit_without(order[:high], rows)
+        fit = self._fit_without(order[:high], rows, wanted)
         if len(fit.members) < wanted and high < len(order):
             widest = self._fit_without(order, rows)
             if len(widest.members) > len(fit.members):
@@ -355,7 +355,7 @@ class VictimSearch:
         enough = len(order)
         while enough - too_few > 1 and not self.must_stop():
             middle = (too_few + enough) // 2
-            other = self._fit_without(order[:middle], rows)
+            other = self._fit_without(order[:middle], rows, len(fit.members))
             if len(other.members) >= len(fit.members):
                 enough = middle
                 fit = other
@@ -367,9 +367,9 @@ class VictimSearch:
         self._removal.take_only(order[:count])
         return self._group.most(rows)
 
-    def _fit_without(self, units: list[VictimUnit], rows: Rows) -> GroupFit:
+    def _fit_without(self, units: list[VictimUnit], rows: Rows, wanted: int = 0) -> GroupFit:
         self._removal.take_only(units)
-        return self._group.place(rows)
+        return self._group.place(rows, wanted if self._choice else 0)  # upstream tries one order
 
     def _try_like_upstream(self, everywhere: Indices) -> None:
         units = self._units_on(everywhere)
