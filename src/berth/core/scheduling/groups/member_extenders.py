@@ -172,10 +172,15 @@ class GroupConsultation(Consultation):
         return self._replies_about(self._suitable_rows(profile, member))
 
     def _replies_about(self, offered: Rows) -> MemberReplies:
-        rows, rejected = self.filter(offered)
+        rows, rejected = self._filter_offered(offered)
         scores = self.prioritize(rows).tolist() if len(rows) > 1 else [0] * len(rows)
         by_row = (*zip(rows.tolist(), scores, strict=True), *rejected.items())
         return {self._table.name(row): reply for row, reply in by_row}
+
+    def _filter_offered(self, rows: Rows) -> tuple[Rows, dict[int, Status]]:
+        """A node that got room during the call has no reply. As a rejected one, it would cause evictions."""
+        passed, rejected = self.filter(rows)
+        return passed, {row: status for row, status in rejected.items() if self._table.name(row) in self.offered[""]}
 
     def _dropped_by(self, extender: Extender) -> Status:
         return unresolvable(f"node(s) were not chosen by the extender {redacted(extender.url_prefix)}").by(EXTENDER)
@@ -204,7 +209,9 @@ class GroupConsultation(Consultation):
         lifted = profile.checking(Checks.RESOURCES, Checks.HOST_PORTS)
         lasting = tuple(each for each in profile.filter if each.name not in lifted)
         rows = self._suitable_rows(replace(profile, filter=lasting), member).tolist()
-        passed, rejected = self.filter(np.array([row for row in rows if name_of(row) not in known], dtype=np.intp))
+        passed, rejected = self._filter_offered(
+            np.array([row for row in rows if name_of(row) not in known], dtype=np.intp)
+        )
         dropped = {self._dropped_by(each) for each in self._extenders}
         left_out = [row for row, status in rejected.items() if status in dropped]
         if len(passed) == 1 and len(self.filter(np.array(left_out, dtype=np.intp), "without its choice")[0]):

@@ -1,0 +1,45 @@
+# needless eviction: a node that came during an extender's call counted as rejected
+features: {"quotas": "Volcano", "places": ["b1/r0", "b0/r1", "b0/r0", "b1/r1", "b0/r1", "b0/r0"], "holds": true, "extender_ms": 1500}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n3", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 2, "cpu": 16}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 2, "cpu": 16}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Queue", "name": "east", "guarantee": {"nvidia.com/gpu": 14, "cpu": 72}, "limit": {"cpu": 78}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 6, "cpu": 30}, "limit": {"nvidia.com/gpu": 12, "cpu": 36}, "weight": 3, "parent": "east"}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 4, "cpu": 40}, "limit": {"cpu": 42}, "parent": "east"}
+- {"do": "Job", "name": "small", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 16, "shape": "plain"}
+- {"do": "Rest"}
+- {"do": "Job", "name": "large", "team": "team-b", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 2, "has_ranks": true, "segment_size": 2, "limits_in": "pods"}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j00", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 3, "within": "rack", "has_ranks": true, "segment_size": 3, "limits_in": "pods"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j01", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 2, "grace_s": 2, "has_ranks": true, "segment_size": 2, "limits_in": "group"}
+- {"do": "Job", "name": "j02", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 8, "grace_s": 2, "run_s": 6, "has_ranks": true, "segment_size": 2, "segment_within": "block", "is_picky": true}
+- {"do": "Job", "name": "j03", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "grace_s": 2, "run_s": 20, "within": "block", "has_ranks": true, "segment_size": 4, "segment_within": "block", "limits_in": "pods"}
+- {"do": "Rest"}
+- {"do": "NodeGoes", "name": "n5"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Job", "name": "j05", "team": "team-b", "asked": {"cpu": 1}, "size": 4, "grace_s": 5, "run_s": 20, "has_ranks": true, "segment_size": 4, "segment_within": "block", "has_budget": true, "is_preemptable": false}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "NodeGoes", "name": "n2"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j07", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "grace_s": 2, "run_s": 6, "within": "block", "has_ranks": true, "limits_in": "pods", "is_preemptable": false, "is_picky": true}
+- {"do": "NodeGoes", "name": "n2"}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "NodeGoes", "name": "n0"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Rest"}
+- {"do": "NodeGoes", "name": "n5"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Rest"}
