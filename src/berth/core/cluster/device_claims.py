@@ -70,6 +70,7 @@ class DeviceClaims:
         abandoned: is told of each claim that a failed binding was to allocate.
         quota_of: returns None unless a pod has a queue, and its claims leave a choice.
         collided: the uids of the claims whose allocation has collided with another. No pod may start with them.
+        unwanted: by uid, the claims that Berth will release once that is safe: these, and the abandoned ones.
     """
 
     def __init__(self, objects: Objects) -> None:
@@ -86,6 +87,7 @@ class DeviceClaims:
         self.abandoned: Callable[[ResourceClaim], None] = lambda _claim: None
         self.quota_of: Callable[[PodInfo], DeviceQuota | None] = lambda _pod: None
         self.collided: set[str] = set()
+        self.unwanted: dict[str, ResourceClaim] = {}
         self._hidden_consumers: set[str] = set()
         self._by_consumer: dict[str, dict[str, ResourceClaim]] = {}  # allocated claims; both keys are uids
         self._released = objects.released
@@ -164,7 +166,9 @@ class DeviceClaims:
     def nodes_of_abandoned(self, placed: Callable[[PodUid], object]) -> set[str]:
         """Return the nodes to which claims are still allocated, although none of their pods is *placed*."""
         gone = {uid for uid in self._by_consumer if not placed(PodUid(uid))}
-        claims = (claim for uid in gone for claim in self._by_consumer[uid].values())
+        claims = [claim for uid in gone for claim in self._by_consumer[uid].values()]
+        unwanted = (self.current(claim) for uid, claim in self.unwanted.items() if uid not in self.collided)
+        claims += [claim for claim in unwanted if claim and claim.status.allocation]
         return {
             name
             for claim in claims

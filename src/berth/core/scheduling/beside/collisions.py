@@ -45,7 +45,7 @@ class Collisions:
         self._pace = pace
         self._writer = PluginWrites(parts.tasks, parts.observer, parts.cluster)
         self._warnings = FewWarnings(_LOG, monotonic=parts.tasks.clock)
-        self._unwanted: dict[str, ResourceClaim] = {}  # by uid: those that have collided, or were abandoned
+        self._unwanted = self._claims.unwanted
         self._alone_since_s: dict[str, float] = {}  # for those whose device no other claim has
         self._unreported: dict[str, Collision] = {}  # by subject
         self._is_checking = False

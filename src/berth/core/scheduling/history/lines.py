@@ -198,7 +198,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
         futile: those in it because other schedulers took their room.
         paused: those in it after too many rounds without a start.
         awaiting_reports: those in it until their nodes have reported the end of the victims.
-        shared_devices, collided: see `DeviceClaims`.
+        shared_devices, collided, unwanted: see `DeviceClaims`.
         models: see `TriedModels`.
     """
 
@@ -223,6 +223,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
     awaiting_reports: tuple[PodKey, ...] = ()
     shared_devices: bool = False
     collided: tuple[str, ...] = ()
+    unwanted: tuple[str, ...] = ()
     models: Mapping[PodUid, str] = {}
     group: GroupInputs | None = None
     extenders: ExtenderAnswers | None = None

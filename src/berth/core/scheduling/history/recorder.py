@@ -178,6 +178,7 @@ class Recorder:
             awaiting_reports=tuple(pod.key for pod in pods if pod.uid in backoff.awaiting_reports) if backoff else (),
             shared_devices=claims.are_shared() and self._cluster.objects.version(RESOURCE_SLICE) > 0,
             collided=tuple(sorted(claims.collided)),
+            unwanted=tuple(sorted(claims.unwanted)),
             models=self._cluster.attached(TriedModels).by_pod,
             extenders=None if extenders is None else _answers_of(extenders),
         )

@@ -17,6 +17,7 @@ from berth.api.meta import ObjectMeta, PodKey, PodUid
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.kinds import RESOURCE_CLAIM
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS, MOST_ROUNDS, Round, Streak
@@ -105,6 +106,10 @@ class Repeater:
         self._repetition.clear()
         self._cluster.device_claims.are_shared = lambda: line.shared_devices
         self._cluster.device_claims.collided = set(line.collided)
+        claims = self._cluster.objects.list(RESOURCE_CLAIM) if line.unwanted else ()
+        self._cluster.device_claims.unwanted = {
+            claim.metadata.uid: claim for claim in claims if claim.metadata.uid in line.unwanted
+        }
         try:
             with self._cluster.attached(TriedModels).trying(line.models):
                 if line.group is None:
