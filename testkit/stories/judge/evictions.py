@@ -26,6 +26,7 @@ class Preemption:
         nominated: the same for the nominations, after the decision.
         cancelled: the uids of further victims, whose bindings were stopped.
         bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
+        is_repeated: it has evicted before without a start, and so need not ask for its `minResources` again.
     """
 
     before: Snapshot
@@ -36,6 +37,7 @@ class Preemption:
     nominated: Mapping[str, str]
     bound_since: Sequence[str]
     cancelled: Sequence[str]
+    is_repeated: bool
 
     def __str__(self) -> str:
         return f"{names(self.takers)} evicts {names(self.victims)}"
@@ -65,7 +67,7 @@ def may_reclaim(it: Preemption, giver: str, victims: Sequence[Pod]) -> bool:
     mine, _ = it.before.branches(it.takers[0].queue, giver)
     joined = Amounts({GPU: it.takers[0].joined_gpus})
     used = _used_without(it, mine, victims) - joined
-    return any(is_covered(demand + joined, used, mine.guarantee) for demand in _demands(it.takers))
+    return any(is_covered(demand + joined, used, mine.guarantee) for demand in _demands(it))
 
 
 def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amounts:
@@ -87,14 +89,15 @@ def _judge_reclaim(it: Preemption, giver: str, chosen: Sequence[Pod]) -> Iterato
             yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
 
 
-def _demands(takers: Sequence[Pod]) -> list[Amounts]:
+def _demands(it: Preemption) -> list[Amounts]:
     """Return what Berth may count for a preemptor."""
+    takers = it.takers
     group = takers[0].group
     if group is None or group.running:
         return [pod.demand for pod in takers]
     by_size = sorted(takers, key=lambda pod: pod.demand.total())
     choices = minimum_of(group, takers, ORDERS[0]), by_size[: group.minimum], by_size[-group.minimum :]
-    return [total(pods) | group.min_resources for pods in choices]
+    return [total(pods) | (Amounts() if it.is_repeated else group.min_resources) for pods in choices]
 
 
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:

@@ -302,6 +302,7 @@ class Judge:
                 self.insight.nominated(),
                 bound_since,
                 self._cancelled.setdefault(preemptor, []),
+                any(map(self._rounds.has_evicted, takers)),
             )
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
