@@ -253,7 +253,8 @@ class Attempts:
             self._rules.placed(entry)
         else:
             self._waiting.note_rejection(attempt)
-            decision = self._rules.group_failed(entry, decision)
+            if not attempt.has_parts:  # room would be held only for the rest, although the parts are released
+                decision = self._rules.group_failed(entry, decision)
             if decision.nominations is None:
                 self._bindings.others.attempt_failed(entry)
         search_s = self._observer.stopwatch() - (attempt.start_s if attempt.has_parts else attempt.run_start_s)
