@@ -43,11 +43,8 @@ class Preemption:
         return f"{names(self.takers)} evicts {names(self.victims)}"
 
 
-def judge_preemption(it: Preemption, chosen: Sequence[Pod], all_victims: Sequence[Pod]) -> Iterator[Violation]:
-    """Judge one of the preemptions that have begun together, and that take *all_victims* between them.
-
-    The *chosen* victims are its own, and those of the earlier ones.
-    """
+def judge_preemption(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
+    """Judge one of the preemptions that have begun together, and that take *all_victims* between them."""
     taker = it.takers[0]
     by_priority_alone = not taker.queue and taker.priority >= CRITICAL
     for queue in dict.fromkeys(victim.queue for victim in it.victims):
@@ -57,7 +54,7 @@ def judge_preemption(it: Preemption, chosen: Sequence[Pod], all_victims: Sequenc
         elif not (queue and taker.queue):
             yield Violation("Q2 no queue", f"{it}, but only one side has a queue")
         else:
-            yield from _judge_reclaim(it, queue, chosen)
+            yield from _judge_reclaim(it, queue)
     if taker.queue:
         yield from _judge_gangs(it, all_victims)
 
@@ -75,11 +72,11 @@ def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amoun
     return total(pod for pod in it.before.below(level, earlier) if pod not in victims)
 
 
-def _judge_reclaim(it: Preemption, giver: str, chosen: Sequence[Pod]) -> Iterator[Violation]:
+def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     before = it.before
     mine, _ = before.branches(it.takers[0].queue, giver)
-    if not may_reclaim(it, giver, chosen):
-        used = _used_without(it, mine, chosen)
+    if not may_reclaim(it, giver, it.victims):
+        used = _used_without(it, mine, it.victims)
         yield Violation("Q2 not due", f"{it}, but {mine.name} uses {dict(used)} of {mine.guarantee}")
     pods = [pod for pod in before.pods.values() if pod.runs or (pod.uid in it.placed and not pod.node)]
     cancelled = [before.pods[uid] for uid in it.cancelled if uid in before.pods]

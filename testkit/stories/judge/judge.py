@@ -316,13 +316,16 @@ class Judge:
     def _end_preemptions(self) -> None:
         all_victims = [victim for it in self._preemptions.values() for victim in it.victims]
         chosen: list[Pod] = []
-        for it in self._preemptions.values():
+        order = {uid: number for number, uid in enumerate(self._placed_at_choice)}
+        for it in sorted(self._preemptions.values(), key=lambda preemption: order.get(preemption.victims[0].uid, 0)):
+            for pod in (it.before.pods[victim.uid] for victim in chosen):  # these were chosen before its decision
+                pod.is_leaving = True
+                it.leaving.append(pod)
             chosen += it.victims
             if not it.takers or any(victim.is_leaving for victim in it.victims):
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            so_far, in_all = ([it.before.pods[pod.uid] for pod in pods] for pods in (chosen, all_victims))
-            self.note(judge_preemption(it, so_far, in_all))
+            self.note(judge_preemption(it, [it.before.pods[victim.uid] for victim in all_victims]))
             self._judge_choice(it)
             if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):
