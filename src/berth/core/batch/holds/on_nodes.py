@@ -26,6 +26,7 @@ from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.slots import slots_on_nodes
 from berth.core.framework.interface import EXTENDER
+from berth.core.framework.preemption.eligibility import preempted_on
 from berth.core.framework.status import Code
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -77,8 +78,23 @@ class RoomHolding:
     def open_for(self, entry: QueueEntry, *, in_question: bool) -> dict[PodUid, str]:
         queued = self._queue.groups.get(entry.key) if entry.is_group else None  # a question has a copy of it
         self._held.open_for(entry, self._held.waits.get(queued or entry), in_question=in_question)
+        freed = self._freed_nodes(entry)
+        for other in self._held if freed else ():
+            if not freed.isdisjoint(other.node_names):
+                self._queue.rooms.open(other)
         hold = self._held.of(entry.key)
         return {member.uid: member.pod.spec.node_name for member in hold.members} if hold else {}
+
+    def _freed_nodes(self, entry: QueueEntry) -> set[str]:
+        """Return the nominated nodes of an entry whose victims are gone.
+
+        No hold there keeps it out. Otherwise it would evict again whenever another pod has passed that hold.
+        """
+        cluster = self._cluster
+        streaks = (cluster.preemption_backoff.streaks.get(member.uid) for member in entry.members)
+        uids = (streak.pod.uid for streak in streaks if streak and streak.last.has_deleted)
+        names = set[str](filter(None, map(cluster.nominations.node_of, uids)))
+        return set() if any(preempted_on(cluster, name) for name in names) else names
 
     def would_search(self, entry: QueueEntry) -> bool:
         if hold := self._held.of(entry.key):
