@@ -44,6 +44,9 @@ def judge_size(hold: Hold) -> Iterator[Violation]:
     """A new hold is for the whole minimum, whichever members Berth chooses."""
     members = hold.members
     count = 1 if hold.unit.first.runs_with_others else len(hold.unit.pods)
+    group = hold.unit.first.group
+    if group and not group.tasks and group.minimum % (max(pod.limits.segment_size for pod in members) or 1) == 0:
+        count = min(count, group.minimum)  # whole segments make the minimum without a launcher
     least = Amounts({name: sum(sorted(pod.demand[name] for pod in members)[:count]) for name in total(members)})
     if not least <= hold.demand:
         yield Violation("hold too small", f"{dict(hold.demand)} is held for {names(hold.unit.pods)}")
