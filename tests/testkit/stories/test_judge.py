@@ -164,6 +164,8 @@ def test_an_eviction_beside_free_room():
 
 def test_simultaneous_preemptions_have_their_own_victims():
     world = full_of_a(pods("b", "team-b"), pods("c", "team-a", priority=9))
+    for taker, node in (("c-0", "n0"), ("b-0", "n1")):
+        world.put({**world.listed("pods")[taker], "status": {"nominatedNodeName": node}})
     for victim in ("a-3", "a-2"):
         world.judge.marking(world.uid(victim))
     for victim, taker in (("a-2", "c-0"), ("a-3", "b-0")):
