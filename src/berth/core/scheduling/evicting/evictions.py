@@ -57,7 +57,7 @@ class _Preemption(msgspec.Struct, frozen=True):
     entry: QueueEntry
     failure: Failure
     eviction: Eviction
-    victims: Sequence[PodInfo]  # without terminating ones; never empty
+    victims: list[PodInfo]  # without terminating ones; never empty
     displaced: Sequence[Pod]  # the pods that lose their nomination for the node
 
 
@@ -137,17 +137,28 @@ class Evictions:
         return new
 
     def let_stay(self, victims: Sequence[PodInfo]) -> None:
+        """Spare victims. The waiting members of their groups are tried again, since these count once more."""
+        leaving = self._cluster.preemptions.leaving
+        groups = dict.fromkeys(self._cluster.group_of(victim.pod) for victim in victims if victim.uid in leaving)
         for victim in victims:
-            self._cluster.preemptions.leaving.pop(victim.uid, None)
+            leaving.pop(victim.uid, None)
             self._marked.discard(victim.uid)
+        self._queue.activate([pod for group in groups if group and group.bound for pod in group.waiting()])
 
-    def was_let_stay(self, victims: Sequence[PodInfo]) -> bool:
-        """Say whether one of the *victims* was left to another preemptor, which has not evicted it after all."""
+    def spared(self, victims: Sequence[PodInfo]) -> list[PodInfo]:
+        """Return the *victims* that were left to another preemptor, which has not evicted them after all."""
         cluster = self._cluster
         if not cluster.preemptions.policy.has_queues:
-            return False
-        placed = (cluster.placed(each.uid) for each in victims if each.uid not in cluster.preemptions.leaving)
-        return any(each and each.info.pod.metadata.deletion_timestamp is None for each in placed)
+            return []
+        found = (cluster.placed(victim.uid) for victim in victims if victim.uid not in cluster.preemptions.leaving)
+        return [placed.info for placed in found if placed and placed.info.pod.metadata.deletion_timestamp is None]
+
+    def take_spared(self, victims: Sequence[PodInfo], preemptors: Sequence[PodInfo]) -> list[PodInfo]:
+        """Take over the `spared` ones that are still on their nodes, or else a part of a gang would stay."""
+        nodes = {victim.uid: victim.pod.spec.node_name for victim in victims}
+        return self.tell_to_go(
+            [pod for pod in self.spared(victims) if pod.pod.spec.node_name == nodes[pod.uid]], preemptors
+        )
 
     def _may_come_back(self, victims: Sequence[PodInfo]) -> bool:
         """Say whether only victims are left whose bindings were cancelled. Their claims may have kept the devices."""
@@ -193,6 +204,7 @@ class Evictions:
             await self._tasks.write(work.failure.patch(pod, urgent=True))
         await self._keep_others_away(eviction)
         ok = await self.clear_nominations(work.displaced)
+        work.victims[:0] = self.take_spared(eviction.victims, [work.entry.info])
         await self.mark_gangs(eviction, work.victims)
         *others, last = work.victims  # the last deletion wakes the preemptor, so it follows all others
         has_begun = bool(others) and waiting_version(self._parts, pod) is not None
@@ -212,6 +224,7 @@ class Evictions:
         failure = work.failure
         pod = waiting_version(self._parts, work.entry.pod) or work.entry.pod
         await self._keep_others_away(work.eviction)
+        work.victims[:0] = self.take_spared(work.eviction.victims, [work.entry.info])
         await self.mark_gangs(work.eviction, work.victims)
         fault = await self.evict_all(work.eviction, work.victims, stop_early=True)
         if fault is not None:
@@ -374,7 +387,7 @@ class Evictions:
                 continue
             if not (left and is_nominated):
                 del self._terminating[uid]
-            elif self.was_let_stay(left):
+            elif self.spared(left):
                 del self._terminating[uid]
                 self._queue.activate([eviction.preemptor.pod])
             elif terminating.deadline_s is None:

@@ -91,6 +91,7 @@ class GroupEvictions:
                 await write
             await self._keep_others_away(plan)
             await evictions.clear_nominations(displaced)
+            own = [*own, *evictions.take_spared(plan.victims, plan.members)]
             backoff_s = _FIRST_BACKOFF_S
             while self._is_wanted(key, plan) and not (is_done := await self._evict(plan, eviction, own)):
                 await tasks.sleep_until(tasks.now_s + backoff_s)
@@ -139,7 +140,7 @@ class GroupEvictions:
         while self.rounds.get(key) is plan:
             left = plan.victims_left(cluster)
             waiting = [each for each in plan.members if cluster.pending(each.pod)]
-            if not (left and waiting) or self._evictions.was_let_stay(left):
+            if not (left and waiting) or self._evictions.spared(left):
                 self._end(key)
             elif tasks.now_s >= plan.deadline_s:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
