@@ -102,6 +102,9 @@ class RefusedUnits:
         batch = self._batch_of.pop(uid, None)
         if batch is None:
             return
+        if batch.units.peek() is batch.units.get(uid) and batch.queue:  # its refusal may not hold for the next
+            batch.most_booked = math.inf
+            self._with_woken[batch] = None
         batch.units.remove(uid)
         if not batch.units:
             del self._batches[batch.key]
@@ -141,7 +144,7 @@ class RefusedUnits:
             self._advance(batch)
 
     def follow_woken(self) -> None:
-        """Go on in the batches whose woken unit has taken no room: it has found no node, or is gone.
+        """Go on in the batches whose first or woken unit has taken no room: it has found no node, or is gone.
 
         While other pods wait for their attempts, one batch per event is enough, and keeps events cheap.
         """
