@@ -100,9 +100,11 @@ def _demands(it: Preemption) -> list[Amounts]:
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
         running = [pod for pod in group.members if pod.node and pod not in it.leaving]
+        coming = [pod for pod in group.members if not pod.node and pod.uid in it.placed and pod.uid not in it.cancelled]
         minimums = [running_minimum(group, running, order) for order in ORDERS]
         staying = Counter(_role(pod) for pod in running if pod not in all_victims)
-        if staying and not any(Counter(map(_role, minimum)) <= staying for minimum in minimums):
+        with_coming = staying + Counter(map(_role, coming))
+        if staying and not any(Counter(map(_role, minimum)) <= with_coming for minimum in minimums):
             yield Violation("gang victim", f"{it}, which {group.key} needs, and leaves its other members")
     if left := {pod for victim in it.victims for pod in victim.segment_members if pod.runs and pod not in all_victims}:
         yield Violation("segment victim", f"{it}, and leaves {names(left)} of the same segment")
