@@ -100,6 +100,9 @@ def _demands(it: Preemption) -> list[Amounts]:
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
         running = [pod for pod in group.members if pod.node and pod not in it.leaving]
+        later = [pod for pod in running if pod.uid in it.bound_since and pod.uid not in it.placed]
+        if len(later) >= group.minimum:  # after the decision, the gang has started anew
+            running = [pod for pod in running if pod not in later]
         coming = [pod for pod in group.members if not pod.node and pod.uid in it.placed and pod.uid not in it.cancelled]
         minimums = [running_minimum(group, running, order) for order in ORDERS]
         staying = Counter(_role(pod) for pod in running if pod not in all_victims)
