@@ -262,7 +262,7 @@ class UnfitGroup(Protocol):
     def place(self, rows: Rows, wanted: int = 0) -> GroupFit:
         """Try to place the group on *rows*, and undo the placement. Raises `PluginError` if a plugin fails.
 
-        If fewer than the *wanted* members fit at first, other orders are tried.
+        If all members are *wanted*, and only some fit at first, other orders are tried.
         """
 
     def is_overcommitted(self, member: PodInfo) -> bool:

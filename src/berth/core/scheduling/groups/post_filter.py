@@ -214,9 +214,11 @@ class GroupWhatIf:
     def place(self, rows: Rows, wanted: int = 0) -> GroupFit:
         fit = self._place(self._leaves, rows)
         leaf, *others = self._leaves
-        if not fit.status.ok or len(fit.members) >= wanted or others or len(self._specs) == 1:
+        # In a plan for only some members, one of the others could take the room first.
+        if not fit.status.ok or others or len(self._specs) == 1 or not len(fit.members) < wanted == len(self.members):
             return fit
-        return self._place([replace(leaf, min_count=leaf.scheduled + wanted)], rows)  # only a failed search looks ahead
+        whole = self._place([replace(leaf, min_count=leaf.scheduled + wanted)], rows)  # only a failure looks ahead
+        return whole if whole.status.ok else fit
 
     def _place(self, leaves: Sequence[Leaf], rows: Rows) -> GroupFit:
         self.search.renew_budget()
