@@ -67,7 +67,8 @@ def minimum_of(group: Group, pods: Iterable[Pod], order: Order) -> list[Pod]:
 
 def running_minimum(group: Group, pods: Sequence[Pod], order: Order) -> list[Pod]:
     """Return the minimum with whole segments, and with the members that `minResources` covers. Executors are spare."""
-    needed = with_segments(minimum_of(group, pods, order), pods)
+    by_segment = minimum_of(group, pods, lambda pod: min(map(order, with_segments([pod], pods))))
+    needed = with_segments(by_segment, pods)
     for pod in sorted(pods, key=lambda pod: (pod.demand[GPU], order(pod))) if group.min_resources else ():
         more = [member for member in with_segments([pod], pods) if member not in needed]
         has_other_devices = pod.has_claim or (pod.demand[GPU] and not group.min_resources[GPU])
