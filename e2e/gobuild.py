@@ -25,7 +25,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Protocol
 
-BUILD_FLAGS = ("-trimpath", "-buildvcs=false")
+BUILD_FLAGS = ("-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false")  # the linker would drop debugging data
+# The compiler collects its garbage less often, unless it gets large. That saves time, and does not change the programs.
+COMPILER_MEMORY = {"GOGC": "400", "GOMEMLIMIT": "2GiB"}
 STAMP = "stamp.json"
 VERSION_PACKAGE = "k8s.io/component-base/version"
 MACHINES = {"x86_64": "amd64", "AMD64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
@@ -320,7 +322,7 @@ def _build(product: Product, go: str, environment: dict[str, str]) -> None:
     started = time.monotonic()
     folder = product.folder
     system, _, machine = product.platform.partition("-")
-    environment = environment | {"CGO_ENABLED": "0", "GOOS": system, "GOARCH": machine}
+    environment = COMPILER_MEMORY | environment | {"CGO_ENABLED": "0", "GOOS": system, "GOARCH": machine}
     for leftover in folder.parent.glob(f".{folder.name}.new-*"):  # of a build that was killed
         shutil.rmtree(leftover)
     with tempfile.TemporaryDirectory(prefix=f".{folder.name}.new-", dir=folder.parent) as scratch:
