@@ -250,7 +250,8 @@ class Evictions:
     async def mark_gangs(self, eviction: Eviction, victims: Sequence[PodInfo]) -> None:
         """Give their condition to the bound victims that go together with other members of their group."""
         cluster = self._cluster
-        members = [it for it in victims if it.uid in cluster.preemptions.leaving and not cluster.is_assumed(it.uid)]
+        bound = (victim for victim in victims if cluster.placed(victim.uid) and not cluster.is_assumed(victim.uid))
+        members = [victim for victim in bound if victim.uid in cluster.preemptions.leaving]
         counts = Counter(cluster.group_of(each.pod) for each in members)
         writes = {
             each.uid: self._tasks.write(_disruption_target(each.pod, eviction, cluster.preemptions.leaving[each.uid]))
