@@ -136,6 +136,7 @@ FAULTS: Final = (
         "rights = Rights((), False, False)",
     ),
     Fault("a hold keeps no quota", _HELD_QUOTA, "if held is None or self._may_pass(unit, held, now_s):", "if True:"),
+    Fault("held quota never yields to a guarantee", _HELD_QUOTA, "unit.queue.name != held.leaf and", "False and"),
     Fault(
         "quota is held for one member",
         _HELD_QUOTA,

@@ -27,7 +27,7 @@ from typing import Final
 from testkit.stories.judge.evictable import reclaimable, running_units
 from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.promises import Promises
-from testkit.stories.judge.rest import judge_wait, lacks_held_quota
+from testkit.stories.judge.rest import judge_wait
 from testkit.stories.judge.room import Waiting, could_start, is_surely_due, waiting_units
 from testkit.stories.judge.snapshot import Pod, Snapshot, names
 from testkit.stories.judge.units import ORDERS, pods_of
@@ -71,8 +71,7 @@ class Deadlines:
             is_short = unit.first.group and unit.first.group.is_short
             if not is_short and any(is_surely_due(snapshot, unit, at) for at in snapshot.path(unit.first.queue)):
                 found = judge_wait(snapshot, unit, self._promises, Excuses(), with_nominated=True)
-                is_owed = any(violation.is_unsafe for violation in found)
-                if is_owed and not lacks_held_quota(snapshot, unit, self._promises.against(snapshot, unit)):
+                if any(violation.is_unsafe for violation in found):
                     yield _LATE, unit, _GUARANTEE_S
 
     def _starving(self, snapshot: Snapshot, units: Sequence[Waiting]) -> Iterator[tuple[str, Waiting, float]]:

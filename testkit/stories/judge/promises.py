@@ -150,13 +150,15 @@ def _in_path(snapshot: Snapshot, pod: Pod) -> dict[str, Amounts]:
 
 
 def _keeps_out(snapshot: Snapshot, hold: Hold, unit: Waiting) -> bool:
-    """A hold yields to a higher priority. If it would only borrow, it also yields to the guarantee of another queue."""
+    """A hold yields to a higher priority, and to the guarantee of another queue, unless it is room for a due unit."""
     holder = hold.unit.first
     first = unit.first
     if first.owner == holder.owner or first.priority > holder.priority:
         return False
     if not (first.queue and holder.queue) or first.queue == holder.queue:
         return True
+    if hold.at:
+        return not is_surely_due(snapshot, unit, snapshot.path(first.queue)[0])
     own = snapshot.path(holder.queue)[0]
     least = Amounts({name: min(pod.demand[name] for pod in hold.members) for name in holder.demand})
     may_be_due = fits(least, total(snapshot.below(own, snapshot.running)), own.guarantee)

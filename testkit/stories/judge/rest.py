@@ -39,13 +39,13 @@ def judge_wait(
         excuses.of_waiting[" and ".join(sorted({each.kind for each in promised}))] += 1
     elif found.rule != "Q4" and unit.first.scheduler != _WITH_QUOTAS:
         excuses.of_waiting["its profile has no quotas, so it need not preempt"] += 1
-    elif found.rule == "priority" and lacks_held_quota(snapshot, unit, promised):
+    elif _lacks_held_quota(snapshot, unit, promised):
         excuses.of_waiting["held quota keeps it from an attempt"] += 1
     else:
         yield found
 
 
-def lacks_held_quota(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promise]) -> bool:
+def _lacks_held_quota(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promise]) -> bool:
     """Say whether a unit would take held quota. Then it does not evict, since the quota would go to the holder."""
     held = (each for promise in promised if promise.kind == "held quota" for each in promise.in_queues.items())
     levels = {each.name: each for each in snapshot.path(unit.first.queue)}
