@@ -50,16 +50,36 @@ class _Waiter(NamedTuple):
 
 
 class _Line:
-    """The attempts that wait for the same thing, by the keys of their entries, and their order."""
+    """The attempts that wait for the same thing, by the keys of their entries, and their order.
+
+    A group keeps its age when it fails. So a few groups that fit nowhere could keep a slow extender busy for ever.
+    Such a *failed* group lets one attempt go first: the one of its team and priority that has waited longest.
+    """
 
     def __init__(self, order: Order) -> None:
         self.order = order
         self.waiters: dict[PodKey, _Waiter] = {}
+        self.failed: set[PodKey] = set()
 
     def first(self) -> _Waiter:
         if len(self.waiters) == 1:  # to rank a gang, the order would read all its members
             return next(iter(self.waiters.values()))
         return self.waiters[cast("QueueEntry", self.order.peek()).key]
+
+    def pop(self) -> Attempt:
+        entry = self.first().attempt.entry if len(self.waiters) == 1 else cast("QueueEntry", self.order.pop())
+        if entry.key in self.failed and len(self.waiters) > 1:
+            self.failed.remove(entry.key)
+            self.order.add(entry)
+            entry = self._longest_waiting_beside(entry)
+            self.order.remove(entry.key)
+        return self.waiters.pop(entry.key).attempt
+
+    def _longest_waiting_beside(self, entry: QueueEntry) -> QueueEntry:
+        team = self.order.line_of(entry)
+        entries = (waiter.attempt.entry for waiter in self.waiters.values())
+        equals = (other for other in entries if other.sort_info.priority == entry.sort_info.priority)
+        return next(other for other in equals if self.order.line_of(other) == team)
 
 
 class WaitingAttempts:
@@ -163,6 +183,8 @@ class WaitingAttempts:
         """Tell the order of the line in which an attempt has waited that it has found no room."""
         if attempt.line is not None and (line := self.lines.get(attempt.line)):
             line.order.note_rejection(attempt.entry)
+            if attempt.entry.is_group and attempt.line in self._busy_extenders:
+                line.failed.add(attempt.entry.key)
 
     def _charge(self, attempt: Attempt) -> None:
         """Charge the namespace for the run of a cycle that has just ended, if it was long work."""
@@ -265,11 +287,10 @@ class WaitingAttempts:
 
     def _pop(self, key: Hashable) -> Attempt:
         line = self.lines[key]
-        entry = line.first().attempt.entry if len(line.waiters) == 1 else cast("QueueEntry", line.order.pop())
-        attempt = line.waiters.pop(entry.key).attempt
+        attempt = line.pop()
         if not line.waiters:
             del self.lines[key]
-        self._queue.resume(entry.uid)
+        self._queue.resume(attempt.entry.uid)
         return attempt
 
     def _drop(self, line: _Line, attempt: Attempt) -> None:
