@@ -133,6 +133,7 @@ class OverQuota:
             if entry is None or refusal is None or not may_preempt(self._cluster, refusal):
                 continue
             if entry.gated or self._is_worth_another_try(entry, refusal):
+                self._refused.remove(pod.uid)  # a member may come back as part of another unit
                 self._wake(pod.pod)
 
     def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:

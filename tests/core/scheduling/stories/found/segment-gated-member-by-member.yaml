@@ -1,0 +1,43 @@
+# priority: j05-exec-10, j05-exec-11, j05-exec-8, j05-exec-9 waits for less important pods of its queue
+features: {"gangs": "volcano", "groups_for_all": true, "places": ["b0/r0", "b0/r0", "b1/r0", "b0/r0", "b1/r0", "b1/r0"], "hyper_nodes": true, "holds": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n3", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 12}, "limit": {"nvidia.com/gpu": 12}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 12}}
+- {"do": "Job", "name": "j00", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 3, "grace_s": 2, "shape": "spark", "within": "rack", "has_ranks": true, "limits_in": "group", "is_preemptable": false}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j01", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "priority": 5, "grace_s": 2, "shape": "spark", "spare": 2, "run_s": 20, "within": "rack", "is_soft": true, "has_ranks": true, "segment_size": 2, "has_budget": true}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j02", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 2, "grace_s": 2, "shape": "spark", "within": "rack", "is_soft": true, "has_ranks": true, "limits_in": "group", "is_preemptable": false}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Job", "name": "j03", "team": "team-a", "asked": {"cpu": 2}, "size": 2, "grace_s": 2, "shape": "spark", "within": "rack", "has_ranks": true, "segment_size": 2}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j04", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4, "priority": 9, "grace_s": 2, "shape": "deployment", "spare": 4, "run_s": 6, "has_ranks": true, "has_budget": true}
+- {"do": "Rest"}
+- {"do": "Job", "name": "j05", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "size": 8, "priority": 9, "grace_s": 5, "shape": "spark", "spare": 4, "within": "rack", "has_ranks": true, "segment_size": 4}
+- {"do": "Job", "name": "j06", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 8, "priority": 5, "shape": "plain", "scheduler": "second"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "NodeGoes", "name": "n4"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n4", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "NodeGoes", "name": "n5"}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j09", "team": "team-a", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "size": 4, "priority": 5, "grace_s": 5, "shape": "deployment", "within": "rack", "has_ranks": true, "segment_size": 4}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Job", "name": "j10", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 2}, "shape": "deployment", "within": "block", "is_soft": true}
+- {"do": "Wait", "seconds": 0.1}
+- {"do": "NodeGoes", "name": "n5"}
+- {"do": "Wait", "seconds": 3.0}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Node", "name": "n5", "offered": {"nvidia.com/gpu": 4, "cpu": 8}}
+- {"do": "Rest"}
