@@ -38,7 +38,8 @@ class KindScores(NamedTuple):
         return self._for_nodes({kind: MAX_NODE_SCORE * (top - raw) // highest for kind, raw in self.by_kind.items()})
 
     def _for_nodes(self, by_kind: dict[int, int]) -> Scores:
-        return np.array([by_kind.get(kind, 0) for kind in range(max(by_kind) + 1)]).take(self.kinds)
+        scores = np.array([by_kind.get(kind, 0) for kind in range(max(by_kind) + 1)])
+        return scores.take(self.kinds, mode="clip")  # all kinds are in range, and a check would double the time
 
 
 class DefaultSpread:
