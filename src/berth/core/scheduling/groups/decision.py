@@ -1,6 +1,6 @@
 """The input and the result of a group's cycle, as values."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Final, NamedTuple, Self
 
 import msgspec
@@ -54,8 +54,11 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     def missing(self) -> int:
         return max(0, self.min_count - self.scheduled)
 
-    def with_needed_members(self) -> "Leaf":
-        """Return the leaf without the members that it can start without."""
+    def with_needed_members(self, nominated: Collection[PodUid] = ()) -> "Leaf":
+        """Return the leaf with only the *nominated* members if these are enough, or else with those that it needs."""
+        promised = tuple(member for member in self.members if member.uid in nominated)
+        if promised and len(promised) >= self.missing:
+            return replace(self, members=promised)
         return replace(self, members=needed_members(self.group, self.members, self.missing))
 
 

@@ -248,9 +248,10 @@ def _behind_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> RootDec
 
 def _beside_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> list[Leaf]:
     """Leave the further members to later attempts, if they could take room or quota that is held for others."""
-    has_lost_members = any(leaf.group.is_restarting or leaf.group.is_incumbent for leaf in leaves)
-    if has_lost_members and any(room.members and room.owner != entry.key for room in parts.queue.rooms.opened):
-        return [leaf.with_needed_members() for leaf in leaves]
+    if any(room.members and room.owner != entry.key for room in parts.queue.rooms.opened):
+        nominated = {member.uid for member in entry.members if parts.cluster.nominations.node_of(member.uid)}
+        if nominated or any(leaf.group.is_restarting or leaf.group.is_incumbent for leaf in leaves):
+            return [leaf.with_needed_members(nominated) for leaf in leaves]
     plugin = parts.profiles.by_name[entry.profile].quota_plugin
     if plugin is None or not plugin.takes_held([member for leaf in leaves for member in leaf.members]):
         return leaves
