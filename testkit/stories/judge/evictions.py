@@ -92,8 +92,8 @@ def _demands(it: Preemption) -> list[Amounts]:
     group = takers[0].group
     if group is None or group.running:
         return [pod.demand for pod in takers]
-    served = [pod for pod in takers if pod.uid in it.nominated]  # only these have their GPU model
-    by_size = sorted(served if len(served) >= group.minimum else takers, key=lambda pod: pod.demand.total())
+    # Among equal members, only the nominated ones have their GPU model.
+    by_size = sorted(takers, key=lambda pod: (pod.demand.total(), pod.uid in it.nominated))
     choices = minimum_of(group, takers, ORDERS[0]), by_size[: group.minimum], by_size[-group.minimum :]
     return [total(pods) | (Amounts() if it.is_repeated else group.min_resources) for pods in choices]
 

@@ -238,7 +238,7 @@ class Judge:
     def _judge_told_hold(self, uid: str, *, is_quota: bool, has_ended: bool) -> None:
         snapshot = self.snapshot()
         for hold in self._promises.holds(snapshot):
-            if bool(hold.at) == is_quota and snapshot.pods.get(uid) in hold.members:
+            if bool(hold.at) == is_quota and uid in hold.uids:
                 stays = Violation("void promise", f"the hold of {names(hold.unit.pods)} was given up, and stays")
                 is_old = hold.since_s < self._clock()  # else another member has got one
                 self.note([stays] if has_ended and is_old else judge_size(hold))

@@ -22,6 +22,7 @@ class Hold:
     Attributes:
         since_s: the time since which it is held there.
         demand: the sum of what is held.
+        uids: the pods that it is held for. Another member of a running group may have a hold of its own.
     """
 
     unit: Waiting
@@ -29,6 +30,7 @@ class Hold:
     nodes: Mapping[str, Amounts]
     since_s: float
     demand: Amounts
+    uids: frozenset[str]
     is_of_guarantee: bool = False
 
     @property
@@ -90,7 +92,9 @@ class Promises:
                     nodes[node] += (
                         snapshot.pods[uid].demand if uid in snapshot.pods else Amounts({"cpu": cpus, GPU: gpus})
                     )
-                yield Hold(unit, at, {} if at else nodes, since_s, sum(nodes.values(), Amounts()), is_of_guarantee)
+                demand = sum(nodes.values(), Amounts())
+                uids = frozenset(seat.uid for seat in seats)
+                yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee)
 
     def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
         """Return a unit with the demand of the older job for which its queue holds room."""
