@@ -5,9 +5,18 @@ from testkit.stories.fixed_seeds import FOUND
 from testkit.stories.player import played
 from testkit.stories.story import read_story
 
+from berth.core.scheduling.instructions import RecordEvent
+
 
 @pytest.mark.parametrize("path", FOUND, ids=lambda path: path.stem)
 def test_a_story_that_found_a_fault_breaks_no_rule(path):
     player = played(read_story(path))
     assert player.binding_requests
     assert player.judge.violations == []
+
+
+def test_a_segment_at_the_limit_gets_the_quota_of_its_first_victims():
+    player = played(read_story(FOUND[0].with_name("segment-at-the-limit.yaml")))
+    events = [event for _, event in player.trace if isinstance(event, RecordEvent)]
+    assert sum(event.reason == "Preempted" for event in events) == 8
+    assert "9 members are bound; the minimum is 1" in [event.note for event in events]

@@ -28,6 +28,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.segments import has_segments
 from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
@@ -88,8 +89,7 @@ class CapacityScheduling:
         if not status.ok or pod.pod.spec.scheduling_gates or pod.pod.metadata.deletion_timestamp is not None:
             return status
         group = self._cluster.group_of(pod.pod)
-        is_in_gang = group is not None and group.missing > 0  # `pre_place` checks the gang as a whole
-        if is_in_gang:
+        if group is not None and (group.missing > 0 or has_segments(group, (pod,))):  # `pre_place` checks these whole
             refusal = access_refusal(self._quotas, (pod,))
         else:
             refusal = self._held.refusal((pod,), self._clock()) or self._refusal(pod)
