@@ -135,8 +135,7 @@ class FuzzRun:
 
     def left_out(self) -> float:
         """The number of objects that the scheduler left out."""
-        with closing(Metrics(self._port)) as metrics:
-            return metrics.total("berth_objects_left_out_total")
+        return Metrics(self._port).total("berth_objects_left_out_total")
 
     def measure(self, seconds: float, writer: Writer) -> list[float]:
         """Create ordinary pods one after the other for *seconds*. Returns the seconds that each waited for its node."""

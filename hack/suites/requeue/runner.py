@@ -6,9 +6,7 @@ alone.
 
 from __future__ import annotations
 
-import http.client
 import re
-import ssl
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -16,7 +14,7 @@ from pathlib import Path
 from hack.suites.requeue.steps import WEB, Scenario, Step
 from testkit.live.device_claims import CLAIMS
 from testkit.live.scene import ALONE, Scene, condition_of
-from testkit.servers.client import PODS, ApiError, collection_path, object_path
+from testkit.servers.client import PODS, ApiClient, ApiError, collection_path, object_path
 from testkit.servers.clusters import Cluster
 from testkit.servers.controlplane import free_ports
 from testkit.servers.scheduler import SchedulerProcess
@@ -27,27 +25,19 @@ WAKES_WITHIN_S = 15.0
 TAKEN_IN_WITHIN_S = 0.4  # an event that no plugin registered for changes no metric
 SETTLES_WITHIN_S = 10.0
 _QUIET_S = 0.1
-_ANSWER_S = 30.0
 _POLL_S = 0.02
 _SAMPLE = re.compile(r"^(\w+)(?:\{([^}]*)\})? ([0-9.e+]+)$", re.MULTILINE)
 
 
 class Metrics:
-    """Reads the metrics of a running scheduler."""
+    """Reads the metrics of a running scheduler. Each read has its own connection, since idle ones get closed."""
 
     def __init__(self, port: int) -> None:
-        trusting = ssl.create_default_context()
-        trusting.check_hostname = False
-        trusting.verify_mode = ssl.CERT_NONE
-        self._connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=_ANSWER_S, context=trusting)
-
-    def close(self) -> None:
-        self._connection.close()
+        self._client = ApiClient(f"https://127.0.0.1:{port}")
 
     def total(self, name: str, label: str = "") -> float:
         """The sum over all series of a family, or over those with a label."""
-        self._connection.request("GET", "/metrics")
-        text = self._connection.getresponse().read().decode()
+        text = self._client.request("GET", "/metrics")
         return sum(float(value) for found, labels, value in _SAMPLE.findall(text) if found == name and label in labels)
 
     def woken(self) -> float:
@@ -93,7 +83,6 @@ class ScenarioRunner:
         ).wait_synced()
 
     def close(self) -> None:
-        self.metrics.close()
         self.scene.close()
 
     def run(self, scenario: Scenario) -> None:

@@ -47,7 +47,6 @@ def soak(stage: Stage, minutes: float) -> list[Sample]:
         time.sleep(STEP_S)
     if different := metrics.total("berth_self_audit_differences_total"):
         stage.broken.append(f"the self-audit found {different:g} differences")
-    metrics.close()
     return samples
 
 
