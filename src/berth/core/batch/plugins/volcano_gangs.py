@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from berth.api.pod import Pod
 from berth.api.requests import quantity_text
 from berth.core.batch.quotas.limits import QuotaChecks, Refusal
 from berth.core.batch.quotas.ownership import is_covered
@@ -75,7 +76,7 @@ class VolcanoGangs(CustomGangs):
         queue = self._quotas.queue_of(members[0].pod)
         if gaps := self._gaps_on_nodes(members, wanted, queue, {}):  # most fail here, without the slow sum below
             return unschedulable(gap_message(gaps))
-        unused = self._unused()
+        unused = self._unused(members[0].pod)
         if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
             return unresolvable(gap_message(gaps))
         gaps = self._gaps_on_nodes(members, wanted, queue, unused)
@@ -128,7 +129,7 @@ class VolcanoGangs(CustomGangs):
         used = Counter(queue.use.amounts) + Counter(models.demand_on(model, unused.get(queue, {})))
         return is_covered(demand, queue.guarantee, used, demand, self._quotas.root.guarantee)
 
-    def _unused(self) -> _Unused:
+    def _unused(self, against: Pod) -> _Unused:
         found: dict[QuotaQueue | None, Counter[str]] = {}
         for group in self._cluster.groups:
             # Once a member has succeeded, the job has had its room.
@@ -141,8 +142,8 @@ class VolcanoGangs(CustomGangs):
             if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in unused.items()):
                 continue  # it could not have started with these
             members = list(group.scheduled_members())
-            if not any(map(self._is_on_its_node, members)):
-                continue  # a search for victims has taken it off
+            if not any(self._is_on_its_node(member) and not self._outranks(against, member.pod) for member in members):
+                continue
             for member in members:
                 unused.subtract(member.taken)
             queue = self._quotas.queue_of(members[0].pod)
@@ -155,7 +156,16 @@ class VolcanoGangs(CustomGangs):
                 found.setdefault(key, Counter()).update(+unused)
         return found
 
+    def _outranks(self, pod: Pod, other: Pod) -> bool:
+        """Say whether a pod is the more important one of the same queue. It could take a nominated room too."""
+        quotas = self._quotas
+        if quotas.priority_of(pod) <= quotas.priority_of(other):
+            return False
+        queue = quotas.queue_of(pod)
+        return queue is not None and queue is quotas.queue_of(other)
+
     def _is_on_its_node(self, member: PodInfo) -> bool:
+        """Return False if a search for victims has taken the member off."""
         table = self._cluster.table
         row = table.row_of(member.pod.spec.node_name)
         return row is None or member.uid in table.pods(row)
