@@ -194,8 +194,8 @@ class PreemptionPolicy(Protocol):
     def victims_key(self, pod: PodInfo) -> Hashable | None:
         """Return a key that is equal for pods that may evict the same pods, or None if there is no such key."""
 
-    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
-        """Return those of a group's *members* for which victims are sought. The *needed* ones must fit."""
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
+        """Return choices of a group's *members* to seek victims for, the best first. The *needed* ones must fit."""
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         """Say why the policy offered *preemptor* too few victims. There is no text if priorities are the cause."""
@@ -237,9 +237,9 @@ class PriorityPolicy:
     def victims_key(self, pod: PodInfo) -> Hashable | None:
         return pod.priority
 
-    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
         del needed
-        return members
+        return [members]
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         del preemptor

@@ -5,7 +5,7 @@ protected or evicted as a whole.
 """
 
 import math
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from numbers import Real
 from typing import Annotated, Any
 
@@ -91,7 +91,7 @@ class ProtectingPolicy:
         """Forbid caching, because the answers depend on the time and on the user's code."""
         del pod
 
-    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
         return self._base.served(members, needed)
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:

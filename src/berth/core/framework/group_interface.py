@@ -3,7 +3,7 @@
 Source: k8s staging/src/k8s.io/kube-scheduler/framework/interface.go.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
 import msgspec
@@ -198,8 +198,8 @@ class Domains(NamedTuple):
     size: int
 
 
-ChooseMembers = Callable[[Sequence[PodInfo], Sequence[PodInfo]], Sequence[PodInfo]]
-"""Gets all members and the needed ones, and returns those to make room for."""
+ChooseMembers = Callable[[Sequence[PodInfo], Sequence[PodInfo]], Iterable[Sequence[PodInfo]]]
+"""Gets all members and the needed ones, and returns the choices of members to make room for."""
 
 
 class UnfitGroup(Protocol):
@@ -241,8 +241,8 @@ class UnfitGroup(Protocol):
     def spend(self, steps: int) -> None:
         """Add the plugin's own work to `steps`."""
 
-    def serve_only(self, choose: ChooseMembers) -> None:
-        """Leave out the members that are neither chosen nor in their segments. A composite group keeps all."""
+    def serve_in_turn(self, choose: ChooseMembers) -> Iterator[Sequence[PodInfo]]:
+        """Narrow `members` to each choice with its whole segments, and yield them. A composite group keeps all."""
 
     def shapes(self) -> list[MemberShape]:
         """Return the members grouped by equal specs, for the most frequent specs only."""

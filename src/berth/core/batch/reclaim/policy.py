@@ -185,25 +185,39 @@ class QuotaPolicy(PriorityPolicy):
         self._follow_changes()
         return self._quotas.priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
 
-    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Sequence[PodInfo]:
-        """Serve the needed members, and as many further ones as exceed no limit, and no further guarantee."""
-        quotas = self._quotas
-        if quotas.goes_by_priority(members[0].pod):
-            return members
+    def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterator[Sequence[PodInfo]]:
+        """Serve the needed members first. A group that has its minimum goes on to the members with other rights."""
+        if self._quotas.goes_by_priority(members[0].pod):
+            yield members
+            return
         needed = self._due_in_place_of(needed, members) or needed
+        yield self._with_further(needed, members)
+        group = self._cluster.groups.of(members[0].pod)
+        if group is None or group.missing:
+            return
+        tried = [self._coverage(self._quotas.unit_of(needed))]
+        for equals in _by_spec(members)[:_MOST_SERVED_SPECS]:
+            other = with_whole_segments(group, members, equals[:1])
+            if (coverage := self._coverage(self._quotas.unit_of(other))) not in tried:
+                tried.append(coverage)
+                yield self._with_further(other, members)
+
+    def _coverage(self, unit: Unit | None) -> object:
+        """Return what the guarantees cover of a unit. Units that agree in this may evict the same pods."""
+        return unit and (self._quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
+
+    def _with_further(self, needed: Sequence[PodInfo], members: Sequence[PodInfo]) -> Sequence[PodInfo]:
+        """Return the needed members, and as many further ones as exceed no limit, and no further guarantee."""
+        quotas = self._quotas
         served = {member.uid: member for member in needed}
-
-        def claim_of(unit: Unit | None) -> object:
-            return unit and (quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
-
-        claim = claim_of(quotas.unit_of(needed))
+        coverage = self._coverage(quotas.unit_of(needed))
         group = self._cluster.groups.of(members[0].pod)
         starts_singly = len(needed) == 1 and group is not None and not group.missing
 
         def are_too_many(further: list[PodInfo], count: int) -> bool:
             chosen = [*served.values(), *further[:count]]
             unit = quotas.unit_of(with_whole_segments(group, members, chosen) if group else chosen)
-            return unit is not None and bool(quotas.over_limit(unit) or claim_of(unit) != claim)
+            return unit is not None and bool(quotas.over_limit(unit) or self._coverage(unit) != coverage)
 
         for equals in _by_spec(members)[:_MOST_SERVED_SPECS]:
             if starts_singly and quotas.due_levels_of(needed) and not quotas.due_levels_of(equals[:1]):

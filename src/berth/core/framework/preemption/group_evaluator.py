@@ -108,8 +108,18 @@ class GroupEvaluator:
 
     def _plan(self, group: UnfitGroup, awaited: Sequence[PodInfo]) -> GroupPostFilterResult:
         self._ranking.catch_up(group.progress)
-        group.serve_only(self._policy().served)
-        preemptor = Preemptor.of_group(group.members, group.priority, self._clock())
+        failures = []
+        for members in group.serve_in_turn(self._policy().served):
+            result = self._plan_for(group, members, awaited)
+            if result.status.ok:
+                return result
+            failures.append(result)
+        return failures[0]
+
+    def _plan_for(
+        self, group: UnfitGroup, members: Sequence[PodInfo], awaited: Sequence[PodInfo]
+    ) -> GroupPostFilterResult:
+        preemptor = Preemptor.of_group(members, group.priority, self._clock())
         preemptor = preemptor._replace(is_placed_close=group.is_placed_close)
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
         plan = self._best(group, self._policy().rank_victims(preemptor, pods), awaited)

@@ -5,7 +5,7 @@ Disabling DefaultPreemption at PostFilter stops the preemption of custom groups 
 Source: k8s pkg/scheduler/framework/runtime/framework.go, ``RunPodGroupPostFilterPlugins``.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import cached_property, partial
 from itertools import chain
 from typing import Any, Final
@@ -80,7 +80,8 @@ class GroupWhatIf:
         self.search = search
         self._table = search.cluster.table
         self._profile = search.finder.profile
-        self._leaves = [by_tasks(each.leaf) for each in failed.leaves]
+        self._whole_leaves = [by_tasks(each.leaf) for each in failed.leaves]
+        self._leaves = self._whole_leaves
         self._first_step = search.greedy.steps
         self.groups = groups
         self.root = root
@@ -112,13 +113,14 @@ class GroupWhatIf:
     def spend(self, steps: int) -> None:
         self.search.spend(steps)
 
-    def serve_only(self, choose: ChooseMembers) -> None:
-        leaf, *others = self._leaves
-        served = leaf.members if others else choose(leaf.members, leaf.with_needed_members().members)
-        if len(served) < len(leaf.members):
-            self.members = list(with_whole_segments(leaf.group, leaf.members, served))
-            self._leaves = [replace(leaf, members=tuple(self.members))]
-            self._specs = by_spec(self.members)
+    def serve_in_turn(self, choose: ChooseMembers) -> Iterator[Sequence[PodInfo]]:
+        leaf, *others = self._whole_leaves
+        for served in [leaf.members] if others else choose(leaf.members, leaf.with_needed_members().members):
+            if len(served) < len(leaf.members) or self._leaves is not self._whole_leaves:
+                self.members = list(with_whole_segments(leaf.group, leaf.members, served))
+                self._leaves = [replace(leaf, members=tuple(self.members))]
+                self._specs = by_spec(self.members)
+            yield self.members
 
     @cached_property
     def _specs(self) -> list[list[PodInfo]]:
