@@ -29,6 +29,7 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import SKIP_FILTER, PreFilterResult
+from berth.core.framework.preemption.eligibility import NEVER
 from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
@@ -157,9 +158,9 @@ class VolcanoGangs(CustomGangs):
         return found
 
     def _outranks(self, pod: Pod, other: Pod) -> bool:
-        """Say whether a pod is the more important one of the same queue. It could take a nominated room too."""
+        """Say whether a pod may preempt the *other* one in their common queue."""
         quotas = self._quotas
-        if quotas.priority_of(pod) <= quotas.priority_of(other):
+        if pod.spec.preemption_policy == NEVER or quotas.priority_of(pod) <= quotas.priority_of(other):
             return False
         queue = quotas.queue_of(pod)
         return queue is not None and queue is quotas.queue_of(other)
