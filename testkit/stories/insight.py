@@ -34,14 +34,15 @@ class CoreInsight:
 
     def holds(self) -> list[Held]:
         """Return the plans of the holds, and not their stand-ins. So the judge sees if these keep too little."""
-        rooms = [("", hold.members, False) for hold in self._core.scheduler._batch.held_room]
+        rooms = [
+            Held("", tuple(map(_seat, hold.members)), awaited=frozenset(pod.uid for pod in hold.awaited))
+            for hold in self._core.scheduler._batch.held_room
+        ]
         quotas = [
-            (at.name, held.pods, held.is_of_guarantee)
+            Held(at.name, tuple(map(_seat, held.pods)), held.is_of_guarantee)
             for at, held in self._core.cluster.attached(HeldQuotas).by_queue.items()
         ]
-        return [
-            Held(at, tuple(map(_seat, members)), is_of_guarantee) for at, members, is_of_guarantee in rooms + quotas
-        ]
+        return rooms + quotas
 
     def _uids(self) -> list[str]:
         return [pod["metadata"]["uid"] for pod in self._core.listed("pods").values()]

@@ -178,6 +178,12 @@ FAULTS: Final = (
         "min_run_s: float = 0.0",
         "min_run_s: float = 60.0",
     ),
+    Fault(
+        "executors pass a hold that does not wait for their driver",
+        "batch/holds/held_room.py",
+        "any(pod.uid in entry.root.placed for pod in hold.awaited)",
+        "True",
+    ),
     Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),
     Fault(
         "a deleted job wakes no sleeper",

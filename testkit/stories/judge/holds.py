@@ -79,13 +79,23 @@ def _surely_older(hold: Hold, pod: Pod) -> Amounts:
     return hold.unit.demand if is_younger and is_known and not is_awaited else Amounts()
 
 
+def _is_needed(hold: Hold, pod: Pod) -> bool:
+    """Say whether a hold waits for the end of a pod's group, whose `minResources` cover the pod."""
+    running = pod.group.running
+    is_awaited = any(member.uid in hold.awaited for member in running)
+    return is_awaited and any(
+        is_covered(member.demand, total(set(running) - set(pod.segment_members)), pod.group.min_resources)
+        for member in (pod, *pod.segment_members)
+    )
+
+
 def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[str]) -> bool:
     """Say whether the manual may give a pod a right to what is held."""
     holder = hold.unit.first
     group = pod.group
     if pod.owner == holder.owner or pod.priority > holder.priority or pod.has_deadline or pod.was_promised:
         return True
-    if group and group.running and (group.is_short or (hold.at and group.min_resources)):
+    if group and group.running and (group.is_short or (hold.at and group.min_resources) or _is_needed(hold, pod)):
         return True
     members = group.members if group else [pod]
     created = min(member.created for member in members if not member.node or member.uid in bound_with)

@@ -14,11 +14,12 @@ class Seat(NamedTuple):
 
 
 class Held(NamedTuple):
-    """A hold on the limit or the guarantee of the queue *at*, or else on nodes."""
+    """A hold on the limit or the guarantee of the queue *at*, or else on nodes where *awaited* uids must end."""
 
     at: str
     seats: tuple[Seat, ...]
     is_of_guarantee: bool = False
+    awaited: frozenset[str] = frozenset()
 
 
 class Insight(Protocol):

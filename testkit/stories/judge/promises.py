@@ -23,6 +23,7 @@ class Hold:
         since_s: the time since which it is held there.
         demand: the sum of what is held.
         uids: the pods that it is held for. Another member of a running group may have a hold of its own.
+        awaited: the uids of the pods for whose end it waits.
     """
 
     unit: Waiting
@@ -32,6 +33,7 @@ class Hold:
     demand: Amounts
     uids: frozenset[str]
     is_of_guarantee: bool = False
+    awaited: frozenset[str] = frozenset()
 
     @property
     def members(self) -> list[Pod]:
@@ -50,7 +52,8 @@ class Promises:
         self._lost: dict[str, tuple[float, Pod]] = {}  # members, with the time of their loss, by uid
 
     def see(self, holds: Sequence[Held]) -> None:
-        self._held = {held: self._held.get(held, self._clock()) for held in holds}
+        starts_s = {(held.at, held.seats, held.is_of_guarantee): since_s for held, since_s in self._held.items()}
+        self._held = {held: starts_s.get((held.at, held.seats, held.is_of_guarantee), self._clock()) for held in holds}
 
     def member_lost(self, pod: Pod) -> None:
         self._lost[pod.uid] = self._clock(), pod
@@ -84,7 +87,7 @@ class Promises:
     def holds(self, snapshot: Snapshot) -> Iterator[Hold]:
         """Yield the holds whose owner waits. No other excuses anything."""
         units = list(waiting_units(snapshot)) if self._held else []
-        for (at, seats, is_of_guarantee), since_s in self._held.items():
+        for (at, seats, is_of_guarantee, awaited), since_s in self._held.items():
             owners = {snapshot.pods[seat.uid].owner for seat in seats if seat.uid in snapshot.pods}
             if unit := next((unit for unit in units if unit.first.owner in owners), None):
                 nodes = {seat.node: Amounts() for seat in seats}
@@ -94,7 +97,7 @@ class Promises:
                     )
                 demand = sum(nodes.values(), Amounts())
                 uids = frozenset(seat.uid for seat in seats)
-                yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee)
+                yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee, awaited)
 
     def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
         """Return a unit with the demand of the older job for which its queue holds room."""

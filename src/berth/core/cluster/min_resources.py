@@ -4,7 +4,8 @@ A gang that has evicted pods for it does not ask for it again. Otherwise the rep
 room first, and it would evict them without end.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -29,6 +30,24 @@ def rest_of_min_resources(
 ) -> dict[str, int]:
     """Return the amounts that a group needs to start, beyond those that the *members* have *asked* for."""
     return beyond_members(group, asked()) if needs_min_resources(group, members) else {}
+
+
+def late_members(group: Group, waiting: Iterable[PodInfo]) -> list[PodInfo]:
+    """Return the *waiting* members of a running group that its `minResources` cover. It may not end without them."""
+    if not (group.spec.min_resources and group.scheduled) or group.succeeded:
+        return []
+    left = Counter(beyond_members(group, {}))
+    names = list(left)
+    for member in group.scheduled_members():
+        left.subtract(member.taken)
+    late = []
+    for member in waiting:
+        with suppress(QuantityError):  # the group's attempt reports that
+            asked = {name: member.asked[name] for name in names if member.asked.get(name)}
+            if asked and all(asked[name] <= left[name] for name in asked):
+                left.subtract(asked)
+                late.append(member)
+    return late
 
 
 def beyond_members(group: Group, of_members: Mapping[str, int]) -> dict[str, int]:

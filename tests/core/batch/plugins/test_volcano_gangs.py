@@ -139,6 +139,31 @@ def test_a_driver_waits_for_the_limit_of_a_queue_above_its_own():
     assert then(simulation, FORM.queue("lab", capability={"cpu": 6})) == ["first-0", "second-0"]
 
 
+@pytest.mark.parametrize(("policy", "starts"), [("PreemptLowerPriority", True), ("Never", False)])
+def test_an_urgent_driver_takes_unused_room_only_if_it_may_preempt(policy, starts):
+    queue = FORM.queue("team", capability={"cpu": 4})
+    simulation = settled(queue, *spark("first", 4, queue="team"), profile=WITH_QUEUES)
+    group, driver = spark("urgent", 3, queue="team")
+    urgent = merge_patch(driver, {"spec": {"priority": 5, "preemptionPolicy": policy}})
+    assert ("urgent-0" in then(simulation, group, urgent)) == starts
+
+
+@pytest.mark.parametrize("profile", [VOLCANO_PROFILE, WITH_QUEUES], ids=["without quotas", "with quotas"])
+@pytest.mark.parametrize(
+    "waiting",
+    [spark("next", 8), (FORM.group("next", 2), *members(FORM, "next", 2, cpu="4"))],
+    ids=["for a driver", "for a gang"],
+)
+def test_room_that_waits_for_a_driver_takes_its_executors_up_to_its_min_resources(profile, waiting):
+    simulation = settled(FORM.queue("default", deserved={"cpu": 8}), *spark("first", 5), profile=profile)
+    then(simulation, *waiting)
+    simulation.run(310)
+    assert "RoomHeld" in [event.reason for event in simulation.recorded]
+    then(simulation, *members(FORM, "first", 8, cpu="1")[1:])
+    simulation.run(20)
+    assert len(simulation.bound()) == len(simulation.bound("first")) == 5
+
+
 def test_a_missing_priority_class_is_named():
     simulation = settled(*spark("g", 1, priorityClassName="urgent"))
     assert simulation.bound().keys() == {"g-0"}

@@ -7,6 +7,9 @@ for how long they lend. That time is counted down in steps, each of which is tak
 
 A gang of the same priority may use held room if it has lost members, or has waited longer. But it may not use room that
 is held within another team's guarantee.
+
+A hold that waits for a Spark driver lets its executors pass, or each would wait for the other. A tenant gains little by
+that: the driver alone could block the hold for as long.
 """
 
 import math
@@ -22,6 +25,7 @@ from berth.core.batch.holds.held_quota import precedence_of_waiting, waits_since
 from berth.core.batch.holds.overtaking import Overtaking
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.groups import Group
+from berth.core.cluster.min_resources import late_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.entries import QueueEntry
@@ -157,6 +161,10 @@ class HeldRoom:
         """
         if own := self._by_owner.get(entry.key):
             self._rooms.open(own)
+        if isinstance(entry, GroupEntry) and late_members(entry.root, entry.members):
+            for hold in self:
+                if any(pod.uid in entry.root.placed for pod in hold.awaited):
+                    self._rooms.open(hold)
         if wait is None:
             return
         pods = entry.members or (entry.info,)  # a group has members only during its attempt

@@ -10,6 +10,7 @@ from berth.api.meta import PodUid
 from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.segments import with_whole_segments
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.scheduling.extenders.consultation import Consultation
@@ -54,11 +55,11 @@ class Leaf(msgspec.Struct, frozen=True, eq=False):
     def missing(self) -> int:
         return max(0, self.min_count - self.scheduled)
 
-    def with_needed_members(self, nominated: Collection[PodUid] = ()) -> "Leaf":
-        """Return the leaf with only the *nominated* members if these are enough, or else with those that it needs."""
-        promised = tuple(member for member in self.members if member.uid in nominated)
-        if promised and len(promised) >= self.missing:
-            return replace(self, members=promised)
+    def with_needed_members(self, chosen: Collection[PodUid] = ()) -> "Leaf":
+        """Return the leaf with only the *chosen* members if these are enough, or else with those that it needs."""
+        members = [member for member in self.members if member.uid in chosen]
+        if members and len(members) >= self.missing:
+            return replace(self, members=with_whole_segments(self.group, self.members, members))
         return replace(self, members=needed_members(self.group, self.members, self.missing))
 
 
