@@ -181,7 +181,7 @@ FAULTS: Final = (
     Fault(
         "executors pass a hold that does not wait for their driver",
         "batch/holds/held_room.py",
-        "any(pod.uid in entry.root.placed for pod in hold.awaited)",
+        "any(pod.uid in oldest for pod in hold.awaited)",
         "True",
     ),
     Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),

@@ -80,9 +80,10 @@ def _surely_older(hold: Hold, pod: Pod) -> Amounts:
 
 
 def _is_needed(hold: Hold, pod: Pod) -> bool:
-    """Say whether a hold waits for the end of a pod's group, whose `minResources` cover the pod."""
+    """Say whether a hold waits for an oldest member of a pod's group, whose `minResources` cover the pod."""
     running = pod.group.running
-    is_awaited = any(member.uid in hold.awaited for member in running)
+    oldest = min(member.created for member in running)
+    is_awaited = any(member.uid in hold.awaited and member.created == oldest for member in running)
     return is_awaited and any(
         is_covered(member.demand, total(set(running) - set(pod.segment_members)), pod.group.min_resources)
         for member in (pod, *pod.segment_members)

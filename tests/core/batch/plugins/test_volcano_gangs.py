@@ -164,6 +164,18 @@ def test_room_that_waits_for_a_driver_takes_its_executors_up_to_its_min_resource
     assert len(simulation.bound()) == len(simulation.bound("first")) == 5
 
 
+def test_new_executors_do_not_refill_room_that_waits_only_for_executors():
+    later = {"metadata": {"creationTimestamp": "1970-01-01T00:16:42Z"}}
+    earlier = {"metadata": {"creationTimestamp": "1970-01-01T00:16:40Z"}}
+    driver = merge_patch(*members(FORM, "first", 1, cpu="4"), {**earlier, "spec": {"nodeName": "a"}})
+    executors = [merge_patch(pod, later) for pod in members(FORM, "first", 5, cpu="2")[1:]]
+    simulation = settled(a_node("b", cpu="6"), FORM.group("first", 1, minResources={"cpu": 10}), driver, *executors[:2])
+    then(simulation, FORM.group("next", 2), *members(FORM, "next", 1, cpu="5"), members(FORM, "next", 2, cpu="1")[1])
+    simulation.run(70)
+    assert "RoomHeld" in [event.reason for event in simulation.recorded]
+    assert "first-3" not in then(simulation, executors[2])
+
+
 def test_a_missing_priority_class_is_named():
     simulation = settled(*spark("g", 1, priorityClassName="urgent"))
     assert simulation.bound().keys() == {"g-0"}

@@ -162,8 +162,9 @@ class HeldRoom:
         if own := self._by_owner.get(entry.key):
             self._rooms.open(own)
         if isinstance(entry, GroupEntry) and late_members(entry.root, entry.members):
+            oldest = _oldest_members(entry.root)
             for hold in self:
-                if any(pod.uid in entry.root.placed for pod in hold.awaited):
+                if any(pod.uid in oldest for pod in hold.awaited):
                     self._rooms.open(hold)
         if wait is None:
             return
@@ -216,6 +217,13 @@ class HeldRoom:
         self._rooms.replace(
             hold, [stand_in_for(member, member.pod.spec.node_name, purpose, lent_s) for member in hold.members]
         )
+
+
+def _oldest_members(group: Group) -> set[PodUid]:
+    """Return the running members with which a job began, such as its driver. Later ones may come and go."""
+    created = {member.uid: member.pod.metadata.creation_timestamp or "" for member in group.scheduled_members()}
+    first = min(created.values())
+    return {uid for uid, text in created.items() if text == first}
 
 
 def _place(member: PodInfo) -> tuple[str, bytes]:
