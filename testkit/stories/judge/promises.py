@@ -6,13 +6,12 @@ from typing import Final
 
 from testkit.stories.judge.insight import Held
 from testkit.stories.judge.room import Promise, Waiting, is_surely_due, waiting_units
-from testkit.stories.judge.snapshot import GPU, Amounts, Pod, Snapshot, total
+from testkit.stories.judge.snapshot import CRITICAL, GPU, Amounts, Pod, Snapshot, total
 from testkit.stories.judge.units import fits
 
 _CREATED_S: Final = 10.0  # the manual's time for the new pods of a gang that restarts whole
 _TRIED_S: Final = 10.0  # the longest backoff of these pods
 _WITHOUT_GROUP_S: Final = 2.0  # the manual's time for a new PodGroup
-_SYSTEM_CRITICAL: Final = 2_000_000_000
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
 
 
@@ -178,6 +177,6 @@ def _most_of(hold: Hold) -> Promise:
     most = total(hold.members) | hold.unit.demand
     if hold.at:
         return Promise("held quota", {}, {hold.at: hold.demand | hold.unit.min_resources}, hold.is_of_guarantee)
-    is_critical = not hold.unit.first.queue and hold.unit.first.priority >= _SYSTEM_CRITICAL
+    is_critical = not hold.unit.first.queue and hold.unit.first.priority >= CRITICAL
     kind = "room held for a system-critical pod" if is_critical else "held room"
     return Promise(kind, {name: amounts & most for name, amounts in hold.nodes.items()}, {})
