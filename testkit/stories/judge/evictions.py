@@ -10,6 +10,7 @@ from testkit.stories.judge.units import (
     ORDERS,
     is_covered,
     minimum_of,
+    orders_before_binding,
     running_minimum,
     units_of,
 )
@@ -81,8 +82,9 @@ def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     pods = [pod for pod in before.pods.values() if pod.runs or (pod.uid in it.placed and not pod.node)]
     cancelled = [before.pods[uid] for uid in it.cancelled if uid in before.pods]
     pods = list(dict.fromkeys(pods + cancelled))
+    orders = orders_before_binding(it.bound_since)
     for level in giving_levels(before, it.takers[0].queue, giver):
-        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims + cancelled) for order in ORDERS):
+        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims + cancelled) for order in orders):
             yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
 
 
