@@ -32,18 +32,29 @@ def rest_of_min_resources(
     return beyond_members(group, asked()) if needs_min_resources(group, members) else {}
 
 
-def late_members(group: Group, waiting: Iterable[PodInfo]) -> list[PodInfo]:
-    """Return the *waiting* members of a running group that its `minResources` cover. It may not end without them."""
-    if not (group.spec.min_resources and group.scheduled) or group.succeeded:
-        return []
-    left = Counter(beyond_members(group, {}))
-    names = list(left)
+def runs_with_min_resources(group: Group) -> bool:
+    """Say whether a running group counts on its `minResources`. Once a member has succeeded, it has had that room."""
+    return bool(group.spec.min_resources and group.scheduled) and not group.succeeded
+
+
+def unused_by(group: Group, wanted: Mapping[str, int]) -> Counter[str]:
+    """Return what the running members leave of the *wanted* amounts."""
+    left = Counter(wanted)
     for member in group.scheduled_members():
         left.subtract(member.taken)
+    return +left
+
+
+def late_members(group: Group, waiting: Iterable[PodInfo]) -> list[PodInfo]:
+    """Return the *waiting* members of a running group that its `minResources` cover. It may not end without them."""
+    if not runs_with_min_resources(group):
+        return []
+    wanted = beyond_members(group, {})
+    left = unused_by(group, wanted)
     late = []
     for member in waiting:
         with suppress(QuantityError):  # the group's attempt reports that
-            asked = {name: member.asked[name] for name in names if member.asked.get(name)}
+            asked = {name: member.asked[name] for name in wanted if member.asked.get(name)}
             if asked and all(asked[name] <= left[name] for name in asked):
                 left.subtract(asked)
                 late.append(member)

@@ -22,6 +22,7 @@ from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.batch.reclaim.loans import reclaimable_now
 from berth.core.cluster.group_kinds import PRIORITY_CLASS
 from berth.core.cluster.groups import Form, Group
+from berth.core.cluster.min_resources import runs_with_min_resources, unused_by
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
@@ -133,20 +134,18 @@ class VolcanoGangs(CustomGangs):
     def _unused(self, against: Pod) -> _Unused:
         found: dict[QuotaQueue | None, Counter[str]] = {}
         for group in self._cluster.groups:
-            # Once a member has succeeded, the job has had its room.
-            if group.form is not Form.VOLCANO or not (group.scheduled and group.spec.min_resources) or group.succeeded:
+            if group.form is not Form.VOLCANO or not runs_with_min_resources(group):
                 continue
             try:
-                unused = Counter(self.min_resources(group))
+                wanted = self.min_resources(group)
             except ValueError:
                 continue  # it was changed after the start, and Volcano's CRD and ours refuse such a value
-            if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in unused.items()):
+            if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in wanted.items()):
                 continue  # it could not have started with these
             members = list(group.scheduled_members())
             if not any(self._is_on_its_node(member) and not self._outranks(against, member.pod) for member in members):
                 continue
-            for member in members:
-                unused.subtract(member.taken)
+            unused = unused_by(group, wanted)
             queue = self._quotas.queue_of(members[0].pod)
             path = queue.path if queue else ()
             for level in path:
