@@ -106,7 +106,7 @@ class DevicePacking(Plugin):
             return np.zeros(len(nodes))
         losses = self._losses(self.shape_of(pod), nodes.positions)
         # The least loss must win alone, so round up. The root spends most points on the small differences.
-        scores: Floats = np.maximum(100 - np.ceil(100 * np.sqrt((losses - losses.min()) / _WORST_LOSS)), 0)
+        scores: Scores = np.maximum(100 - np.ceil(100 * np.sqrt((losses - losses.min()) / _WORST_LOSS)), 0)
         return scores
 
     def _follow(self, demand: Mapping[Shape, int]) -> None:

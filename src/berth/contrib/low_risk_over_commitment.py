@@ -73,7 +73,8 @@ class LowRiskOverCommitment(LoadPlugin):
         within, within_limits = probability_up_to(bounds, np.array([mean] * 2), np.array([variance] * 2))
         np.divide(within, within_limits, out=within, where=(within_limits > 0) & (bounds[0] <= bounds[1]))
         within[(bounds[1] == 0) | unknown] = 1
-        return np.where(unknown.all(axis=0), np.nan, 1 - np.minimum(within, 1))
+        risk: Floats = np.where(unknown.all(axis=0), np.nan, 1 - np.minimum(within, 1))
+        return risk
 
 
 def _node_limits(nodes: Nodes) -> list[Floats]:

@@ -62,7 +62,7 @@ def _shallow(raw: bytes) -> bytes:
         steps = _STEPS[piece]
         steps[in_text] = 0
         depths = np.cumsum(steps, dtype=np.int32) + depth
-        is_shallow = max(depth, depths.max()) < _DEEPEST
+        is_shallow = max(depth, int(depths.max())) < _DEEPEST
         depth = int(depths[-1])
         is_in_text = bool(in_text[-1])
         if is_shallow:

@@ -162,7 +162,8 @@ class NetworkTopology:
         by_rack[ABSENT] = 0
         by_rack = np.where(by_rack > 0, by_rack, np.inf)
         places = np.unique(by_rack, return_inverse=True)[1]
-        return np.where(is_inside, _BEST_SCORE // (1 + places[racks]), 0)
+        scores: Scores = np.where(is_inside, _BEST_SCORE // (1 + places[racks]), 0)
+        return scores
 
     def _hyper_node_changed(self, old: Any, new: Any) -> None:
         if not (old and new and old.spec == new.spec):  # Volcano's controller writes the status

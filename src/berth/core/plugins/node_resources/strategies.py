@@ -182,8 +182,8 @@ def _weighted_mean(shares: Grid, allocatable: Grid, weights: Sequence[int]) -> S
         for share, weight in zip(shares, weights, strict=True):
             total += share if weight == 1 else share * weight
         return quotients(total, np.full(1, sum(weights), dtype=np.int64))
-    weight = _column(weights) * (allocatable != 0)
-    return quotients((shares * weight).sum(axis=0), np.maximum(weight.sum(axis=0), 1))
+    weights_by_node = _column(weights) * (allocatable != 0)
+    return quotients((shares * weights_by_node).sum(axis=0), np.maximum(weights_by_node.sum(axis=0), 1))
 
 
 def _all_allocatable(allocatable: Grid) -> bool:

@@ -34,7 +34,7 @@ class HardConstraint(msgspec.Struct, frozen=True, eq=False):
         by_family = nodes.is_what_if and self.constraint.selector.ignores_index
         change = nodes.change(self, lambda other: self.constraint.selects(pod.pod, other.pod), by_family=by_family)
         if change is None:  # all nodes of a domain get the same result, and there are fewer domains than nodes
-            least = self.matching[self.domains.present].min(initial=_NO_DOMAIN)
+            least = int(self.matching[self.domains.present].min(initial=_NO_DOMAIN))
             return self._check_skew(pod, self.matching, least, ABSENT).take(domain_of)
         matching = self.matching.take(domain_of) + change * self.domains.is_eligible[nodes.rows]
         return self._check_skew(pod, matching, self._least(domain_of, matching), domain_of == ABSENT)

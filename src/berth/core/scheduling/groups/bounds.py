@@ -181,7 +181,7 @@ class Bounds:
         shape.limits.append(limit)
         shape.plugins.add(self.profile.filter_for[rule])
         self.plugins |= shape.plugins
-        if room < min(slots.sum(), len(shape.members)) and need not in shape.needs:
+        if room < min(int(slots.sum()), len(shape.members)) and need not in shape.needs:
             shape.needs.append(need)
 
     def most(self, row_sets: Sequence[Rows]) -> Amounts:

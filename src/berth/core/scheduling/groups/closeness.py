@@ -87,7 +87,7 @@ class Closeness:
             return rows[:0]
         first = self._sizes[0]
         total = first.slots[rows].sum()
-        count = round(sum(it.count * total / max(1, it.slots[rows].sum()) for it in self._sizes))
+        count = round(sum(it.count * total / max(1, int(it.slots[rows].sum())) for it in self._sizes))
         choose = partial(self._choose, rows, first, Near(self._levels, self._anchors).distances, min(count, most))
         area = choose(first.slots)
         size = next((len(each.pending) for each in segments if each.rule and not each.scheduled), 1)

@@ -11,7 +11,7 @@ from typing import Final
 
 import numpy as np
 
-from berth.core.cluster.columns import ABSENT, Amounts, Indices, Rows, distinct
+from berth.core.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, distinct
 from berth.core.cluster.topology.tree import Level
 
 _MOST_CHOICES: Final = 64  # sets of wider domains that one search compares; it is exact for up to 7 blocks
@@ -164,5 +164,5 @@ class _Search:
         return _sums(domains[order], within < self._count)
 
 
-def _sums(codes: Indices, amounts: Amounts) -> Amounts:
+def _sums(codes: Indices, amounts: Amounts | Mask) -> Amounts:
     return np.bincount(codes, amounts).astype(np.int64)

@@ -94,7 +94,7 @@ def _count_spread(bounds: Bounds, shape: Shape, hard: HardConstraint) -> None:
     least = 0
     if len(domains.present) >= max(1, rule.min_domains):
         room = np.bincount(domains.codes, shape.slots[domains.rows], domains.size).astype(np.int64)
-        least = (hard.matching + room)[domains.present].min() + sum(map(len, bounds.specs)) - len(shape.members)
+        least = int((hard.matching + room)[domains.present].min()) + sum(map(len, bounds.specs)) - len(shape.members)
     most = np.maximum(least + rule.max_skew - hard.matching, 0)
     most[ABSENT] = 0
     need = f"a skew of at most {rule.max_skew} by {rule.topology_key}"
