@@ -132,7 +132,7 @@ class CodedColumn(Generic[V]):
         return self._integers[1:]
 
     def _drop_unused(self) -> None:
-        used, codes = np.unique(np.append(self.codes, 0), return_inverse=True)
+        used, codes = np.unique(np.append(self.codes, [ABSENT]), return_inverse=True)
         self.values = [self.values[code] for code in used]
         self._code_of = {value: code for code, value in enumerate(self.values)}
         self.codes = codes[:-1].astype(np.int32)
