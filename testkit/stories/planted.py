@@ -161,6 +161,7 @@ FAULTS: Final = (
         "return [] if counting and",
     ),
     Fault("younger pods take the guarantee", "batch/quotas/older_jobs.py", "return job.loads", "return ()"),
+    Fault("a job beyond its guarantee reclaims", _QUOTAS, "if self.is_due(unit, level, without, older))", "if level)"),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
     Fault(
         "the room of a lost member is not kept", "queueing/rooms/kept_room.py", "pod = lost.info.pod", "return False"
