@@ -324,6 +324,17 @@ def test_running_pods_stay_in_their_queue_if_a_tenant(edit, restarts):
     assert cluster.audit() == []
 
 
+@pytest.mark.parametrize(("team", "evicted"), [("a", ["old-1"]), ("open", [])])
+@pytest.mark.parametrize("edit", EDITS.values(), ids=EDITS)
+def test_only_its_own_queue_preempts_the_last_member_of_a_job_if_a_tenant(edit, team, evicted):
+    cluster = Cluster(2, queues=[queue("a"), queue("b", namespaces="b"), queue("open")])
+    cluster.arrive(group("old", "a"), member("old-0", "a"), member("old-1", "a"))
+    cluster.arrive(*job("large", "a", 3, priority=5)).delete(*job("large", "a"))  # its search looks at both members
+    edit(cluster, "old")
+    cluster.delete(member("old-0", "a"))
+    assert cluster.arrive(*job("urgent", team, 2, priority=5)).evicted == evicted
+
+
 def test_a_pod_cannot_name_the_queue_that_has_admitted_it():
     cluster = Cluster(4, queues=[queue("a", limit=1), queue("b")])
     forged = {volcano.ADMITTED_ANNOTATION: "b"}

@@ -22,7 +22,7 @@ class PodClasses:
     A class is forgotten with its last pod, and its number is used again, because a large pod must not stay in memory.
 
     Attributes:
-        samples: a pod of each class, by number; an empty pod for unused numbers.
+        samples: the first pod of each class, by number, even if it is gone; an empty pod for unused numbers.
     """
 
     def __init__(self, key_of: Callable[[PodInfo], Hashable] = attrgetter("class_key")) -> None:

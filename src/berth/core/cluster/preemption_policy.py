@@ -21,6 +21,8 @@ from berth.core.cluster.pods import PodInfo
 LEAVING_RANK: Final = -(2**31) - 1
 """The rank of a victim that goes anyway. It is below all priorities, and no disruption budget counts such a victim."""
 
+ABOVE_PRIORITIES: Final = 2**31  # only unused cells have as much
+
 WITHOUT_VICTIMS: Final = "without victims"
 """The `PreemptionPolicy.victims_key` of a pod that may evict no pod at all. It needs no dry run."""
 
@@ -90,6 +92,11 @@ class PlacedPods(NamedTuple):
     priorities: Amounts
     facts: Sequence[NDArray[np.float64]]
     cells: Cells
+
+    @property
+    def is_used(self) -> Mask:
+        """True for the cells that have a pod."""
+        return self.priorities < ABOVE_PRIORITIES
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], facts: Sequence[PodFact]) -> Self:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -80,6 +81,17 @@ def test_an_updated_ranking_equals_a_new_one(seed: int) -> None:
         if chance.random() < 0.5:
             assert keys_below(kept, cluster, 3) == keys_below(Ranking(cluster.table), cluster, 3)
     assert keys_below(kept, cluster, 3) == keys_below(Ranking(cluster.table), cluster, 3)
+
+
+@pytest.mark.parametrize("gone", range(3))
+def test_a_policy_is_asked_only_about_pods_that_exist(gone):
+    pods = [a_pod(f"p{number}", on=name) for number, name in enumerate(NAMES)]
+    cluster = a_cluster([a_node(name) for name in NAMES], pods)
+    ranking = Ranking(cluster.table)
+    ranking.placed_pods()
+    cluster.remove_pod(pods[gone])
+    exists = ranking.ask_families(lambda pod: cluster.placed(pod.uid) is not None, ranking.placed_pods().is_used)
+    assert exists.tolist() == [1, 1]
 
 
 def test_pods_that_are_equal_for_all_rules_share_a_class() -> None:

@@ -196,9 +196,10 @@ class QuotaHolding:
         ranking = self._life_cycle.ranking
         pods = ranking.placed_pods()
         left_s = np.nan_to_num(pods.facts[0] - self._parts.tasks.now_s).clip(0, _UNKNOWN_END_S)
-        ranks = VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=left_s.astype(np.int64))
+        counts = pods.is_used & ~np.isnan(pods.facts[0])
+        counts[counts] = pods.cells.ask_families(partial(self._runs_in, at), counts) != 0
+        ranks = VictimRanks(may_evict=counts, ranks=left_s.astype(np.int64))
         ranked = ranking.evictable(ranks, self._cluster.table.live_rows(), stuck)
-        ranked = ranked.take(np.flatnonzero(ranked.pods.weights(partial(self._runs_in, at), by_family=True)))
         return ranked.pods.take(np.lexsort((ranked.starts_us, ranked.ranks)))
 
     def _runs_in(self, at: QuotaQueue, pod: PodInfo) -> bool:

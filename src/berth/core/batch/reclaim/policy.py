@@ -43,6 +43,7 @@ from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Indices, Mask, distinct
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import (
+    ABOVE_PRIORITIES,
     LEAVING_RANK,
     WITHOUT_VICTIMS,
     Obstacle,
@@ -61,7 +62,6 @@ from berth.core.cluster.topology.segments import with_whole_segments
 _LOAN_RANK: Final = -(2**30)
 _BINDING_S: Final = 5.0  # no event wakes a preemptor when a borrower is bound, and so adds to the `Allowance`
 _RANK_STEP: Final = 3  # leaves room to shift a rank either way
-_ABOVE_PRIORITIES: Final = 2**31  # only unused cells have more
 _MOST_SERVED_SPECS: Final = 16  # each reads all members; the others get an attempt once these run
 _OTHER, _OWN, _TERMINATING = range(3)
 
@@ -115,7 +115,7 @@ class QuotaPolicy(PriorityPolicy):
         uses_freed_room = bool(rules.due_levels) or _is_nominated(unit)
         priority, priorities = self._priorities_in_queues(preemptor, pods)
         may_evict = priorities < priority
-        is_asked = pods.priorities < _ABOVE_PRIORITIES if uses_freed_room else may_evict
+        is_asked = pods.is_used if uses_freed_room else may_evict
         kinds = np.full(may_evict.shape, _OTHER, dtype=np.int8)
         kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
         may_evict &= kinds == _OWN
@@ -164,14 +164,14 @@ class QuotaPolicy(PriorityPolicy):
         if not groups.has_classes:
             return preemptor.priority, pods.priorities
 
-        def class_priority(pod: PodInfo, default: int = _ABOVE_PRIORITIES) -> int:
+        def class_priority(pod: PodInfo, default: int = ABOVE_PRIORITIES) -> int:
             found = groups.class_priority(pod.pod)
             return default if found is None else found
 
-        of_classes = np.full_like(pods.priorities, _ABOVE_PRIORITIES)
-        is_used = pods.priorities < _ABOVE_PRIORITIES
+        of_classes = np.full_like(pods.priorities, ABOVE_PRIORITIES)
+        is_used = pods.is_used
         of_classes[is_used] = pods.cells.ask_families(class_priority, is_used)
-        priorities = np.where(of_classes < _ABOVE_PRIORITIES, of_classes, pods.priorities)
+        priorities = np.where(of_classes < ABOVE_PRIORITIES, of_classes, pods.priorities)
         return class_priority(preemptor.pod, preemptor.priority), priorities
 
     def victims_key(self, pod: PodInfo) -> Hashable | None:

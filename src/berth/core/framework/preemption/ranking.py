@@ -87,10 +87,18 @@ class Ranking:
         return PlacedPods(priorities, self._facts, self)
 
     def ask_families(self, ask: Callable[[PodInfo], int], where: Mask) -> Amounts:
-        """Implements `Cells.ask_families`. *where* must mark only used cells."""
-        numbers = self._numbers[where]
-        families, samples = self.classes.families(numbers) or self.classes.compact(numbers)
-        return np.array([ask(pod) for pod in samples], dtype=np.int64)[families]
+        """Implements `Cells.ask_families`. *where* must mark only used cells.
+
+        The sample of a family is not asked: it may be gone, and quotas know the queue only of a pod that exists.
+        """
+        cells = np.flatnonzero(where)
+        numbers = self._numbers.take(cells)
+        families, samples = self.classes.families(numbers) or self.classes.compact(numbers, lazy=True)
+        asked = np.empty(len(samples), dtype=np.intp)  # one cell of each family
+        asked[families] = cells
+        width: int = self._priorities.shape[1]
+        answers = [ask(self._pods[cell // width][cell % width]) for cell in asked.tolist()]
+        return np.array(answers, dtype=np.int64)[families]
 
     def cells_of(self, uids: Sequence[PodUid]) -> Indices:
         """Implements `Cells.cells_of`. The index is built at the first call, because most policies never ask."""
