@@ -162,6 +162,18 @@ FAULTS: Final = (
     ),
     Fault("younger pods take the guarantee", "batch/quotas/older_jobs.py", "return job.loads", "return ()"),
     Fault("a job beyond its guarantee reclaims", _QUOTAS, "if self.is_due(unit, level, without, older))", "if level)"),
+    Fault(
+        "a driver reclaims without its minResources",
+        "cluster/min_resources.py",
+        "return beyond_members(group, asked()) if needs_min_resources(group, members) else {}",
+        "return {}",
+    ),
+    Fault(
+        "a pod that is gone tells the queue of its family",
+        "framework/preemption/ranking.py",
+        "ask(self._pods[cell // width][cell % width]) for cell in asked.tolist()",
+        "ask(pod) for pod in samples",
+    ),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
     Fault(
         "the room of a lost member is not kept", "queueing/rooms/kept_room.py", "pod = lost.info.pod", "return False"

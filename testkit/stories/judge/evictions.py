@@ -27,7 +27,7 @@ class Preemption:
         nominated: the same for the nominations, after the decision.
         cancelled: the uids of further victims, whose bindings were stopped.
         bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
-        is_repeated: it has evicted before without a start, and so need not ask for its `minResources` again.
+        was_nominated: it had a nomination at the decision, and so did not ask for its `minResources` again.
     """
 
     before: Snapshot
@@ -38,7 +38,7 @@ class Preemption:
     nominated: Mapping[str, str]
     bound_since: Sequence[str]
     cancelled: Sequence[str]
-    is_repeated: bool
+    was_nominated: bool
 
     def __str__(self) -> str:
         return f"{names(self.takers)} evicts {names(self.victims)}"
@@ -97,8 +97,7 @@ def _demands(it: Preemption) -> list[Amounts]:
     # Among equal members, only the nominated ones have their GPU model.
     by_size = sorted(takers, key=lambda pod: (pod.demand.total(), pod.uid in it.nominated))
     choices = minimum_of(group, takers, ORDERS[0]), by_size[: group.minimum], by_size[-group.minimum :]
-    whole = [total(pods) | group.min_resources for pods in choices]
-    return [*whole, *map(total, choices)] if it.is_repeated else whole
+    return [total(pods) | (Amounts() if it.was_nominated else group.min_resources) for pods in choices]
 
 
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:

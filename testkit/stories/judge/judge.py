@@ -103,6 +103,7 @@ class Judge:
         self._looked_s = -math.inf
         self._placed_before_marks: Mapping[str, str] = {}
         self._placed_at_choice: dict[str, Mapping[str, str]] = {}  # by victim; a binding may fail before its mark
+        self._nominated_at_choice: dict[str, set[str]] = {}  # by victim; a nomination is written before its mark
         self._chosen: list[str] = []
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
@@ -246,7 +247,10 @@ class Judge:
     def event_handled(self) -> None:
         self._promises.see(self.insight.holds())
         chosen = self.insight.chosen()
-        self._placed_at_choice |= {uid: self.insight.placed() for uid in chosen if uid not in self._chosen}
+        if new := [uid for uid in chosen if uid not in self._chosen]:
+            nominated = {pod.uid for pod in self.snapshot().pods.values() if pod.nominated}
+            self._placed_at_choice |= dict.fromkeys(new, self.insight.placed())
+            self._nominated_at_choice |= dict.fromkeys(new, nominated)
         self._chosen = chosen
 
     def time_passes(self) -> None:
@@ -302,7 +306,7 @@ class Judge:
                 self.insight.nominated(),
                 bound_since,
                 self._cancelled.setdefault(preemptor, []),
-                any(map(self._rounds.has_evicted, takers)),
+                any(pod.uid in self._nominated_at_choice.get(uid, ()) for pod in takers),
             )
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
