@@ -65,6 +65,15 @@ def test_a_new_leader_completes_a_partly_bound_gang_before_due_pods():
     assert world.take(Wait(0)).attempts == ["gang", "due"]
 
 
+@pytest.mark.parametrize("size", [1, 2])
+def test_more_important_jobs_that_fail_do_not_cost_a_partly_bound_gang_its_turn(size):
+    world = teams(3, a=0, b=2).take(*jobs("a", 1, FITS_NOWHERE, "urgent", priority=9, size=size))
+    world.take(Job("gang", "a", ONE, size=3), Job("other", "b", {CPU: 1}))
+    world.put({**world.listed("pods")["gang-0"], "spec": {"nodeName": "n0"}, "status": _scheduled()})
+    world.restart()
+    assert world.take(Wait(0)).attempts[:3] == ["urgent00", "gang", "other"]
+
+
 def _scheduled():
     return {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": "1970-01-01T00:00:00Z"}]}
 

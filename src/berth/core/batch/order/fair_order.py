@@ -10,6 +10,9 @@ has 8. C has no guarantee, and has never borrowed. So it goes before A, which bo
 A queue's *turn* is its position in this order. If its unit finds no room, the queue sits out the present *round*, so a
 queue full of pods that fit nowhere delays another by one attempt. A new round begins when a unit is placed, or when all
 queues sit out. A queue also comes back if one of its own units is woken.
+
+A partly bound gang goes before the other queues. Until its first attempt, so do the units ahead of it in its own queue.
+Otherwise a new leader would fail with one of these, and give the room of the missing members to the next queue.
 """
 
 from collections import Counter, defaultdict
@@ -108,10 +111,22 @@ class _Line:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
         untried: the queue stays in the round for these entries.
         is_mixed: one of these has another spec than the first entry.
+        partly_bound: the keys of the gangs whose start was cut off, and that have not been rejected since.
         failures: the failed attempts in this round.
     """
 
-    __slots__ = ("failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
+    __slots__ = (
+        "failures",
+        "is_mixed",
+        "order",
+        "partly_bound",
+        "queue",
+        "size",
+        "tie_break",
+        "unit",
+        "untried",
+        "urgency",
+    )
 
     def __init__(self, queue: QuotaQueue | None, order: PlainOrder | NamespaceOrder) -> None:
         self.queue = queue
@@ -122,6 +137,7 @@ class _Line:
         self.is_mixed = False
         self.tie_break = 0, 0.0
         self.untried = _Untried()
+        self.partly_bound: set[PodKey] = set()
         self.failures = 0
 
 
@@ -157,6 +173,7 @@ class FairOrder:
         if line is not None:
             line.order.remove(key)
             line.untried.remove(key)
+            line.partly_bound.discard(key)
             line.size -= 1
             self._stale[line] = None
 
@@ -180,6 +197,10 @@ class FairOrder:
             self.remove(entry.key)
             self._line_of[entry.key] = line
             line.size += 1
+        if isinstance(entry, GroupEntry) and entry.incumbent_age and not (entry.root.runs or entry.unschedulable_count):
+            line.partly_bound.add(entry.key)
+        else:
+            line.partly_bound.discard(entry.key)
         self._stale[line] = None
         return line
 
@@ -230,7 +251,7 @@ class FairOrder:
         line.order.note_rejection(entry)
         line.untried.remove_equals(entry)
         line.failures += 1
-        if not line.untried.by_spec or line.failures >= FAILURES_PER_ROUND:
+        if not (line.untried.by_spec or line.partly_bound) or line.failures >= FAILURES_PER_ROUND:
             self._sit_out(line)
 
     def note_waking(self, entry: QueueEntry) -> None:
@@ -315,7 +336,7 @@ class FairOrder:
             self._children[parent].remove(line)
         else:
             line.unit = self._unit_of(head)
-            line.urgency = _urgency(head, line.unit)
+            line.urgency = _urgency(head, line.unit, has_partly_bound=bool(line.partly_bound))
             line.is_mixed = any(spec != _spec_of(head) for spec in line.untried.by_spec)
             line.tie_break = -head.sort_info.priority, head.initial_attempt_timestamp_s or head.timestamp_s
             self._children[parent].put(line, line, self._sort_key_at(line, line.queue))
@@ -355,11 +376,11 @@ class FairOrder:
         return self._quotas.unit_of(self._needed_pods(entry))
 
 
-def _urgency(entry: QueueEntry, unit: Unit | None) -> int:
+def _urgency(entry: QueueEntry, unit: Unit | None, *, has_partly_bound: bool = False) -> int:
     """Return 0 for a system-critical pod without a queue, 1 for a partly bound gang, whose room idles, and else 2."""
     if unit is None and entry.info.priority >= SYSTEM_CRITICAL:
         return 0
-    return 1 if isinstance(entry, GroupEntry) and entry.incumbent_age else 2
+    return 1 if has_partly_bound or (isinstance(entry, GroupEntry) and entry.incumbent_age) else 2
 
 
 def _spec_of(entry: QueueEntry) -> Hashable:
