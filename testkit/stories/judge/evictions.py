@@ -10,7 +10,6 @@ from testkit.stories.judge.units import (
     ORDERS,
     is_covered,
     minimum_of,
-    orders_before_binding,
     running_minimum,
     units_of,
 )
@@ -19,15 +18,13 @@ from testkit.stories.judge.violation import Violation
 
 @dataclass(eq=False)
 class Preemption:
-    """The snapshot before the first victim was marked, the waiting pods of the preemptor, and the victims.
+    """The snapshot at the decision, the waiting pods of the preemptor, and the victims.
 
     Attributes:
         leaving: the pods whose room becomes free anyway.
         placed: the node of each pod that has one but is not bound yet, by its uid.
         nominated: the same for the nominations, after the decision.
         cancelled: the uids of further victims, whose bindings were stopped.
-        bound_since: the uids of the pods that were bound after the decision, while a placeholder was written.
-        was_nominated: it had a nomination at the decision, and so did not ask for its `minResources` again.
     """
 
     before: Snapshot
@@ -36,9 +33,7 @@ class Preemption:
     leaving: list[Pod]
     placed: Mapping[str, str]
     nominated: Mapping[str, str]
-    bound_since: Sequence[str]
     cancelled: Sequence[str]
-    was_nominated: bool
 
     def __str__(self) -> str:
         return f"{names(self.takers)} evicts {names(self.victims)}"
@@ -69,8 +64,7 @@ def may_reclaim(it: Preemption, giver: str, victims: Sequence[Pod]) -> bool:
 
 
 def _used_without(it: Preemption, level: Queue, victims: Sequence[Pod]) -> Amounts:
-    earlier = (pod for pod in it.before.running if pod.uid not in it.bound_since)
-    return total(pod for pod in it.before.below(level, earlier) if pod not in victims)
+    return total(pod for pod in it.before.below(level, it.before.running) if pod not in victims)
 
 
 def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
@@ -82,14 +76,13 @@ def _judge_reclaim(it: Preemption, giver: str) -> Iterator[Violation]:
     pods = [pod for pod in before.pods.values() if pod.runs or (pod.uid in it.placed and not pod.node)]
     cancelled = [before.pods[uid] for uid in it.cancelled if uid in before.pods]
     pods = list(dict.fromkeys(pods + cancelled))
-    orders = orders_before_binding(it.bound_since)
     for level in giving_levels(before, it.takers[0].queue, giver):
-        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims + cancelled) for order in orders):
+        if all(Guarantee(before, level, units_of(pods, order)).is_broken(it.victims + cancelled) for order in ORDERS):
             yield Violation("Q2 owned", f"{it}, although the guarantee of {level.name} has room: {level.guarantee}")
 
 
 def _demands(it: Preemption) -> list[Amounts]:
-    """Return what Berth may count for a preemptor."""
+    """Return what Berth may count for a preemptor. One that is nominated does not ask for `minResources` again."""
     takers = it.takers
     group = takers[0].group
     if group is None or group.running:
@@ -97,15 +90,12 @@ def _demands(it: Preemption) -> list[Amounts]:
     # Among equal members, only the nominated ones have their GPU model.
     by_size = sorted(takers, key=lambda pod: (pod.demand.total(), pod.uid in it.nominated))
     choices = minimum_of(group, takers, ORDERS[0]), by_size[: group.minimum], by_size[-group.minimum :]
-    return [total(pods) | (Amounts() if it.was_nominated else group.min_resources) for pods in choices]
+    return [total(pods) | (Amounts() if takers[0].was_promised else group.min_resources) for pods in choices]
 
 
 def _judge_gangs(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     for group in dict.fromkeys(victim.group for victim in it.victims if victim.group):
         running = [pod for pod in group.members if pod.node and pod not in it.leaving]
-        later = [pod for pod in running if pod.uid in it.bound_since and pod.uid not in it.placed]
-        if len(later) >= group.minimum:  # after the decision, the gang has started anew
-            running = [pod for pod in running if pod not in later]
         coming = [pod for pod in group.members if not pod.node and pod.uid in it.placed and pod.uid not in it.cancelled]
         minimums = [running_minimum(group, running, order) for order in ORDERS]
         staying = Counter(_role(pod) for pod in running if pod not in all_victims)

@@ -30,7 +30,7 @@ import math
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, NamedTuple
 
 from testkit.stories.judge.bindings import judge_node, judge_quota
 from testkit.stories.judge.deadlines import Deadlines
@@ -67,6 +67,23 @@ class EndlessEvictionsError(Exception):
     """Q5 is broken, so the story would never come to rest."""
 
 
+class _Decision(NamedTuple):
+    """The cluster when victims were chosen, with a snapshot for each GPU model. It may change before they are marked.
+
+    Attributes:
+        placed: the node of each pod that had one but was not bound yet, by its uid.
+    """
+
+    by_model: Mapping[str, Snapshot]
+    placed: Mapping[str, str]
+
+    def on_model_of(self, victims: Iterable[str]) -> Snapshot:
+        """A preemptor without a GPU, such as a driver, reclaims for its `minResources` on the model of its victim."""
+        first = next(iter(self.by_model.values()))
+        models = (first.pods[uid].model for uid in victims if uid in first.pods)
+        return self.by_model.get(next(filter(None, models), ""), first)
+
+
 class Judge:
     """The methods for a write are called before it is applied.
 
@@ -101,14 +118,11 @@ class Judge:
         self.has_late_report = False
         self._has_extender = has_extender
         self._looked_s = -math.inf
-        self._placed_before_marks: Mapping[str, str] = {}
-        self._placed_at_choice: dict[str, Mapping[str, str]] = {}  # by victim; a binding may fail before its mark
-        self._nominated_at_choice: dict[str, set[str]] = {}  # by victim; a nomination is written before its mark
+        self._decisions: dict[str, _Decision] = {}  # by victim; only those under quotas are seen
         self._chosen: list[str] = []
         self._admitted: dict[str, str] = {}  # the queue of each bound pod
         self._former: dict[str, str] = {}  # the queue of each pod before the last change from outside
-        self._before_marks: Snapshot | None = None
-        self._before_by_model: list[Snapshot] = []  # the same with the further GPU models
+        self._before_marks: _Decision | None = None
         self._preemptions: dict[str, Preemption] = {}  # those under way, by the uid of the preemptor
         self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died
@@ -118,7 +132,6 @@ class Judge:
         self._changed_s = -math.inf
         self._failures: list[Failure] = []  # since anything else happened
         self._failed_s: dict[str, float] = {}  # the last failure of each pod
-        self._bound_at_failure: dict[str, int] = {}  # how many pods had been bound by then
         self._promises = Promises(clock)
         self._starts = GangStarts(self._promises)
         self._segments = SegmentStarts()
@@ -192,11 +205,14 @@ class Judge:
         self._note_unless(unordered, self._starts.binding(snapshot, pod, node))
 
     def preemption_begins(self) -> None:
-        """A preemption is judged by the state before its first write, which may end the nomination of another pod."""
-        if self._before_marks is None:
-            self._before_marks = self.snapshot()
-            self._before_by_model = list(map(self.snapshot, self._models[1:]))
-            self._placed_before_marks = self.insight.placed()
+        """Without quotas, a preemption is judged by the state before its first write, which may end a nomination."""
+        self._before_marks = self._before_marks or self._decision()
+
+    def _decision(self) -> _Decision:
+        by_model = {model: self.snapshot(model) for model in self._models}
+        for pod in (pod for snapshot in by_model.values() for pod in snapshot.bound):
+            pod.is_leaving |= pod.uid in self._chosen
+        return _Decision(by_model, self.insight.placed())
 
     def marking(self, uid: str) -> None:
         """A pod gets the condition DisruptionTarget."""
@@ -225,7 +241,6 @@ class Judge:
         elif reason == "FailedScheduling":
             self._end_preemptions()
             self._failed_s[uid] = self._clock()
-            self._bound_at_failure[uid] = len(self._admitted)
             self._failures.append(Failure(uid, "nodes are available" in note, frozenset(self.insight.placed())))
             if self.judges_turns and "Room is held for the waiting" in note:
                 snapshot = self.snapshot()
@@ -248,9 +263,7 @@ class Judge:
         self._promises.see(self.insight.holds())
         chosen = self.insight.chosen()
         if new := [uid for uid in chosen if uid not in self._chosen]:
-            nominated = {pod.uid for pod in self.snapshot().pods.values() if pod.nominated}
-            self._placed_at_choice |= dict.fromkeys(new, self.insight.placed())
-            self._nominated_at_choice |= dict.fromkeys(new, nominated)
+            self._decisions |= dict.fromkeys(new, self._decision())
         self._chosen = chosen
 
     def time_passes(self) -> None:
@@ -292,44 +305,27 @@ class Judge:
         if preemptor in self._preemptions:
             before = self._preemptions[preemptor].before
         else:
-            before = self._on_model_of(uid)
-            takers = [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)]
-            decided = max((self._bound_at_failure.get(pod.uid, 0) for pod in takers), default=0)
-            bound_since = list(self._admitted)[decided:] if self.lag_s and decided else []
-            leaving = [pod for pod in before.bound if pod.is_leaving]
+            decision = self._decisions[uid] if uid in self._chosen else self._before_marks
+            before = decision.on_model_of((uid, *sorted(self._marked)))
             self._preemptions[preemptor] = Preemption(
                 before,
-                takers,
+                [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)],
                 [],
-                leaving,
-                {**self._placed_at_choice.get(uid, {}), **self._placed_before_marks},
+                [pod for pod in before.bound if pod.is_leaving],
+                decision.placed,
                 self.insight.nominated(),
-                bound_since,
                 self._cancelled.setdefault(preemptor, []),
-                any(pod.uid in self._nominated_at_choice.get(uid, ()) for pod in takers),
             )
         self._preemptions[preemptor].victims.append(before.pods[uid])
         self.chapters[-1].acts.append(Act(preemptor, before.pods[uid].name))
 
-    def _on_model_of(self, victim: str) -> Snapshot:
-        """A preemptor without a GPU, such as a driver, reclaims for its `minResources` on the model of its victim."""
-        further = dict(zip(self._models[1:], self._before_by_model, strict=True))
-        marked = (self._before_marks.pods[uid].model for uid in (victim, *sorted(self._marked)))
-        return further.get(next(filter(None, marked), ""), self._before_marks)
-
     def _end_preemptions(self) -> None:
-        all_victims = [victim for it in self._preemptions.values() for victim in it.victims]
-        chosen: list[Pod] = []
-        order = {uid: number for number, uid in enumerate(self._placed_at_choice)}
-        for it in sorted(self._preemptions.values(), key=lambda preemption: order.get(preemption.victims[0].uid, 0)):
-            for pod in (it.before.pods[victim.uid] for victim in chosen):  # these were chosen before its decision
-                pod.is_leaving = True
-                it.leaving.append(pod)
-            chosen += it.victims
+        all_victims = {victim.uid for it in self._preemptions.values() for victim in it.victims}
+        for it in self._preemptions.values():
             if not it.takers or any(victim.is_leaving for victim in it.victims):
                 self.excuses.of_writes["preemption: its preemptor is gone, or a victim was leaving"] += 1
                 continue
-            self.note(judge_preemption(it, [it.before.pods[victim.uid] for victim in all_victims]))
+            self.note(judge_preemption(it, [pod for pod in it.before.pods.values() if pod.uid in all_victims]))
             self._judge_choice(it)
             if not it.takers[0].queue:  # as in kube-scheduler, it takes only the members in its way
                 for group in (victim.group for victim in it.victims if victim.group):

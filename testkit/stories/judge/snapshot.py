@@ -19,7 +19,7 @@ _DEVICES: Final = "gpu.deviceclass.resource.k8s.io/devices"
 _PRODUCT: Final = "nvidia.com/gpu.product"
 _ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
-NOT_YET: Final = "9999"  # sorts after all times
+_NOT_YET: Final = "9999"  # sorts after all times
 _FOREIGN: Final = "default-scheduler"
 _VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
 
@@ -261,7 +261,7 @@ class Snapshot:
             node=spec.get("nodeName", ""),
             nominated=status.get("nominatedNodeName", ""),
             created=meta["creationTimestamp"],
-            scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", NOT_YET),
+            scheduled=conditions.get("PodScheduled", {}).get("lastTransitionTime", _NOT_YET),
             message="".join(
                 it.get("message", "") for it in items(status, "conditions") if it["type"] == "PodScheduled"
             ),

@@ -10,25 +10,16 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from testkit.stories.judge.snapshot import GPU, MODEL, NOT_YET, Amounts, Group, Pod, Queue, Snapshot, total
+from testkit.stories.judge.snapshot import GPU, MODEL, Amounts, Group, Pod, Queue, Snapshot, total
 
 Order = Callable[[Pod], Any]
 """The sort key of pods. The first gets the guarantee first."""
 
 
-def orders_before_binding(uids: Sequence[str]) -> Sequence[Order]:
-    """Return the orders as they were before the pods with these *uids* were bound."""
-
-    def scheduled(pod: Pod) -> str:
-        return NOT_YET if pod.uid in uids else pod.scheduled
-
-    return (
-        lambda pod: (pod.is_preemptable, -pod.priority, scheduled(pod), pod.created, pod.name),
-        lambda pod: (-pod.priority, pod.is_preemptable, pod.created, scheduled(pod), pod.name),
-    )
-
-
-ORDERS: Final = orders_before_binding(())
+ORDERS: Final[Sequence[Order]] = (
+    lambda pod: (pod.is_preemptable, -pod.priority, pod.scheduled, pod.created, pod.name),
+    lambda pod: (-pod.priority, pod.is_preemptable, pod.created, pod.scheduled, pod.name),
+)
 
 
 @dataclass(eq=False)
