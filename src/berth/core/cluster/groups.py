@@ -207,6 +207,8 @@ class Groups:
         quotas: None until `use_quotas`.
         changed: the keys of changed groups. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
+        releasing: bound members whose group may have given up unused `minResources`, although no pod has ended. The
+            queue takes them out.
         moved: pending pods that the change of an object has put into another group. The queue takes them out.
     """
 
@@ -225,6 +227,7 @@ class Groups:
         self._has_named_class = False
         self.changed: dict[GroupKey, None] = {}
         self.lost: list[tuple[Group, PlacedPod]] = []
+        self.releasing: list[Pod] = []
         self.moved: list[Pod] = []
         self._kind_of: dict[Form, Kind[Any]] = {
             Form.BUILT_IN: POD_GROUP,
@@ -368,6 +371,8 @@ class Groups:
         before = None if old is None else self.of(old.info.pod)
         if old is not None and before is not None:
             _count(before, before.placed.pop(old.info.uid), -1)
+            if before.spec.min_resources and new is not None and self.of(new.info.pod) is not before:
+                self.releasing.append(old.info.pod)
         if new is not None and (named := self._named_by(new.info.pod)):
             group = self._ensure(*named)
             group.placed[new.info.uid] = new
@@ -476,6 +481,8 @@ class Groups:
         self.epoch += 1
         old_parent = group.spec.parent
         after = replace(group, object=new, spec=self._spec_of(form, new))
+        if group.placed and group.spec.min_resources and group.spec.min_resources != after.spec.min_resources:
+            self.releasing.append(next(iter(group.placed.values())).info.pod)
         may_move = self._custom_forms and after.yields_to_label != group.yields_to_label
         with self._moving_members(group) if may_move else nullcontext():
             group.object = new

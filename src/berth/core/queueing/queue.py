@@ -184,8 +184,8 @@ class SchedulingQueue:
             rooms.close()
         if self._cluster_groups.is_on:
             self.moves.follow_groups()
-        while rooms.freed:
-            self.move_all_to_active_or_backoff_queue(ASSIGNED_POD_DELETE, rooms.freed.pop(), None)
+        while freed := rooms.freed or self._cluster_groups.releasing:
+            self.move_all_to_active_or_backoff_queue(ASSIGNED_POD_DELETE, freed.pop(), None)
 
     # -- the start of an attempt ----------------------------------------------------------------------------------
 

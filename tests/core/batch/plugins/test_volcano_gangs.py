@@ -124,6 +124,22 @@ def test_a_driver_waits_for_the_room_of_its_own_and_of_earlier_executors():
     assert "second-0" in then(simulation, *map(ended, first[1:]))
 
 
+RELEASES = {
+    "its PodGroup is deleted": lambda simulation: simulation.delete(spark("first", 5)[0]),
+    "its minResources shrink": lambda simulation: simulation.put(spark("first", 4)[0]),
+    "its driver leaves it": lambda simulation: simulation.put(FORM.join(spark("first", 5)[1], "other")),
+}
+
+
+@pytest.mark.parametrize("profile", [VOLCANO_PROFILE, WITH_QUEUES], ids=["without quotas", "with quotas"])
+@pytest.mark.parametrize("release", RELEASES.values(), ids=RELEASES)
+def test_a_driver_starts_at_once_if_an_earlier_group_needs_less_because(release, profile):
+    simulation = settled(*spark("first", 5), profile=profile)
+    assert then(simulation, *spark("second", 4)) == ["first-0"]
+    release(simulation)
+    assert then(simulation) == ["first-0", "second-0"]
+
+
 @pytest.mark.parametrize(("wanted", "note"), [("9", "9 cpu (8 free)"), ("much", "minResources[cpu]: want a quantity")])
 def test_a_driver_does_not_start_without_its_resources(wanted, note):
     simulation = settled(*spark("g", wanted))
