@@ -1,6 +1,5 @@
 volcanoProfile: true  # gangs, for pods with schedulerName: volcano
 quotas:
   from: Volcano  # guarantees and limits; this also turns on the packing of GPU pods
-  respectPreferences: true  # a pod's soft spread and preferred affinities come before packing
 topology:
   levels: [example.com/rack]  # your nodes' labels, the widest first

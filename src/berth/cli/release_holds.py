@@ -46,7 +46,7 @@ def release_holds(arguments: Sequence[str]) -> int:
 def release_holds_parser() -> ArgumentParser:
     description = (
         "Remove what keeps room for Berth: its placeholders, the taints that earlier releases set on nodes, and the "
-        "taints of berth move. A running scheduler or move removes its own, so this is for one that was killed."
+        "taints of berth move. Use it if a scheduler or move was killed, or if all replicas are stopped."
     )
     parser = FlagParser(prog=called("release-holds"), description=description)
     add = parser.add_argument
