@@ -335,6 +335,27 @@ def test_only_its_own_queue_preempts_the_last_member_of_a_job_if_a_tenant(edit, 
     assert cluster.arrive(*job("urgent", team, 2, priority=5)).evicted == evicted
 
 
+@pytest.mark.parametrize("size", [1, 2])
+@pytest.mark.parametrize("other", ["open", "b"])
+def test_an_owned_member_in_another_queue_shields_no_borrowed_gang(other, size):
+    cluster = Cluster(5, queues=[queue("a", 0), queue("b", 4), queue("open", 1)]).arrive(*job("old", "a", size=4))
+    cluster.arrive(group("old", "a", 4, queue=other)).arrive(member("old-new", "a"))
+    cluster.arrive(*job("due", "b", size=size)).end_victims()
+    assert (len(cluster.bound("due")), list(cluster.bound("old"))) == (size, ["old-new"])
+
+
+def test_a_member_over_the_limit_keeps_out_no_segment_that_fits():
+    def worker(number):
+        return member(f"train-{number}", "a", labels={"role": "worker", "part": str(number // 2)})
+
+    policy = {"name": "w", "labelSelector": {"matchLabels": {"role": "worker"}}, "matchLabelKeys": ["part"]}
+    train = group("train", "a", 2, subGroupPolicy=[{**policy, "subGroupSize": 2}])
+    cluster = Cluster(8, queues=[queue("a", limit=4)]).arrive(train, worker(0), worker(1))
+    cluster.arrive(member("train-eval", "a", 4)).settle(20)
+    assert len(cluster.arrive(worker(2), worker(3)).settle(20).bound()) == 4
+    assert cluster.reason("train-eval") == "WaitingForQuota"
+
+
 def test_a_pod_cannot_name_the_queue_that_has_admitted_it():
     cluster = Cluster(4, queues=[queue("a", limit=1), queue("b")])
     forged = {volcano.ADMITTED_ANNOTATION: "b"}

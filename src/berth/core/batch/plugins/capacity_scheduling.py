@@ -28,7 +28,6 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.topology.segments import has_segments
 from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
@@ -89,12 +88,14 @@ class CapacityScheduling:
         if not status.ok or pod.pod.spec.scheduling_gates or pod.pod.metadata.deletion_timestamp is not None:
             return status
         group = self._cluster.group_of(pod.pod)
-        if group is not None and (group.missing > 0 or has_segments(group, (pod,))):  # `pre_place` checks these whole
+        if group is not None and group.missing > 0:  # `pre_place` checks the gang as a whole
             refusal = access_refusal(self._quotas, (pod,))
         else:
             refusal = self._held.refusal((pod,), self._clock()) or self._refusal(pod)
         if refusal is None or may_preempt(self._cluster, refusal):
             return SUCCESS
+        if group is not None and awaits_only_victims(self._cluster, refusal):
+            return SUCCESS  # else a segment's members would be woken one by one, and others would take the quota
         if refusal.is_for_lack_of_nodes and not self._cluster.nominations.node_of(pod.uid):
             return SUCCESS  # its cycle asks autoscalers for a node
         if not self._cluster.in_question:

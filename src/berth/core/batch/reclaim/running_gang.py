@@ -9,7 +9,7 @@ from collections.abc import Hashable
 
 from berth.api.meta import PodUid
 from berth.core.batch.quotas.gang_units import role_of
-from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.batch.quotas.quotas import QuotaQueue, quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.groups import Group
 from berth.core.cluster.pods import PodInfo
@@ -18,21 +18,24 @@ from berth.core.cluster.topology.segments import running_segments
 
 
 class RunningGang:
-    """The members of one group that are not leaving.
+    """The members of one group in one queue that are not leaving.
+
+    A tenant can divide a group between queues. Each part goes alone, or one owned pod would shield the whole gang.
 
     Attributes:
         needed: those of its minimum.
         units: for each member, the result of `VictimRules.unit_of`.
     """
 
-    def __init__(self, cluster: Cluster, group: Group) -> None:
+    def __init__(self, cluster: Cluster, group: Group, queue: QuotaQueue | None) -> None:
         quotas = quotas_of(cluster)
         self._group = group
         self._roles: dict[PodUid, Hashable] = {}
         self._least = Counter[Hashable]()
         self.needed: list[PodInfo] = []
         members = []
-        for pod in sorted(group.scheduled_members(), key=lambda member: member.key):
+        in_queue = (member for member in group.scheduled_members() if quotas.queue_of(member.pod) is queue)
+        for pod in sorted(in_queue, key=lambda member: member.key):
             charge = quotas.charge_of(pod.uid)
             role = role_of(charge) if charge else None
             self._least[role] += group.spec.is_gang and _is_in_minimum(cluster, pod)

@@ -41,7 +41,8 @@ class QuotaRules:
             if level not in self.due_levels
         }
         self._leaving = list(filter(None, map(self._quotas.charge_of, cluster.preemptions.leaving)))
-        self._gangs: dict[Group, RunningGang] = {}
+        self._gangs: dict[tuple[Group, QuotaQueue | None], RunningGang] = {}
+        self._broken: dict[tuple[Group, QuotaQueue | None], BrokenGang] = {}
         self._allowances: dict[QuotaQueue, Allowance] = {}
 
     def lends_freely(self, branch: QuotaQueue) -> bool:
@@ -55,10 +56,10 @@ class QuotaRules:
     def _are_borrowed(self, charges: Collection[Charge], level: QuotaQueue) -> bool:
         return all(self._quotas.ownership.is_borrowed(charge.info.uid, level) for charge in charges)
 
-    def _gang(self, group: Group) -> RunningGang:
-        if group not in self._gangs:
-            self._gangs[group] = RunningGang(self._cluster, group)
-        return self._gangs[group]
+    def _gang(self, group: Group, queue: QuotaQueue | None) -> RunningGang:
+        if (group, queue) not in self._gangs:
+            self._gangs[group, queue] = RunningGang(self._cluster, group, queue)
+        return self._gangs[group, queue]
 
     def _new(self, victims: Pods) -> list[Charge]:
         uids = (pod.uid for pod in victims if pod.uid not in self._cluster.preemptions.leaving)
@@ -72,23 +73,31 @@ class QuotaRules:
             return (pod,), 0
         if whole := membership(groups, pod).whole:
             return members_of(groups, whole), 0
-        return self._gang(group).units.get(pod.uid, ((pod,), len(group.placed)))
+        return self._gang(group, self._quotas.queue_of(pod.pod)).units.get(pod.uid, ((pod,), len(group.placed)))
 
     def broken(self, victims: Pods) -> list[BrokenGang]:
         groups = self._cluster.groups
-        lost: dict[Group, list[PodInfo]] = {}
+        lost: dict[tuple[Group, QuotaQueue | None], list[PodInfo]] = {}
         for pod in victims:
-            if (group := groups.of(pod.pod)) and pod.uid in self._gang(group).units:
-                lost.setdefault(group, []).append(pod)
-        falling = (
-            falling_with(groups, group) for group, pods in lost.items() if self._gang(group).breaks_without(pods)
+            if group := groups.of(pod.pod):
+                key = group, self._quotas.queue_of(pod.pod)
+                if pod.uid in self._gang(*key).units:
+                    lost.setdefault(key, []).append(pod)
+        falling = dict.fromkeys(
+            (falling_with(groups, group), queue)
+            for (group, queue), pods in lost.items()
+            if self._gang(group, queue).breaks_without(pods)
         )
-        return [
-            BrokenGang(
-                [pod for leaf in groups.leaves(whole) for pod in self._gang(leaf).needed], members_of(groups, whole)
+        return [self._broken_gang(whole, queue) for whole, queue in falling]
+
+    def _broken_gang(self, whole: Group, queue: QuotaQueue | None) -> BrokenGang:
+        groups = self._cluster.groups
+        if (whole, queue) not in self._broken:
+            self._broken[whole, queue] = BrokenGang(
+                [pod for leaf in groups.leaves(whole) for pod in self._gang(leaf, queue).needed],
+                [pod for pod in members_of(groups, whole) if self._quotas.queue_of(pod.pod) is queue],
             )
-            for whole in dict.fromkeys(falling)
-        ]
+        return self._broken[whole, queue]
 
     def allows(self, victims: Pods) -> bool:
         lost: dict[QuotaQueue, list[Charge]] = {}
