@@ -174,6 +174,12 @@ FAULTS: Final = (
         "ask(self._pods[cell // width][cell % width]) for cell in asked.tolist()",
         "ask(pod) for pod in samples",
     ),
+    Fault(
+        "members beyond minResources open held room",
+        "cluster/min_resources.py",
+        "if asked and all(asked[name] <= left[name] for name in asked):",
+        "if asked:",
+    ),
     Fault("reserves are lent", _QUOTAS, "self._over_reserves(unit, gone) if self._reserves else None", "None"),
     Fault(
         "the room of a lost member is not kept", "queueing/rooms/kept_room.py", "pod = lost.info.pod", "return False"

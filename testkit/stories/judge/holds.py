@@ -79,15 +79,14 @@ def _surely_older(hold: Hold, pod: Pod) -> Amounts:
     return hold.unit.demand if is_younger and is_known and not is_awaited else Amounts()
 
 
-def _is_needed(hold: Hold, pod: Pod) -> bool:
-    """Say whether a hold waits for an oldest member of a pod's group, whose `minResources` cover the pod."""
-    running = pod.group.running
-    oldest = min(member.created for member in running)
-    is_awaited = any(member.uid in hold.awaited and member.created == oldest for member in running)
-    return is_awaited and any(
-        is_covered(member.demand, total(set(running) - set(pod.segment_members)), pod.group.min_resources)
-        for member in (pod, *pod.segment_members)
-    )
+def _is_needed(hold: Hold, pod: Pod, bound_with: Collection[str]) -> bool:
+    """Say whether a hold waits for an oldest member of a pod's group, whose unused `minResources` covered a member."""
+    group = pod.group
+    oldest = min(member.created for member in group.running)
+    is_awaited = any(member.uid in hold.awaited and member.created == oldest for member in group.running)
+    used = total(member for member in group.running if member.uid not in bound_with)
+    waited = (member for member in group.members if not member.node or member.uid in bound_with)
+    return is_awaited and any(is_covered(member.demand, used, group.min_resources) for member in waited)
 
 
 def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[str]) -> bool:
@@ -96,7 +95,9 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
     group = pod.group
     if pod.owner == holder.owner or pod.priority > holder.priority or pod.has_deadline or pod.was_promised:
         return True
-    if group and group.running and (group.is_short or (hold.at and group.min_resources) or _is_needed(hold, pod)):
+    if pod.runs_with_others and (
+        group.is_short or (hold.at and group.min_resources) or _is_needed(hold, pod, bound_with)
+    ):
         return True
     members = group.members if group else [pod]
     created = min(member.created for member in members if not member.node or member.uid in bound_with)

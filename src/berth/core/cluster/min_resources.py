@@ -45,20 +45,18 @@ def unused_by(group: Group, wanted: Mapping[str, int]) -> Counter[str]:
     return +left
 
 
-def late_members(group: Group, waiting: Iterable[PodInfo]) -> list[PodInfo]:
-    """Return the *waiting* members of a running group that its `minResources` cover. It may not end without them."""
+def has_late_members(group: Group, waiting: Iterable[PodInfo]) -> bool:
+    """Say whether the unused `minResources` of a running group cover a *waiting* member. It may not end without it."""
     if not runs_with_min_resources(group):
-        return []
+        return False
     wanted = beyond_members(group, {})
     left = unused_by(group, wanted)
-    late = []
     for member in waiting:
         with suppress(QuantityError):  # the group's attempt reports that
             asked = {name: member.asked[name] for name in wanted if member.asked.get(name)}
             if asked and all(asked[name] <= left[name] for name in asked):
-                left.subtract(asked)
-                late.append(member)
-    return late
+                return True
+    return False
 
 
 def beyond_members(group: Group, of_members: Mapping[str, int]) -> dict[str, int]:

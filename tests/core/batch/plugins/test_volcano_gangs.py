@@ -170,14 +170,25 @@ def test_an_urgent_driver_takes_unused_room_only_if_it_may_preempt(policy, start
     [spark("next", 8), (FORM.group("next", 2), *members(FORM, "next", 2, cpu="4"))],
     ids=["for a driver", "for a gang"],
 )
-def test_room_that_waits_for_a_driver_takes_its_executors_up_to_its_min_resources(profile, waiting):
+def test_room_that_waits_for_a_driver_takes_its_executors_until_it_has_its_min_resources(profile, waiting):
     simulation = settled(FORM.queue("default", deserved={"cpu": 8}), *spark("first", 5), profile=profile)
     then(simulation, *waiting)
     simulation.run(310)
     assert "RoomHeld" in [event.reason for event in simulation.recorded]
-    then(simulation, *members(FORM, "first", 8, cpu="1")[1:])
+    executors = members(FORM, "first", 8, cpu="1")[1:]
+    then(simulation, *executors[:4])
+    then(simulation, *executors[4:])
     simulation.run(20)
     assert len(simulation.bound()) == len(simulation.bound("first")) == 5
+
+
+def test_an_executor_that_fits_nowhere_keeps_no_other_member_waiting_beside_held_room():
+    simulation = settled(*spark("first", 5))
+    then(simulation, FORM.group("next", 2), *members(FORM, "next", 2, cpu="4"))
+    simulation.run(310)
+    assert "RoomHeld" in [event.reason for event in simulation.recorded]
+    then(simulation, FORM.join(a_pod("hopeless", cpu="4", nodeSelector={"no": "where"}), "first"))
+    assert "small" in then(simulation, FORM.join(a_pod("small", cpu="1"), "first"))
 
 
 def test_new_executors_do_not_refill_room_that_waits_only_for_executors():

@@ -25,7 +25,7 @@ from berth.core.batch.holds.held_quota import precedence_of_waiting, waits_since
 from berth.core.batch.holds.overtaking import Overtaking
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.groups import Group
-from berth.core.cluster.min_resources import late_members
+from berth.core.cluster.min_resources import has_late_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.queueing.entries import QueueEntry
@@ -161,7 +161,7 @@ class HeldRoom:
         """
         if own := self._by_owner.get(entry.key):
             self._rooms.open(own)
-        if isinstance(entry, GroupEntry) and late_members(entry.root, entry.members):
+        if isinstance(entry, GroupEntry) and has_late_members(entry.root, entry.members):
             oldest = _oldest_members(entry.root)
             for hold in self:
                 if any(pod.uid in oldest for pod in hold.awaited):

@@ -14,7 +14,6 @@ from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, GroupKey
-from berth.core.cluster.min_resources import late_members
 from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
 from berth.core.framework.status import Code, Status, error, unschedulable
 from berth.core.framework.unfinished import Progress, Unfinished
@@ -251,9 +250,8 @@ def _beside_hold(parts: Parts, entry: GroupEntry, leaves: list[Leaf]) -> list[Le
     """Leave the further members to later attempts, if they could take room or quota that is held for others."""
     if any(room.members and room.owner != entry.key for room in parts.queue.rooms.opened):
         nominated = {member.uid for member in entry.members if parts.cluster.nominations.node_of(member.uid)}
-        passing = nominated or {member.uid for member in late_members(entry.root, entry.members)}
-        if passing or any(leaf.group.is_restarting or leaf.group.is_incumbent for leaf in leaves):
-            return [leaf.with_needed_members(passing) for leaf in leaves]
+        if nominated or any(leaf.group.is_restarting or leaf.group.is_incumbent for leaf in leaves):
+            return [leaf.with_needed_members(nominated) for leaf in leaves]
     plugin = parts.profiles.by_name[entry.profile].quota_plugin
     if plugin is None or not plugin.takes_held([member for leaf in leaves for member in leaf.members]):
         return leaves
