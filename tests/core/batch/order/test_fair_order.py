@@ -65,17 +65,21 @@ def test_a_new_leader_completes_a_partly_bound_gang_before_due_pods():
     assert world.take(Wait(0)).attempts == ["gang", "due"]
 
 
-@pytest.mark.parametrize("size", [1, 2])
-def test_more_important_jobs_that_fail_do_not_cost_a_partly_bound_gang_its_turn(size):
-    world = teams(3, a=0, b=2).take(*jobs("a", 1, FITS_NOWHERE, "urgent", priority=9, size=size))
-    world.take(Job("gang", "a", ONE, size=3), Job("other", "b", {CPU: 1}))
-    world.put({**world.listed("pods")["gang-0"], "spec": {"nodeName": "n0"}, "status": _scheduled()})
+@pytest.mark.parametrize(
+    ("bound_at", "attempts"),
+    [("1970-01-01T00:16:40Z", ["gang", "other", "urgent00"]), ("1970-01-01T00:00:00Z", ["other", "urgent00", "gang"])],
+    ids=["its start was cut off", "its waiting members are replacements"],
+)
+def test_a_new_leader_tries_a_short_gang_before_more_important_jobs_only_if(bound_at, attempts):
+    world = teams(3, a=0, b=2).take(*jobs("a", 1, FITS_NOWHERE, "urgent", priority=9))
+    world.take(Job("gang", "a", ONE, size=3), Job("other", "b", ONE))
+    world.put({**world.listed("pods")["gang-0"], "spec": {"nodeName": "n0"}, "status": _scheduled(bound_at)})
     world.restart()
-    assert world.take(Wait(0)).attempts[:3] == ["urgent00", "gang", "other"]
+    assert world.take(Wait(0)).attempts[:3] == attempts
 
 
-def _scheduled():
-    return {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": "1970-01-01T00:00:00Z"}]}
+def _scheduled(time="1970-01-01T00:00:00Z"):
+    return {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": time}]}
 
 
 def test_a_pod_in_backoff_goes_before_an_active_pod_of_a_queue_that_borrows_more():

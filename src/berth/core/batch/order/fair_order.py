@@ -11,10 +11,10 @@ A queue's *turn* is its position in this order. If its unit finds no room, the q
 queue full of pods that fit nowhere delays another by one attempt. A new round begins when a unit is placed, or when all
 queues sit out. A queue also comes back if one of its own units is woken.
 
-A partly bound gang goes before the other queues. Until its first attempt, so do the units ahead of it in its own queue.
-Otherwise a new leader would fail with one of these, and give the room of the missing members to the next queue.
+A gang that the last leader has left partly bound is tried before all other units. That leader had given it its room.
 """
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, Self
@@ -24,6 +24,7 @@ from berth.api.pod import Pod
 from berth.core.batch.order.namespace_order import FAILURES_PER_ROUND, NamespaceOrder, PlainOrder
 from berth.core.batch.quotas.quotas import SYSTEM_CRITICAL, Quotas, Unit
 from berth.core.batch.quotas.tree import QuotaQueue
+from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -111,22 +112,11 @@ class _Line:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
         untried: the queue stays in the round for these entries.
         is_mixed: one of these has another spec than the first entry.
-        partly_bound: the keys of the gangs whose start was cut off, and that have not been rejected since.
+        cut_off: the gangs that go before the *order*; see `_was_cut_off`.
         failures: the failed attempts in this round.
     """
 
-    __slots__ = (
-        "failures",
-        "is_mixed",
-        "order",
-        "partly_bound",
-        "queue",
-        "size",
-        "tie_break",
-        "unit",
-        "untried",
-        "urgency",
-    )
+    __slots__ = ("cut_off", "failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
 
     def __init__(self, queue: QuotaQueue | None, order: PlainOrder | NamespaceOrder) -> None:
         self.queue = queue
@@ -137,8 +127,14 @@ class _Line:
         self.is_mixed = False
         self.tie_break = 0, 0.0
         self.untried = _Untried()
-        self.partly_bound: set[PodKey] = set()
+        self.cut_off: dict[PodKey, QueueEntry] = {}
         self.failures = 0
+
+    def peek(self) -> QueueEntry | None:
+        return next(iter(self.cut_off.values())) if self.cut_off else self.order.peek()
+
+    def pop(self) -> QueueEntry | None:
+        return self.peek() if self.cut_off else self.order.pop()
 
 
 class FairOrder:
@@ -173,7 +169,7 @@ class FairOrder:
         if line is not None:
             line.order.remove(key)
             line.untried.remove(key)
-            line.partly_bound.discard(key)
+            line.cut_off.pop(key, None)
             line.size -= 1
             self._stale[line] = None
 
@@ -197,10 +193,8 @@ class FairOrder:
             self.remove(entry.key)
             self._line_of[entry.key] = line
             line.size += 1
-        if isinstance(entry, GroupEntry) and entry.incumbent_age and not (entry.root.runs or entry.unschedulable_count):
-            line.partly_bound.add(entry.key)
-        else:
-            line.partly_bound.discard(entry.key)
+        if _was_cut_off(entry):
+            line.cut_off[entry.key] = entry
         self._stale[line] = None
         return line
 
@@ -213,7 +207,7 @@ class FairOrder:
 
     def peek(self) -> QueueEntry | None:
         line = self._next_line()
-        return None if line is None else line.order.peek()
+        return None if line is None else line.peek()
 
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
@@ -237,7 +231,7 @@ class FairOrder:
 
     def pop(self) -> QueueEntry | None:
         line = self._next_line()
-        if line is None or (entry := line.order.pop()) is None:
+        if line is None or (entry := line.pop()) is None:
             return None
         self.remove(entry.key)
         self._has_placed = True
@@ -251,7 +245,7 @@ class FairOrder:
         line.order.note_rejection(entry)
         line.untried.remove_equals(entry)
         line.failures += 1
-        if not (line.untried.by_spec or line.partly_bound) or line.failures >= FAILURES_PER_ROUND:
+        if not line.untried.by_spec or line.failures >= FAILURES_PER_ROUND:
             self._sit_out(line)
 
     def note_waking(self, entry: QueueEntry) -> None:
@@ -331,12 +325,12 @@ class FairOrder:
 
     def _rank_line(self, line: _Line) -> None:
         parent = (line.queue and line.queue.parent) or self._quotas.root
-        head = None if line in self._sitting_out else line.order.peek()
+        head = None if line in self._sitting_out else line.peek()
         if head is None:
             self._children[parent].remove(line)
         else:
             line.unit = self._unit_of(head)
-            line.urgency = _urgency(head, line.unit, has_partly_bound=bool(line.partly_bound))
+            line.urgency = _urgency(head, line.unit)
             line.is_mixed = any(spec != _spec_of(head) for spec in line.untried.by_spec)
             line.tie_break = -head.sort_info.priority, head.initial_attempt_timestamp_s or head.timestamp_s
             self._children[parent].put(line, line, self._sort_key_at(line, line.queue))
@@ -376,11 +370,19 @@ class FairOrder:
         return self._quotas.unit_of(self._needed_pods(entry))
 
 
-def _urgency(entry: QueueEntry, unit: Unit | None, *, has_partly_bound: bool = False) -> int:
+def _urgency(entry: QueueEntry, unit: Unit | None) -> int:
     """Return 0 for a system-critical pod without a queue, 1 for a partly bound gang, whose room idles, and else 2."""
     if unit is None and entry.info.priority >= SYSTEM_CRITICAL:
         return 0
-    return 1 if has_partly_bound or (isinstance(entry, GroupEntry) and entry.incumbent_age) else 2
+    return 1 if isinstance(entry, GroupEntry) and entry.incumbent_age else 2
+
+
+def _was_cut_off(entry: QueueEntry) -> bool:
+    """Say whether a gang awaits its first attempt, with a member that was left over when the others were bound."""
+    if not isinstance(entry, GroupEntry) or not entry.incumbent_age or entry.attempts or entry.root.runs:
+        return False
+    bound_s = next((member.scheduled_at_s for member in entry.root.scheduled_members()), math.inf)
+    return seconds_of(entry.info.pod.metadata.creation_timestamp, math.inf) <= bound_s < math.inf
 
 
 def _spec_of(entry: QueueEntry) -> Hashable:
