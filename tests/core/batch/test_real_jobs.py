@@ -335,13 +335,19 @@ def test_only_its_own_queue_preempts_the_last_member_of_a_job_if_a_tenant(edit, 
     assert cluster.arrive(*job("urgent", team, 2, priority=5)).evicted == evicted
 
 
-@pytest.mark.parametrize("size", [1, 2])
+@pytest.mark.parametrize("size", [2, 3])
 @pytest.mark.parametrize("other", ["open", "b"])
 def test_an_owned_member_in_another_queue_shields_no_borrowed_gang(other, size):
     cluster = Cluster(5, queues=[queue("a", 0), queue("b", 4), queue("open", 1)]).arrive(*job("old", "a", size=4))
     cluster.arrive(group("old", "a", 4, queue=other)).arrive(member("old-new", "a"))
     cluster.arrive(*job("due", "b", size=size)).end_victims()
     assert (len(cluster.bound("due")), list(cluster.bound("old"))) == (size, ["old-new"])
+
+
+def test_a_member_in_another_queue_stands_in_for_a_reclaimed_one():
+    cluster = Cluster(3, queues=[queue("a", 0), queue("b", 1), queue("open", 1)]).arrive(*job("old", "a", size=2))
+    cluster.arrive(group("old", "a", 2, queue="open")).arrive(member("old-new", "a"))
+    assert len(cluster.arrive(*job("due", "b")).evicted) == 1
 
 
 def test_a_member_over_the_limit_keeps_out_no_segment_that_fits():

@@ -28,6 +28,7 @@ from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.segments import has_segments
 from berth.core.config.plugin_args import CapacitySchedulingArgs
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
@@ -94,8 +95,8 @@ class CapacityScheduling:
             refusal = self._held.refusal((pod,), self._clock()) or self._refusal(pod)
         if refusal is None or may_preempt(self._cluster, refusal):
             return SUCCESS
-        if group is not None and awaits_only_victims(self._cluster, refusal):
-            return SUCCESS  # else a segment's members would be woken one by one, and others would take the quota
+        if group is not None and has_segments(group, (pod,)) and awaits_only_victims(self._cluster, refusal):
+            return SUCCESS  # else its members would be woken one by one, and others would take the quota
         if refusal.is_for_lack_of_nodes and not self._cluster.nominations.node_of(pod.uid):
             return SUCCESS  # its cycle asks autoscalers for a node
         if not self._cluster.in_question:

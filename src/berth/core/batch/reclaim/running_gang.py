@@ -42,7 +42,7 @@ class RunningGang:
             if pod.uid not in cluster.preemptions.leaving:
                 self._roles[pod.uid] = role
                 members.append(pod)
-        self._counts = Counter(self._roles.values())
+        self._counts = Counter(self._roles.values()) + _spare_in_other_queues(cluster, group, queue, len(members))
         self.units = self._units(members)
         lacking = self._least.copy()
         for pod in sorted(members, key=lambda member: not _is_in_minimum(cluster, member)):
@@ -69,6 +69,15 @@ class RunningGang:
         # A member that has succeeded counts for the minimum. A gang that lacks it even so is finishing.
         is_too_small = len(self._roles) - len(members) + len(group.succeeded) < group.spec.min_count
         return not group.missing and (is_too_small or any(lost[role] == self._counts[role] for role in short))
+
+
+def _spare_in_other_queues(cluster: Cluster, group: Group, queue: QuotaQueue | None, own: int) -> Counter[Hashable]:
+    """Count the roles of the members outside a queue that can stand in for some of its *own* members."""
+    if own == group.scheduled:
+        return Counter()
+    staying = (member.uid for member in group.scheduled_members() if member.uid not in cluster.preemptions.leaving)
+    others = [charge for charge in map(quotas_of(cluster).charge_of, staying) if charge and charge.queue is not queue]
+    return Counter(map(role_of, others[: max(0, own + len(others) - group.spec.min_count)]))
 
 
 def _is_in_minimum(cluster: Cluster, pod: PodInfo) -> bool:

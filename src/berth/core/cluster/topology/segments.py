@@ -57,7 +57,7 @@ def limits_of(group: Group, members: Iterable[PodInfo]) -> list[Limit]:
     return [*group.spec.topology.limits, *filter(None, map(annotated_limit, by_name.values()))]
 
 
-def _has_segments(group: Group, members: Iterable[PodInfo]) -> bool:
+def has_segments(group: Group, members: Iterable[PodInfo]) -> bool:
     return bool(group.spec.topology.segment_rules) or any(map(_has_own_rule, members))
 
 
@@ -70,7 +70,7 @@ def segments_of(group: Group, members: Sequence[PodInfo]) -> list[Segment]:
     Raises:
         TopologyError: a member's annotation is faulty, or the member has no rank.
     """
-    if not _has_segments(group, members):
+    if not has_segments(group, members):
         return []
     loose = Segment("", None)
     segments = _divide(group, members, loose)
@@ -111,7 +111,7 @@ def with_whole_segments(group: Group, members: Sequence[PodInfo], chosen: Sequen
 
 def running_segments(group: Group) -> list[Segment]:
     """Return the segments of the scheduled members, in the order of their ranks. Faulty rules give none."""
-    if _has_segments(group, group.scheduled_members()):
+    if has_segments(group, group.scheduled_members()):
         with suppress(TopologyError):  # the group's next attempt reports it
             return _divide(group, (), Segment("", None))
     return []
