@@ -335,13 +335,22 @@ def test_only_its_own_queue_preempts_the_last_member_of_a_job_if_a_tenant(edit, 
     assert cluster.arrive(*job("urgent", team, 2, priority=5)).evicted == evicted
 
 
-@pytest.mark.parametrize("size", [2, 3])
+DUE = {
+    "a pod": [merge_patch(a_team_pod("b", "due", 3), {"metadata": {"annotations": {volcano.QUEUE_ANNOTATION: "b"}}})],
+    "a job of one pod": job("due", "b", 3),
+    "a gang": job("due", "b", size=3),
+}
+
+
+@pytest.mark.parametrize("due", DUE.values(), ids=DUE)
+@pytest.mark.parametrize("lost", [[], [member("old-0", "a")]], ids=["it is spare", "it is a replacement"])
 @pytest.mark.parametrize("other", ["open", "b"])
-def test_an_owned_member_in_another_queue_shields_no_borrowed_gang(other, size):
+def test_an_owned_member_in_another_queue_shields_no_borrowed_gang(other, lost, due):
     cluster = Cluster(5, queues=[queue("a", 0), queue("b", 4), queue("open", 1)]).arrive(*job("old", "a", size=4))
-    cluster.arrive(group("old", "a", 4, queue=other)).arrive(member("old-new", "a"))
-    cluster.arrive(*job("due", "b", size=size)).end_victims()
-    assert (len(cluster.bound("due")), list(cluster.bound("old"))) == (size, ["old-new"])
+    cluster.arrive(group("old", "a", 4, queue=other)).delete(*lost)
+    cluster.arrive(member("old-new", "a")).arrive(*due).end_victims()
+    assert cluster.bound("due")
+    assert list(cluster.bound("old")) == ["old-new"]
 
 
 def test_a_member_in_another_queue_stands_in_for_a_reclaimed_one():

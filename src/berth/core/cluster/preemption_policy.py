@@ -145,6 +145,9 @@ class VictimRules(Protocol):
 
     def broken(self, victims: Pods) -> list[BrokenGang]: ...
 
+    def is_divided(self, members: Pods) -> bool:
+        """Say whether the members of a gang are in several queues, so that some can go without the others."""
+
     def allows(self, victims: Pods) -> bool: ...
 
     def shortfall(self, victims: Pods) -> Shortfall:

@@ -99,6 +99,9 @@ class QuotaRules:
             )
         return self._broken[whole, queue]
 
+    def is_divided(self, members: Pods) -> bool:
+        return len({self._quotas.queue_of(member.pod) for member in members}) > 1
+
     def allows(self, victims: Pods) -> bool:
         lost: dict[QuotaQueue, list[Charge]] = {}
         for charge in self._new(victims):

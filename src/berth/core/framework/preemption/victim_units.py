@@ -23,7 +23,7 @@ from berth.core.cluster.columns import Amounts, Indices, Mask, Rows, distinct
 from berth.core.cluster.group_kinds import POD_GROUP_V1ALPHA2
 from berth.core.cluster.groups import Form, Group, Groups
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.preemption_policy import PlacedPods, Preemptor, VictimRanks
+from berth.core.cluster.preemption_policy import PlacedPods, Preemptor, VictimRanks, VictimRules
 from berth.core.framework.interface import NodeStatuses, WhatIfFilters
 from berth.core.framework.preemption.dry_run import Budgets, DryRun, remove_all, select_victims
 from berth.core.framework.preemption.ranking import NOT_STARTED, RankedPods, Ranking
@@ -182,7 +182,7 @@ def victim_units(
     starts_us = np.where(wholes == _NONE, ranked.starts_us, whole_starts_us[wholes + 1])
     ranks = np.where(wholes == _NONE, ranked.ranks, whole_ranks[wholes + 1])
 
-    is_complete = cache(partial(_is_complete, cluster, groups))
+    is_complete = cache(partial(_is_complete, cluster, answer.rules))
     allowed = []
     tie_breakers = []  # among equal ranks: gangs that would break, then groups, then larger and older ones
     for each, owner, sample, at in zip(found, owners, pods.samples, (numbers + 1).tolist(), strict=True):
@@ -210,11 +210,15 @@ def _numbered(groups: Sequence[Group | None]) -> Indices:
     return np.array([numbers.setdefault(group, len(numbers) - 1) for group in groups], dtype=np.intp)
 
 
-def _is_complete(cluster: Cluster, groups: Groups, whole: Group | None, num_ranked: int) -> bool:
+def _is_complete(cluster: Cluster, rules: VictimRules | None, whole: Group | None, num_ranked: int) -> bool:
     """Say whether all members of *whole* may be evicted. One protected member protects the whole unit."""
+    groups = cluster.groups
     if whole is None or num_ranked == sum(len(leaf.placed) for leaf in groups.leaves(whole)):
         return True
-    on_nodes = (pod for pod in members_of(groups, whole) if cluster.node(pod.pod.spec.node_name))
+    members = members_of(groups, whole)
+    if rules and not whole.spec.disrupts_all and rules.is_divided(members):
+        return True  # the rules judge each part
+    on_nodes = (pod for pod in members if cluster.node(pod.pod.spec.node_name))
     on_nodes = (pod for pod in on_nodes if whole.spec.disrupts_all or not pod.pod.metadata.deletion_timestamp)
     return num_ranked == sum(pod.uid not in cluster.preemptions.stuck for pod in on_nodes)
 
