@@ -233,6 +233,10 @@ class PriorityPolicy:
     def has_queue(self, _pod: Pod, /) -> bool:
         return False
 
+    def awaits_quota(self, _pods: Sequence[PodInfo], /) -> bool:
+        """Say whether some pods exceed a limit only until the leaving pods are gone."""
+        return False
+
     def reclaims(self, _preemptors: Sequence[PodInfo], _victims: Sequence[PodInfo], /) -> dict[PodUid, Reclaim | None]:
         """Return the entries of `Preemptions.leaving` for some victims."""
         return {}

@@ -32,11 +32,12 @@ from berth.api.pod import Pod
 from berth.api.quotas import plain_resource, written_resource
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.gang_minimum import Rights
+from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import Demand, QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim import reclaim_texts
 from berth.core.batch.reclaim.lenders import Lenders
 from berth.core.batch.reclaim.loans import exceeded_by
-from berth.core.batch.reclaim.shortfall import shortfall_of
+from berth.core.batch.reclaim.shortfall import awaits_only_victims, shortfall_of
 from berth.core.batch.reclaim.victim_rules import QuotaRules
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
@@ -85,6 +86,10 @@ class QuotaPolicy(PriorityPolicy):
 
     def has_queue(self, pod: Pod) -> bool:
         return self._quotas.queue_of(pod) is not None
+
+    def awaits_quota(self, pods: Sequence[PodInfo]) -> bool:
+        refusal = refusal_of(self._quotas, pods) if pods and self._quotas.is_on else None
+        return refusal is not None and awaits_only_victims(self._cluster, refusal)
 
     def reclaims(self, preemptors: Sequence[PodInfo], victims: Sequence[PodInfo]) -> dict[PodUid, Reclaim | None]:
         if not self._quotas.is_on:

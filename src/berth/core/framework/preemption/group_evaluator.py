@@ -54,7 +54,7 @@ class GroupEvaluator:
         group.failed_policies.append(self._policy())
         if why_not := self._why_not_eligible(group):
             result = GroupPostFilterResult(unschedulable(why_not))
-        elif ((awaited := self._awaited(group)) or self._awaits_devices(group)) and not self._has_lost_a_node(group):
+        elif ((awaited := self._awaited(group)) or self._awaits_more(group)) and not self._has_lost_a_node(group):
             result = GroupPostFilterResult(_ONGOING, group.nominated, awaited, is_ongoing=True)
         elif group.is_refused_by_report and awaits_reports(self._cluster, group.members):
             status = _ONGOING if group.nominated else unschedulable(LATE_REPORT)
@@ -89,8 +89,12 @@ class GroupEvaluator:
         names = dict.fromkeys(group.nominated.values())
         return tuple(pod for name in names for pod in terminating_victims(self._cluster, name, preemptor))
 
-    def _awaits_devices(self, group: UnfitGroup) -> bool:
-        return awaits_devices(self._cluster, group.members[0], group.nominated.values())
+    def _awaits_more(self, group: UnfitGroup) -> bool:
+        """Say whether a group waits for the devices of its victims, or for the quota of another preemptor's victims."""
+        if awaits_devices(self._cluster, group.members[0], group.nominated.values()):
+            return True
+        nominated = [member for member in group.members if member.uid in group.nominated]
+        return self._cluster.preemptions.policy.awaits_quota(nominated)
 
     def _has_lost_a_node(self, group: UnfitGroup) -> bool:
         """Say whether a member could not use its planned node, even if all victims were gone."""
