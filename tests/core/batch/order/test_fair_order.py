@@ -1,4 +1,4 @@
-"""The order between the queues of teams. `tests/core/scheduling/quotas/` checks it for random teams."""
+"""The order between the queues of teams. `tests/core/batch/test_invariants.py` checks it for random teams."""
 
 import msgspec
 import pytest
