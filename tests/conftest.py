@@ -10,6 +10,7 @@ import gc
 import logging
 import os
 import sys
+from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
@@ -31,6 +32,7 @@ settings.load_profile("ci" if os.environ.get("CI") else "everywhere")
 # Every fixture of the real control plane uses the first. It also builds kubectl.
 BUILT = frozenset({"envtest_assets", "kubectl"})
 
+CASES_PER_SAMPLE = 4  # enough to show a plain mistake
 SLOWEST = ("tests/hack/suites/", "tests/integration/", "tests/process/", "tests/property/", "tests/tools/repairs/")
 COLLECT_AFTER = 50_000  # new objects; most tests make fewer, so their garbage is collected once, when they have ended
 
@@ -65,8 +67,19 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.real)
         if "browser" in getattr(item, "fixturenames", ()):
             item.add_marker(pytest.mark.browser)
+    _mark_unsampled_as_slow(items)
     # The slowest files go first, so that parallel workers finish at about the same time.
     items.sort(key=lambda item: not item.nodeid.startswith(SLOWEST))
+
+
+def _mark_unsampled_as_slow(items: list[pytest.Item]) -> None:
+    seen = Counter[str]()
+    for item in items:
+        if item.get_closest_marker("sampled") and not any(map(item.get_closest_marker, ("slow", "real", "browser"))):
+            table = item.nodeid.partition("[")[0]
+            if seen[table] % CASES_PER_SAMPLE:
+                item.add_marker(pytest.mark.slow)
+            seen[table] += 1
 
 
 @pytest.fixture(scope="session")

@@ -163,6 +163,7 @@ CHANGES: dict[str, Any] = {
 RELOADED = {"clientConnection": {"qps": 7}, "profiles": [{"schedulerName": "other"}], "podMaxBackoffSeconds": 7}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("config", [RELOADED, *({name: value} for name, value in CHANGES.items())], ids=",".join)
 def test_pods_are_replaced_exactly_if_berth_cannot_reload_a_change(config: dict[str, Any], render: Any) -> None:
     old = objects(render({"plugins": {"files": {"a.py": "1"}}}))
@@ -385,6 +386,7 @@ PROFILE_NAMES = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("values", "wanted"), PROFILE_NAMES.values(), ids=PROFILE_NAMES)
 def test_a_second_default_scheduler_is_made_only_on_purpose(values, wanted, render):
     assert profile_names(render(values)) == wanted
@@ -457,6 +459,7 @@ SET_AFTER_REUSE = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("values", SET_AFTER_REUSE.values(), ids=SET_AFTER_REUSE)
 @pytest.mark.parametrize("stored", STORED_CHARTS, ids=lambda path: path.parent.name)
 def test_values_that_an_earlier_chart_lacks_have_their_defaults(stored, values, render, tmp_path):
@@ -552,6 +555,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("values", "reason"), REFUSED.values(), ids=REFUSED)
 def test_values_that_cannot_work_are_refused(values: dict[str, Any], reason: str, render: Any) -> None:
     with pytest.raises(subprocess.CalledProcessError) as refusal:
@@ -577,6 +581,7 @@ RELEASES_SIDE_BY_SIDE = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("releases", RELEASES_SIDE_BY_SIDE.values(), ids=RELEASES_SIDE_BY_SIDE)
 def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: Any) -> None:
     texts = [render(ALL_ON, *release, flags=AS_ARGO_CD) for release in releases]
@@ -631,6 +636,7 @@ def test_an_old_version_is_refused_only_if_it_is_that_of_a_cluster(version):
     assert "needs Kubernetes 1.34 or newer, and the cluster has v1.3" in refusal.value.stderr
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("minor", MINORS)
 def test_every_served_version_takes_the_chart_and_built_in_groups_need_their_api(minor):
     of_cluster = (f"--kube-version={minor}.0-rc.0", "--api-versions=apps/v1/Deployment")

@@ -75,6 +75,7 @@ def test_waiting_pods_are_grouped_by_cause(ask: Ask, line: str, sizes: list[int]
     assert [len(each["pods"]) for each in json.loads(ask(f"{line} --time=0 -o json"))["causes"]] == sizes
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("line", "start"),
     [
@@ -187,6 +188,7 @@ def test_a_search_says_that_it_left_out_the_pods_of_an_unknown_scheduler(ask: As
     assert ["were left out" in ask(f"big c.yaml {more}") for more in ("", "q.yaml")] == [False, True]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("kind", "replicas", "state", "note"),
     [

@@ -28,6 +28,7 @@ def test_a_plan_goes_to_a_file_or_to_the_output(capsys: Capture, tmp_path: Path)
     assert parse_plan((tmp_path / "plan.yaml").read_bytes(), "") == plan
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("flags", "code", "text"),
     [

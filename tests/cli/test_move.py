@@ -132,6 +132,7 @@ def test_a_plan_is_carried_out_despite_lost_answers_conflicts_and_a_429(mover: M
     assert mover.writes == ["tolerate", "hold", "evict", "evict", "release"]
 
 
+@pytest.mark.slow
 def test_only_a_yes_changes_anything(mover: Mover, monkeypatch: pytest.MonkeyPatch) -> None:
     def answer(text: str) -> None:
         monkeypatch.setattr("sys.stdin", io.StringIO(text))

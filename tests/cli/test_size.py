@@ -125,6 +125,7 @@ def test_a_volume_needs_a_second_node_in_its_zone_and_is_lost_with_it() -> None:
     assert [each["kind"] for each in found["zoneLoss"]["stranded"]] == ["volume"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("app", "flags"),
     [

@@ -30,6 +30,7 @@ sys.exit(main())
 """
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("line", "shown"),
     [

@@ -46,6 +46,7 @@ def printed_on(text):
 CASES = [pytest.param(*each, id=page) for page, text in PAGES.items() for each in printed_on(text)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("values", "flags"), CASES)
 def test_the_values_give_a_valid_configuration_with_the_right_profile(values, flags, tmp_path):
     (tmp_path / "values.yaml").write_text(yaml.safe_dump(values), "utf-8")

@@ -98,6 +98,7 @@ def test_no_pod_is_lost_if_the_api_server_dies_under_load(scene: Scene) -> None:
     assert misplaced(scene) == []
 
 
+@pytest.mark.slow
 def test_the_scheduler_catches_up_with_changes_that_its_watch_missed(scene: Scene) -> None:
     scene.create(a_node("stays", cpu="2"), a_node("goes", cpu="2"))
     scheduler = scene.start_scheduler().wait_synced()

@@ -82,6 +82,7 @@ def in_the_checkout(monkeypatch):
     monkeypatch.setattr("berth.tools.simulate.sizing.search._MOST_RUNS", 1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(cases(24)))
 @pytest.mark.parametrize("sample", COMMANDS)
 def test_a_damaged_file_gives_a_result_or_a_message(sample, seed, tmp_path, capsys):

@@ -40,6 +40,7 @@ def in_vain(world: DrivenCluster) -> list[str]:
     return found
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("minor", ["1.36", "1.37"])
 @pytest.mark.parametrize("seed", range(cases(16)))
 def test_no_pod_waits_in_vain(seed: int, minor: str) -> None:

@@ -57,6 +57,7 @@ def ask(scheduler: Scheduler, chance: random.Random) -> bool:
     return bool(pods)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(int(os.environ.get("TRACE_SEEDS", "1"))))
 @pytest.mark.parametrize("walk", [walk_with_volumes_and_devices, disturbed_walk])
 def test_questions_change_no_instruction_and_no_log_line(

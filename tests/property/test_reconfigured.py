@@ -128,6 +128,7 @@ class ComparedWalk(RandomWalk):
         self.world.fresh.cluster.device_claims.forget_allocation(uid)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(cases(12)))
 def test_later_decisions_equal_those_of_a_scheduler_that_started_with_the_new_profiles(seed: int) -> None:
     chance = random.Random(seed)

@@ -101,6 +101,7 @@ SOUND = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("plugin", "examples"), SOUND.values(), ids=SOUND)
 def test_asking_about_one_node_alone_changes_nothing_else(plugin: Any, examples: Any) -> None:
     assert check_plugin(plugin, *examples, rounds=10) is None

@@ -3,6 +3,7 @@
 import json
 
 import msgspec
+import pytest
 from hack.suites.numa.cases import ANSWERS, STRATEGIES, admission_cases, checksum, report_of, score_cases
 from testkit.builders.objects import a_cluster
 
@@ -21,6 +22,7 @@ def needs_in(cases):
     return [Templates().needs_of(PodView(cluster.info(msgspec.convert(case["pod"], Pod)))) for case in cases]
 
 
+@pytest.mark.slow
 def test_the_verdicts_are_those_of_the_kubelet():
     cases = admission_cases()
     assert checksum(cases) == RECORDED["checksums"][0]

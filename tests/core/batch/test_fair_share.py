@@ -140,6 +140,7 @@ SECOND_COMERS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("half_life_s", [*slow(RUN_S // 2, 4 * RUN_S), 4 * 3600])
 @pytest.mark.parametrize("case", SECOND_COMERS.values(), ids=SECOND_COMERS)
 def test_a_team_that_comes_second_alternates_with_the_first(case, half_life_s):
@@ -237,6 +238,7 @@ def test_a_recording_from_before_past_use_is_replayed_without_it():
     assert (replay.differences, replay.repeated.total()) == ([], len(tape.decisions()))
 
 
+@pytest.mark.slow
 def test_a_question_changes_no_turn():
     cluster = second_comer(None, *EQUAL)
     for _ in range(4 * RUN_S):

@@ -172,6 +172,7 @@ def test_a_preemptor_whose_node_is_gone_passes_no_limit_of_another_model():
     assert models_of(teams.settle(15), "due") == "-"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [{H100: 4, L4: 0}, {H100: 8, L4: 0}], ids=["quota", "room"])
 def test_small_pods_do_not_starve_a_gang_that_names_no_model(limit):
     teams = cluster(a_quota("a", None, limit))

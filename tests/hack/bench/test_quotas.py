@@ -1,3 +1,4 @@
+import pytest
 from hack.bench.quotas import Gang, main, outcome, played
 
 HOUR_S = 3600
@@ -13,6 +14,7 @@ def test_an_evicted_run_is_destroyed_work_and_counts_as_a_wait():
     assert (round(useful, 2), round(destroyed_h), round(wait_h, 1)) == (round((320 + 8) / 640, 2), 80, 2.0)
 
 
+@pytest.mark.slow
 def test_it_prints_a_row_with_quotas_and_one_without(capsys):
     assert main(["--seeds", "4", "--nodes", "8", "--gangs", "2", "--hours", "9"]) == 0
     _, with_quotas, without = capsys.readouterr().out.splitlines()

@@ -109,6 +109,7 @@ async def test_a_plugin_stays_until_its_code_changes_and_then_its_pods_are_retri
     await it.until(it.api.placements)
 
 
+@pytest.mark.slow
 async def test_the_classes_of_old_versions_are_freed(it: Reloading) -> None:
     code = f"from berth.v1 import Args\nclass MineArgs(Args): ...\n{PLUGIN}    args: MineArgs\n"
     await it.reload(code)

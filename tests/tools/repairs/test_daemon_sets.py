@@ -100,6 +100,7 @@ CASES = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("objects", "cause", "first"), CASES.values(), ids=CASES)
 def test_a_daemon_set_has_one_cause_and_repairs_for_all_its_nodes(objects, cause, first, asked):
     causes = json.loads(asked(objects(), "ds/agent", "-o", "json"))["causes"]

@@ -37,12 +37,14 @@ def test_the_example_has_its_repairs_with_prices_and_edges() -> None:
     assert searched == "All single changes and all pairs were tried."
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", CASES | WITH_CONTROLLERS)
 def test_each_cause_has_its_repairs(name: str) -> None:
     case = (CASES | WITH_CONTROLLERS)[name]
     assert _texts(world_of(*case.objects)) == case.texts
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", gang_cases(CustomGroups()))
 @pytest.mark.parametrize("form", [BuiltInGroups(), CustomGroups()], ids=["built-in", "custom"])
 def test_a_repair_places_the_whole_gang(form: BuiltInGroups | CustomGroups, name: str) -> None:

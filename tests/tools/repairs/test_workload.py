@@ -23,6 +23,7 @@ def repairs_in(world, **options):
     return find_repairs(copy, copy.waiting()[0], SearchOptions(**options), lambda: 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", WORKLOAD_CASES)
 def test_the_first_repair_is_the_usual_one_and_places_all(name):
     case = WORKLOAD_CASES[name]

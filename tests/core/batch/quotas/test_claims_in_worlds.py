@@ -87,6 +87,7 @@ def test_a_claim_that_stays_takes_new_pods_during_a_reclaim():
     assert nodes_of(world, "old") == ["n0", "n0"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_shared", [False, True], ids=["templates", "a shared claim"])
 @pytest.mark.parametrize("request_name", ["h100", "any"])
 def test_held_room_holds_devices(is_shared, request_name):
@@ -131,6 +132,7 @@ def test_quota_for_any_alternative_wakes_a_pod(model):
     assert nodes_of(world, "service") == [f"n{MODELS.index(model)}"]
 
 
+@pytest.mark.sampled
 @SIZES
 @pytest.mark.parametrize("model", MODELS)
 @pytest.mark.parametrize("limits", [False, True], ids=["it may borrow the other", "the other is forbidden"])

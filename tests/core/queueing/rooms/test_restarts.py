@@ -32,6 +32,7 @@ def remove(teams, objects):
     return teams
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("scarce", [{}, {"nodes": 4, "limit": 8}], ids=["nodes are scarce", "quota is scarce"])
 @pytest.mark.parametrize("way", ["deleted", "with its PodGroup", "one fails first", "new pods come early"])

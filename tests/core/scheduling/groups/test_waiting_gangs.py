@@ -36,6 +36,7 @@ def wake(world: GangSearch) -> None:
     run(world.add(pod).delete(pod))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("group", [{}, IN_ONE_ZONE], ids=["anywhere", "in one zone"])
 @pytest.mark.parametrize(
     "change",

@@ -8,6 +8,7 @@ from testkit.stories.story import read_story
 from berth.core.scheduling.instructions import RecordEvent
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("path", FOUND, ids=lambda path: path.stem)
 def test_a_story_that_found_a_fault_breaks_no_rule(path):
     player = played(read_story(path))

@@ -4,6 +4,7 @@ import pytest
 from testkit.stories.fixed_seeds import FIXED_SEEDS, check_seed
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", FIXED_SEEDS[0::2])
 def test_a_story_breaks_no_rule(seed):
     check_seed(seed)

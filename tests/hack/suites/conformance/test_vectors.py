@@ -23,6 +23,7 @@ def left_out(version: str) -> list[str]:
     return [line.partition(": ")[0] for line in lines]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("file", FILES)
 def test_every_part_of_every_answer_is_that_of_kube_scheduler(file: str, version: str) -> None:
@@ -32,6 +33,7 @@ def test_every_part_of_every_answer_is_that_of_kube_scheduler(file: str, version
     assert {row_of(row.version).minor for row in report.rows()} == {version}
 
 
+@pytest.mark.slow
 def test_every_question_is_answered_by_every_version_or_named_as_left_out() -> None:
     asked = sorted(each["name"] for file in FILES for each in read_documents(QUESTIONS / file))
 

@@ -113,6 +113,7 @@ FIRST_LINES = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", FIRST_LINES)
 def test_the_first_line(name):
     objects, words = FIRST_LINES[name]
