@@ -17,6 +17,7 @@ from berth.core.scheduling.instructions import BindPod
 
 _RANK: Final = "batch.kubernetes.io/job-completion-index"
 _LEAST_STEP_S: Final = 1e-6  # time moves on even if a timer is overdue
+_TURN_S: Final = 3.0  # a gang's room is kept for 2 s after its PodGroup is deleted
 _PATIENCE_S: Final = 3600.0  # in a cluster without running jobs, a job that waits this long will never start
 
 
@@ -73,7 +74,8 @@ class RackCluster(GroupSimulation):
                     raise TimeoutError(f"{job.name} has room, but does not start")
             else:
                 self._end(job)
-            self.now_s += 1
+                self.settle()
+            self.now_s += _TURN_S
 
     def _submit(self, job: Job) -> None:
         form = VolcanoGroups()

@@ -48,6 +48,12 @@ def test_a_job_in_turn_starts_only_once_it_has_room():
     assert list(in_turn([first, second, third], 4)) == [(first, True), (first, False), (second, True), (third, True)]
 
 
+def test_a_job_in_turn_gets_the_room_of_the_gang_that_has_just_ended():
+    cluster = RackCluster(SMALL_TREE)
+    cluster.follow(in_turn([Job(name, len(SMALL_TREE), 0, 10) for name in ("first", "second")], len(SMALL_TREE)))
+    assert cluster.tally.gangs == 2
+
+
 def test_each_gang_takes_the_fewest_racks_in_the_order_of_its_ranks():
     cluster = RackCluster(SMALL_TREE, holds_room=False)
     cluster.play(seeded_jobs(24, len(SMALL_TREE), seed=1))
