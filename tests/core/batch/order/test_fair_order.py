@@ -78,6 +78,26 @@ def test_a_new_leader_tries_a_short_gang_before_more_important_jobs_only_if(boun
     assert world.take(Wait(0)).attempts[:3] == attempts
 
 
+def _left_partly_bound(world, *gangs):
+    for gang in gangs:
+        bound = {"spec": {"nodeName": "n0"}, "status": _scheduled("1970-01-01T00:16:40Z")}
+        world.put({**world.listed("pods")[f"{gang}-0"], **bound})
+    world.restart()
+    return world.take(Wait(0)).attempts
+
+
+def test_a_partly_bound_gang_passes_no_more_important_job_of_its_own_queue():
+    world = teams(3, a=3).take(Job("gang", "a", ONE, size=4), *jobs("a", 1, FITS_NOWHERE, "urgent", priority=9))
+    assert _left_partly_bound(world, "gang")[:2] == ["urgent00", "gang"]
+
+
+def test_a_partly_bound_gang_that_fails_does_not_cost_its_queue_the_turn():
+    world = teams(1, a=2, b=9, c=0).take(Job("gang", "a", ONE, size=4))
+    world.take(Job("first", "b", {GPU: 2}, priority=9), Job("due", "a", ONE, priority=5))
+    world.take(Job("borrower", "c", ONE))
+    assert _left_partly_bound(world, "gang")[:4] == ["gang", "first", "due", "borrower"]
+
+
 def _scheduled(time="1970-01-01T00:00:00Z"):
     return {"conditions": [{"type": "PodScheduled", "status": "True", "lastTransitionTime": time}]}
 

@@ -11,7 +11,8 @@ A queue's *turn* is its position in this order. If its unit finds no room, the q
 queue full of pods that fit nowhere delays another by one attempt. A new round begins when a unit is placed, or when all
 queues sit out. A queue also comes back if one of its own units is woken.
 
-A gang that the last leader has left partly bound is tried before all other units. That leader had given it its room.
+A gang that the last leader has left partly bound is tried before another queue's unit, even if it is not the first of
+its own queue. That leader had given it its room.
 """
 
 import math
@@ -37,6 +38,7 @@ NeededPods = Callable[[QueueEntry], Sequence[PodInfo]]
 # If events come faster than attempts, queues that they wake would pass the others for ever. A few restarts of a round
 # are enough for pods that end together.
 _COMEBACKS_PER_ROUND: Final = 8
+_NOT_URGENT: Final = 2  # see `_urgency`
 
 
 class Turn(NamedTuple):
@@ -112,11 +114,10 @@ class _Line:
         unit, urgency, tie_break: those of the first entry at the last ranking. Without a queue, there is no unit.
         untried: the queue stays in the round for these entries.
         is_mixed: one of these has another spec than the first entry.
-        cut_off: the gangs that go before the *order*; see `_was_cut_off`.
         failures: the failed attempts in this round.
     """
 
-    __slots__ = ("cut_off", "failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
+    __slots__ = ("failures", "is_mixed", "order", "queue", "size", "tie_break", "unit", "untried", "urgency")
 
     def __init__(self, queue: QuotaQueue | None, order: PlainOrder | NamespaceOrder) -> None:
         self.queue = queue
@@ -127,14 +128,7 @@ class _Line:
         self.is_mixed = False
         self.tie_break = 0, 0.0
         self.untried = _Untried()
-        self.cut_off: dict[PodKey, QueueEntry] = {}
         self.failures = 0
-
-    def peek(self) -> QueueEntry | None:
-        return next(iter(self.cut_off.values())) if self.cut_off else self.order.peek()
-
-    def pop(self) -> QueueEntry | None:
-        return self.peek() if self.cut_off else self.order.pop()
 
 
 class FairOrder:
@@ -154,6 +148,8 @@ class FairOrder:
         self._stale: dict[_Line, None] = {}
         self._sitting_out: dict[_Line, None] = {}
         self._comebacks = Counter[QuotaQueue | None]()
+        self._cut_off: dict[PodKey, QueueEntry] = {}
+        self._out_of_turn: QueueEntry | None = None  # the last popped entry, if it was not the first of the best line
         self._has_placed = False  # the last popped entry was not rejected
 
     # -- entries --------------------------------------------------------------------------------------------------
@@ -169,7 +165,7 @@ class FairOrder:
         if line is not None:
             line.order.remove(key)
             line.untried.remove(key)
-            line.cut_off.pop(key, None)
+            self._cut_off.pop(key, None)
             line.size -= 1
             self._stale[line] = None
 
@@ -194,7 +190,7 @@ class FairOrder:
             self._line_of[entry.key] = line
             line.size += 1
         if _was_cut_off(entry):
-            line.cut_off[entry.key] = entry
+            self._cut_off[entry.key] = entry
         self._stale[line] = None
         return line
 
@@ -207,7 +203,7 @@ class FairOrder:
 
     def peek(self) -> QueueEntry | None:
         line = self._next_line()
-        return None if line is None else line.peek()
+        return None if line is None else self._cut_off_before(line) or line.order.peek()
 
     def standing(self, entry: QueueEntry) -> Standing:
         unit = self._unit_of(entry)
@@ -229,9 +225,19 @@ class FairOrder:
             self._begin_round()
         return self._best_line()
 
+    def _cut_off_before(self, line: _Line) -> QueueEntry | None:
+        """Return the most important gang of another queue that goes before the first entry of *line*."""
+        if not self._cut_off or line.urgency != _NOT_URGENT:
+            return None
+        others = (entry for key, entry in self._cut_off.items() if self._line_of[key] is not line)
+        return max(others, key=lambda entry: entry.sort_info.priority, default=None)
+
     def pop(self) -> QueueEntry | None:
         line = self._next_line()
-        if line is None or (entry := line.pop()) is None:
+        if line is None:
+            return None
+        self._out_of_turn = self._cut_off_before(line)
+        if (entry := self._out_of_turn or line.order.pop()) is None:
             return None
         self.remove(entry.key)
         self._has_placed = True
@@ -240,7 +246,7 @@ class FairOrder:
     def note_rejection(self, entry: QueueEntry) -> None:
         self._has_placed = False
         line = self._lines.get(self._quotas.queue_of(entry.info.pod))
-        if line is None:
+        if line is None or entry is self._out_of_turn:
             return
         line.order.note_rejection(entry)
         line.untried.remove_equals(entry)
@@ -325,7 +331,7 @@ class FairOrder:
 
     def _rank_line(self, line: _Line) -> None:
         parent = (line.queue and line.queue.parent) or self._quotas.root
-        head = None if line in self._sitting_out else line.peek()
+        head = None if line in self._sitting_out else line.order.peek()
         if head is None:
             self._children[parent].remove(line)
         else:
@@ -374,7 +380,7 @@ def _urgency(entry: QueueEntry, unit: Unit | None) -> int:
     """Return 0 for a system-critical pod without a queue, 1 for a partly bound gang, whose room idles, and else 2."""
     if unit is None and entry.info.priority >= SYSTEM_CRITICAL:
         return 0
-    return 1 if isinstance(entry, GroupEntry) and entry.incumbent_age else 2
+    return 1 if isinstance(entry, GroupEntry) and entry.incumbent_age else _NOT_URGENT
 
 
 def _was_cut_off(entry: QueueEntry) -> bool:
