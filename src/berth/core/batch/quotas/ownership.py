@@ -44,7 +44,7 @@ class PlacedUnit(msgspec.Struct, eq=False):
         is_minimum: True for the unit of a gang's minimum.
         further: for a minimum, the number of its gang's further members in each role.
         last_to_go: for a minimum with further members, the members of its gang that are alone in their role.
-        idles: True for the members of a gang that lacks its minimum.
+        short_gang: for a minimum, its gang, if that has too few members in this queue.
     """
 
     queue: QuotaQueue
@@ -56,7 +56,7 @@ class PlacedUnit(msgspec.Struct, eq=False):
     is_minimum: bool = False
     further: Counter[Hashable] | None = None
     last_to_go: Sequence[PodUid] = ()
-    idles: bool = False
+    short_gang: Group | None = None
 
     @property
     def priority(self) -> int:
@@ -80,7 +80,7 @@ class _Division(NamedTuple):
         epoch: that of the groups when it was made. None if no pod in it has a group.
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
-        minimums: the units of gangs that idle or have members that go last, without those of the children.
+        minimums: the units of gangs that are short or have members that go last, without those of the children.
     """
 
     epoch: int | None
@@ -151,8 +151,15 @@ class Ownership:
         return uid in self._division(at).borrowed
 
     def special_minimums(self, queue: QuotaQueue) -> Sequence[PlacedUnit]:
-        """Return the minimums of a queue's gangs that idle, or have members that go last."""
+        """Return the minimums of a queue's gangs that are short, or have members that go last."""
         return self._division(queue).minimums if self._groups.is_on else ()
+
+    def idles(self, unit: PlacedUnit) -> bool:
+        """Say whether a unit's gang lacks its minimum. Members in other queues count too."""
+        if (gang := unit.short_gang) is None:
+            return False
+        charges = filter(None, map(self._ledger.charges.get, gang.placed))
+        return sum(charge.stage is Stage.RUNNING for charge in charges) < gang.spec.min_count
 
     def has_excess_minimum(self, queue: QuotaQueue, group: Group) -> bool:
         """Say whether the running minimum of a group exceeds a queue's guarantee, so that all its members borrow."""
@@ -247,7 +254,7 @@ class Ownership:
             else:
                 borrowed[unit] = None
         epoch = self._groups.epoch if grouped or any(child.epoch is not None for child in below) else None
-        minimums = [unit for unit in units if unit.idles or unit.last_to_go]
+        minimums = [unit for unit in units if unit.short_gang or unit.last_to_go]
         return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), minimums)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
@@ -291,7 +298,8 @@ class Ownership:
             spare = [charge for unit in further for charge in unit]
             minimum.further = Counter(map(role_of, spare))
             minimum.last_to_go = last_to_go(needed, spare) if spare else ()
-            minimum.idles = not (spare or whole.children or whole.succeeded) and len(needed) < whole.spec.min_count
+            if not (spare or whole.children or whole.succeeded) and len(needed) < whole.spec.min_count:
+                minimum.short_gang = whole
             yield minimum
         yield from (_unit(sorted(unit, key=_importance), priority, minimum) for unit in further)
 

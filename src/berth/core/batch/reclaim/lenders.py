@@ -129,10 +129,11 @@ class Lenders:
         wanted = {name for level in unit.queue.path for name in level.guarantee if name in unit.demand}
         is_direct = any(branch.use.amounts.get(name, 0) > branch.guarantee.get(name, 0) for name in wanted)
         standings = np.array([quotas.standing_for_reclaim(queue) for queue in loans.queues])
+        minimums = (minimum for queue in loans.queues for minimum in quotas.ownership.special_minimums(queue))
         return np.array(
             [
                 np.full(len(loans.units), not is_direct),
-                ~loans.idles,
+                ~loans.mask_of(filter(quotas.ownership.idles, minimums)),
                 lender.goes_below,
                 np.floor(_STEPS_PER_DOUBLING * np.log2(self._work(unit, loans, now_s))),
                 ~lender.is_borrowed,

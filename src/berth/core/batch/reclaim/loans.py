@@ -27,7 +27,6 @@ class Loans:
         started_s: by unit, the time at which its first pod was scheduled.
         priorities: by unit. Those that ask not to be evicted stand above all others.
         is_current: by unit, False once it has ended.
-        idles: by unit, as in `PlacedUnit`.
         minimum_of: by unit, the index of its gang's minimum, or else its own.
         uids, unit_of: by pod, the uid and the index of its unit.
     """
@@ -44,7 +43,6 @@ class Loans:
         self.queue_numbers = np.array([queue.number for queue in self.queues], dtype=np.int64)[self.queue_of]
         self.started_s = np.array([min(pod.scheduled_at_s for pod in unit.pods) for unit in self.units])
         self.priorities: Amounts = np.array(list(map(priority_as_victim, self.units)), dtype=np.int64)
-        self.idles: Mask = np.array([unit.idles for unit in self.units], dtype=np.bool_)
         self.minimum_of = self.indices_of(unit.minimum or unit for unit in self.units)
         pods = [pod for unit in self.units for pod in unit.pods]
         self.uids = [pod.uid for pod in pods]

@@ -159,9 +159,10 @@ class QuotaPolicy(PriorityPolicy):
         """Let an idle gang go before its equals, and a driver after the minimum of its gang."""
         for minimum in self._quotas.ownership.special_minimums(queue):
             needed = _known(pods.cells.cells_of([pod.uid for pod in minimum.pods]))
-            shifted = needed if minimum.idles else _known(pods.cells.cells_of(minimum.last_to_go))
+            idles = self._quotas.ownership.idles(minimum)
+            shifted = needed if idles else _known(pods.cells.cells_of(minimum.last_to_go))
             highest = answer.ranks.take(np.append(needed, shifted)).max(initial=LEAVING_RANK)
-            answer.ranks.put(shifted, highest + (-1 if minimum.idles else 1))
+            answer.ranks.put(shifted, highest + (-1 if idles else 1))
 
     def _priorities_in_queues(self, preemptor: Preemptor, pods: PlacedPods) -> tuple[int, Amounts]:
         """Return the priorities of a preemptor and of the *pods*, in which the classes of their PodGroups count."""
