@@ -359,6 +359,23 @@ def test_a_member_in_another_queue_stands_in_for_a_reclaimed_one():
     assert len(cluster.arrive(*job("due", "b")).evicted) == 1
 
 
+def test_a_gang_that_has_its_minimum_in_two_queues_does_not_count_as_idle():
+    cluster = Cluster(5, queues=[queue("a", 0), queue("b", 1), queue("open", 1)]).arrive(*job("old", "a", size=4))
+    cluster.arrive(group("old", "a", 4, queue="open")).delete(member("old-0", "a"))
+    cluster.arrive(member("old-new", "a")).arrive(*job("small", "a"))
+    assert cluster.arrive(*job("due", "b")).evicted == ["small-0"]
+
+
+@pytest.mark.parametrize("size", [1, 2])
+@pytest.mark.parametrize("gone", [0, 1])
+def test_a_job_at_the_limit_starts_when_its_own_victim_is_gone(gone, size):
+    cluster = Cluster(2, 2, queues=[queue("a", 4, limit=4)]).arrive(*job("low0", "a", 2), *job("low1", "a", 2))
+    for number in (0, 1):
+        cluster.arrive(*job(f"urgent{number}", "a", 2 // size, size, priority=5))
+    cluster.delete(cluster.listed("pods")[cluster.evicted[gone]])
+    assert sorted(cluster.settle(2).bound("urgent")) == [f"urgent{gone}-{number}" for number in range(size)]
+
+
 def test_a_member_over_the_limit_keeps_out_no_segment_that_fits():
     def worker(number):
         return member(f"train-{number}", "a", labels={"role": "worker", "part": str(number // 2)})

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import NamedTuple, Protocol
 
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import Choice
 from berth.core.batch.quotas.tree import QuotaQueue
@@ -41,12 +42,15 @@ class GangMinimum:
 
     The policy notes their `rights`. These hold for the whole block, because each member that a trial places adds to the
     queue's use what it takes from the gang's demand.
+
+    The *promised* members had quota from a nomination before the block. A search takes these back until it ends.
     """
 
-    def __init__(self, quotas: _Quotas, groups: Groups, members: Sequence[PodInfo]) -> None:
+    def __init__(self, quotas: _Quotas, groups: Groups, members: Sequence[PodInfo], promised: set[PodUid]) -> None:
         self._quotas = quotas
         self._groups = groups
         self.members = members
+        self.promised = promised
         self._outer: GangMinimum | None = None
         self.choice: Choice | None = None
         self.rights: Rights | None = None

@@ -418,7 +418,9 @@ class Quotas(Accounts):
         return self.due_levels(self.unit_of(pods))
 
     def together(self, members: Sequence[PodInfo]) -> GangMinimum:
-        return GangMinimum(self, self._cache.groups, members)
+        charges = filter(None, (self._ledger.charges.get(member.uid) for member in members))
+        promised = {charge.info.uid for charge in charges if charge.stage is Stage.PROMISED}
+        return GangMinimum(self, self._cache.groups, members, promised)
 
     def share(self, unit: Unit, at: QuotaQueue | None = None) -> float:
         """Return the share that a queue would have with a unit."""
@@ -593,6 +595,8 @@ class Quotas(Accounts):
         other pods do not count.
         """
         uncounted = self._uncounted(unit)
+        if uncounted and not gone and self.gang and self.gang.promised.issuperset(pod.uid for pod in unit.pods):
+            return queue.placed.amounts, queue.placed.growth(uncounted)
         if not gone and len(uncounted) == len(unit.loads):
             return queue.booked.amounts, queue.booked.growth(uncounted)
         charges = self._ledger.charges
