@@ -376,6 +376,16 @@ def test_a_job_at_the_limit_starts_when_its_own_victim_is_gone(gone, size):
     assert sorted(cluster.settle(2).bound("urgent")) == [f"urgent{gone}-{number}" for number in range(size)]
 
 
+def test_a_nominated_job_leaves_a_more_important_one_the_quota_of_its_first_victim():
+    cluster = Cluster(8, queues=[queue("a", 3, limit=3)])
+    cluster.arrive(*(each for number in range(3) for each in job(f"low{number}", "a")))
+    cluster.arrive(*job("urgent", "a", 2, priority=9)).arrive(*job("lesser", "a", priority=5))
+    first, second, _ = cluster.evicted
+    for victim, started in ((first, []), (second, ["urgent-0"])):
+        cluster.delete(cluster.listed("pods")[victim])
+        assert [*cluster.settle(2).bound("urgent"), *cluster.bound("lesser")] == started
+
+
 def test_a_member_over_the_limit_keeps_out_no_segment_that_fits():
     def worker(number):
         return member(f"train-{number}", "a", labels={"role": "worker", "part": str(number // 2)})

@@ -270,8 +270,8 @@ class Quotas(Accounts):
             return None
         gone = self._placed_among(without) if without else []
         excess = self._over_limit(unit, gone)
-        if excess is not None and (outranked := self.outranked(unit)):
-            excess = self._over_limit(unit, gone + outranked)
+        if excess is not None and (passed := self._passed_promises(unit)):
+            excess = self._over_limit(unit, gone + passed)
         return excess or self._over_limit_by_promised_claim(unit, gone)
 
     def _over_limit_by_promised_claim(self, unit: Unit, gone: list[Charge]) -> Excess | None:
@@ -286,20 +286,33 @@ class Quotas(Accounts):
 
     def outranked(self, unit: Unit) -> list[Charge]:
         """Return the promised pods whose room a unit may take. It may take their part of a limit too."""
+        promises = self._promises_beside(unit)
+        levels = self.due_levels(unit) if promises and unit.queue.path[1:] else ()
+        return [charge for charge, other in promises if self._outranks(unit, levels, other)]
+
+    def _passed_promises(self, unit: Unit) -> list[Charge]:
+        """Return the promises for which a unit leaves no quota. A promised gang passes all that do not outrank it."""
+        if not (self.gang and self.gang.promised.issuperset(pod.uid for pod in unit.pods)):
+            return self.outranked(unit)
+        promises = self._promises_beside(unit)
+        return [charge for charge, other in promises if not self._outranks(other, self.due_levels(other), unit)]
+
+    def _promises_beside(self, unit: Unit) -> list[tuple[Charge, Unit]]:
+        """Return the promised pods below the top queue of a unit, each also as a unit."""
         top = unit.queue.path[-1]
         if top.booked is top.placed:
             return []
-        priority = self.priority_of(unit.pods[0].pod)
-        levels = self.due_levels(unit) if top is not unit.queue else ()
-
-        def is_outranked(charge: Charge) -> bool:
-            if charge.queue is unit.queue:
-                return self.priority_of(charge.info.pod) < priority
-            promised = Unit(charge.queue, (charge.info,), [charge.load], demand_of([charge.load]), {})
-            return top in charge.queue.path and self.could_reclaim(levels, promised)
-
         charges = filter(None, (self._ledger.charges.get(pod.uid) for pod in self._cache.nominations.pods()))
-        return [charge for charge in charges if charge.stage is Stage.PROMISED and is_outranked(charge)]
+        return [
+            (charge, Unit(charge.queue, (charge.info,), [charge.load], demand_of([charge.load]), {}))
+            for charge in charges
+            if charge.stage is Stage.PROMISED and top in charge.queue.path
+        ]
+
+    def _outranks(self, unit: Unit, due_levels: Sequence[QuotaQueue], other: Unit) -> bool:
+        if other.queue is unit.queue:
+            return self.priority_of(other.pods[0].pod) < self.priority_of(unit.pods[0].pod)
+        return self.could_reclaim(due_levels, other)
 
     def could_reclaim(self, due_levels: Sequence[QuotaQueue], promised: Unit) -> bool:
         """Say whether a unit that is due at these levels could reclaim a unit of another queue, once that ran."""
@@ -466,7 +479,7 @@ class Quotas(Accounts):
         return [first], [first]  # the options of several requests add up
 
     def is_allowed(self, unit: Unit | None) -> bool:
-        if unit is None or (self._over_limit(unit, []) and self._over_limit(unit, self.outranked(unit))):
+        if unit is None or (self._over_limit(unit, []) and self._over_limit(unit, self._passed_promises(unit))):
             return False
         return not self.over_total(unit) or self.is_due(unit)
 
@@ -595,8 +608,6 @@ class Quotas(Accounts):
         other pods do not count.
         """
         uncounted = self._uncounted(unit)
-        if uncounted and not gone and self.gang and self.gang.promised.issuperset(pod.uid for pod in unit.pods):
-            return queue.placed.amounts, queue.placed.growth(uncounted)
         if not gone and len(uncounted) == len(unit.loads):
             return queue.booked.amounts, queue.booked.growth(uncounted)
         charges = self._ledger.charges
