@@ -226,6 +226,7 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m hack.release.check
 	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak stories compat
+	@$(MAKE) --no-print-directory e2e-upstream ARGS='--quick --scheduler berth'
 	@$(MAKE) --no-print-directory release
 
 publish: ## push the images and the chart of `make release` to their registry; needs buildah

@@ -24,7 +24,7 @@ def group_specs(minor: str) -> Selection:
     return Selection(focus=rf"{FOCUS}.*\[FeatureGate:GenericWorkload\]", skip="^$", groups=BuiltInGroups(minor))
 
 
-# Every change has to pass these conformance specs. One is left out, because it waits five minutes to check that a pod
+# Every release has to pass these conformance specs. One is left out, because it waits five minutes to check that a pod
 # stays pending.
 QUICK = Selection(focus=rf"{FOCUS}.*\[Conformance\]", skip=rf"{SKIP}|one using 0\.0\.0\.0 hostIP")
 
