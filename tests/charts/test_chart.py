@@ -273,6 +273,7 @@ PLACEHOLDERS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("values", "own", "namespace", "level"), PLACEHOLDERS.values(), ids=PLACEHOLDERS)
 def test_flag_namespace_and_role_of_placeholders_agree(values, own, namespace, level, render):
     found = objects(render(values, namespace=own))
@@ -516,6 +517,7 @@ DEFINITIONS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("values", "plurals"), DEFINITIONS.values(), ids=DEFINITIONS)
 def test_definitions_come_only_with_their_feature(values: dict[str, Any], plurals: list[str], render: Any) -> None:
     found = objects(render(values))
@@ -625,6 +627,7 @@ def test_explainers_never_forward_ports_in_kube_system(render: Any, namespace: s
     assert [role["metadata"]["namespace"] for role in roles] == forwarding
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("version", ["1.30.0", "1.33.9-gke.5"])
 def test_an_old_version_is_refused_only_if_it_is_that_of_a_cluster(version):
     """Without a cluster, Helm assumes the version that it was built with."""

@@ -432,6 +432,7 @@ def tolerating(answer):
     return next(text for each in repairs if "tolerations" in (text := "\n".join(each["commands"])))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("word", "kinds", "command"),
     [
@@ -465,6 +466,7 @@ def test_owners_are_followed_in_one_namespace_and_around_a_circle(live):
     assert "tune-x-x" in live("rayjob/tune", below(job, *RAY_CLUSTER, "tune-x"), *others, **ONE_NAMESPACE)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["tune-abcde", "job/tune"])
 @pytest.mark.parametrize(("message", "advice"), [(RECLAIMED, "guarantee"), ("Preempted by pod 1", "PriorityClass")])
 def test_an_evicted_pod_is_explained_while_it_terminates_and_when_it_is_gone(live, files, name, message, advice):

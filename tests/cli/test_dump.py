@@ -41,6 +41,7 @@ def test_a_dump_gives_the_same_answers(tmp_path: Path, flags: list[str], capsys:
     assert [each.node for each in world.history if each.what == "bound"] == ["new", "new"]  # shipper and indexer
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("flags", [[], ["--hide-names"], ["--config"], ["--hide-names", "--config"]])
 def test_a_dump_holds_quotas(tmp_path: Path, flags: list[str], capsys: Output) -> None:
     config = tmp_path / "config.json"

@@ -148,6 +148,7 @@ def test_only_a_yes_changes_anything(mover: Mover, monkeypatch: pytest.MonkeyPat
     assert "big is bound" in mover.move(0, "")
 
 
+@pytest.mark.slow
 def test_a_note_that_hides_no_object_stops_no_move(mover: Mover) -> None:
     install_quota_crd(mover.api)
     quota = mover.api.create(a_quota(mover.name))
@@ -209,6 +210,7 @@ def test_a_hold_that_was_left_blocks_other_runs_until_it_is_released(mover: Move
     mover.berth(0, "move", "--release", "--yes")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
 def test_the_hold_of_a_faster_run_stays(mover: Mover, key: str) -> None:
     mover.before["hold"] = lambda: mover.patch_node(0, taints=[a_taint(key, "big")])
@@ -285,6 +287,7 @@ def test_local_data_that_a_dump_does_not_show_stays(
         scene.remove()
 
 
+@pytest.mark.slow
 def test_a_node_is_emptied_and_a_second_run_finds_nothing(mover: Mover) -> None:
     mover.make_plan("--empty-nodes")
     (name,) = mover.plan["emptied"]
@@ -318,6 +321,7 @@ def test_a_release_removes_both_keys_and_no_other(mover: Mover) -> None:
     assert mover.api.get(f"{NODES}/{mover.name}-0")["spec"]["taints"] == [theirs]
 
 
+@pytest.mark.slow
 def test_a_pod_that_tolerates_the_earlier_key_gets_the_new_one_too(mover: Mover) -> None:
     path = f"{mover.pods_path}/big"
     tolerations = [*mover.api.get(path)["spec"].get("tolerations", ()), a_taint("berth/held-for", "big")]

@@ -53,6 +53,7 @@ def berth(tmp_path, monkeypatch, capsys):
     return run
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [

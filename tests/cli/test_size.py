@@ -148,6 +148,7 @@ def test_a_pod_that_no_number_helps_gets_the_flags_that_do(app: AnyObject, flags
     assert sized(app, flags=" ".join([*flags, "--max-nodes 4"]))["unplaceable"] == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("app", "missing"),
     [
@@ -166,6 +167,7 @@ def test_what_the_sources_lack_is_assumed_unless_references_are_strict(app: AnyO
     sized(app, flags=f"--strict-references --assume {missing.lower().replace(' ', '/')}")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("uid", ["", "exists"])
 @pytest.mark.parametrize("kind", ["Greeting", "Job", "StatefulSet"])
 @pytest.mark.parametrize("spec", ["text", {"template": "text", "replicas": "many"}, {"volumeClaimTemplates": {"a": 1}}])
@@ -283,6 +285,7 @@ DAEMONS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", DAEMONS)
 def test_daemons_count_also_if_only_their_pods_are_known(case: str) -> None:
     objects, cpu_milli = DAEMONS[case]
@@ -347,6 +350,7 @@ def test_a_lost_database_is_no_survival_and_one_zone_needs_fewer_nodes() -> None
     assert "only after you delete the pod by force" in text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("rows", "nodes", "code"),
     [

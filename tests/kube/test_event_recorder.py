@@ -382,6 +382,7 @@ async def test_slow_namespaces_share_one_limit_and_the_fullest_loses() -> None:
     assert 400 < recorder.dropped == QUEUE_LIMIT + 500 - recorder.posted
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("num_events", [400, QUEUE_LIMIT])
 @pytest.mark.parametrize("stall_s", [0.3, 5])
 def test_a_stall_of_the_api_server_loses_no_event(stall_s: float, num_events: int) -> None:

@@ -62,6 +62,7 @@ def test_only_a_user_sees_the_code_and_has_time_to_enter_it():
     assert ("not done within" in error, shown) == (True, "")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("is_attended", "redirection"), [(True, "2>/dev/null"), (False, ""), (False, ">&2")])
 def test_a_child_that_keeps_a_pipe_open_is_not_waited_for(tmp_path, is_attended, redirection):
     os.mkfifo(tmp_path / "end")

@@ -33,6 +33,7 @@ RETRIES = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("method", "answers", "requests", "succeeds"), RETRIES.values(), ids=RETRIES.keys())
 async def test_a_command_retries(method, answers, requests, succeeds):
     async with FakeServer().running() as server, ApiSession(keeper_for(server.url), retries_reads=True) as session:

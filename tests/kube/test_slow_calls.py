@@ -66,6 +66,7 @@ async def seconds(call: Awaitable[Any]) -> float:
     return asyncio.get_running_loop().time() - start_s
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("hanging", CALLS.values(), ids=CALLS)
 @pytest.mark.parametrize("ordinary", CALLS.values(), ids=CALLS)
 def test_a_thousand_hanging_calls_do_not_delay_others(

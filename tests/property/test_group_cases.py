@@ -34,6 +34,7 @@ def gang(form: GroupForm, name: str, min_count: int, size: int = 0, priority: in
     return [form.group(name, min_count, priority=priority), *pods]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("size", [3, 200])
 def test_after_a_long_wait_a_gang_takes_freed_room_at_once(sim: GroupSimulation, form: GroupForm, size: int) -> None:
     blocker = a_pod("blocker", cpu="1", nodeName="n")

@@ -248,6 +248,7 @@ def commands_for(folder, name):
     ]
 
 
+@pytest.mark.sampled
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("folder", "kind"),

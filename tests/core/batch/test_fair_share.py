@@ -103,12 +103,13 @@ TREE = (
 EQUAL = FORM.queue("a"), FORM.queue("b")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("queues", "half_life_s"),
-    [pytest.param(FLAT, 4 * 3600, marks=pytest.mark.slow), (TREE, 24 * RUN_S)],
+    [(FLAT, 4 * 3600), (TREE, 24 * RUN_S)],
     ids=["flat, with a young history", "in a tree"],
 )
-@pytest.mark.parametrize("gpus", [*slow(1, 8), 16])
+@pytest.mark.parametrize("gpus", [1, 8, 16])
 @pytest.mark.timeout(300)
 def test_weights_of_three_to_one_give_three_quarters_of_the_gpu_time(queues, half_life_s, gpus):
     cluster = Jobs(*queues, half_life_s=half_life_s).keep_busy(100, a=gpus, b=gpus)
@@ -149,6 +150,7 @@ def test_a_team_that_comes_second_alternates_with_the_first(case, half_life_s):
     assert any(each.reason == "RoomHeld" for each in cluster.recorded)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", list(SECOND_COMERS)[:2])
 def test_without_a_half_life_the_oldest_gang_goes_first_and_nothing_is_kept(case):
     cluster = second_comer(*SECOND_COMERS[case], half_life_s=0)

@@ -119,7 +119,7 @@ def test_a_leader_takes_a_rack_that_has_room_for_its_segment():
     assert len(then(simulation, *others).bound()) == 6
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["affinity", "gang", "elastic"])
 def test_a_job_without_a_limit_starts_whole_at_least_as_often_with_the_plugin(kind):
     for seed in range(25):

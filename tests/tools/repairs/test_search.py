@@ -168,6 +168,7 @@ def test_a_priority_is_a_repair_only_if_it_harms_no_pod(obstacle: str) -> None:
     assert found == ([] if obstacle else ["the priority class c10"])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("db", "text"),
     [

@@ -171,6 +171,7 @@ def test_borrowed_room_is_reclaimed_after_the_minimum_run_time(with_quotas, min_
     assert starts(run)["owner"] == reclaimed_s + 30
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("waiting", [(), (pod("huge", 9),), gang(5), gang(3)], ids=["none", "pod", "huge gang", "gang"])
 def test_idle_days_cost_few_steps(monkeypatch, with_quotas, waiting):
     steps = []

@@ -64,6 +64,7 @@ def starts_and_notes(*objects, flags=""):
     return sorted(round(each.at_s) for each in simulation.runs[0].bound), " ".join(simulation.notes)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("past", [past_pod, past_job])
 @pytest.mark.parametrize("note", NEEDS)
 def test_what_has_run_runs_again_with_a_note(past, note):

@@ -51,6 +51,7 @@ def test_without_default_spreading_the_largest_first_leaves_more_even_room(tmp_p
     assert free_cpu(run_of(f"{ANEW} --order largest-first --config {tmp_path}/c")) == [*[1150] * 3, 1550, 1750, 1750]
 
 
+@pytest.mark.slow
 def test_the_indexer_waits_only_if_it_comes_last() -> None:
     places = set()
     for second in range(10, 29):

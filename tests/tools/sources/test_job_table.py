@@ -191,6 +191,7 @@ def starts(arguments, *objects):
     return [round(each.at_s) for each in simulated(arguments, NODE, *objects).runs[0].bound]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("flags", ["", "--history", f"--config {QUOTAS}/scheduler.yaml"])
 def test_members_start_together(table, flags):
     path = table("arrival,run time,gpu,members\n0s,1h,2,\n1m,1h,1,3\n")

@@ -300,6 +300,7 @@ def device_gang(size, many=1):
     return [BUILT_IN.group("large", size), *(it for claim, pod in pairs for it in (claim, BUILT_IN.join(pod, "large")))]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "large", [device_gang(4), device_gang(2, 2), with_claim("large", 2)], ids=["4x1", "2x2", "pod"]
 )

@@ -119,6 +119,7 @@ class AsAdmitted(SpecReader):
         return queue.name if queue and pod.spec.node_name else super().leaf_of(pod, linked)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(STORIES))
 def test_kept_state_equals_fresh_state(seed):
     story = Story(seed)

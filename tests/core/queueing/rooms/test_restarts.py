@@ -86,6 +86,7 @@ def test_an_owner_takes_borrowed_room_at_once():
     assert teams.arrive(a_team_pod("b", "owner", 4)).bound("owner")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("first", [0, 1], ids=["with its PodGroup", "only its pods"])
 @pytest.mark.parametrize(("run_s", "restarts"), [(5, 3), (600, 5)], ids=["it keeps failing", "it works in between"])
 def test_only_a_gang_that_works_renews_its_room(first, run_s, restarts):

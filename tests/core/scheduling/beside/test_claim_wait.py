@@ -158,7 +158,7 @@ def played(seed):
     return world
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(cases(24)))
 def test_no_device_is_used_twice_and_every_pod_runs(seed):
     world = played(seed)

@@ -53,6 +53,7 @@ def share_of_slots(world, nodes, backlog):
     return ours
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("backlog", [1, 30])
 def test_the_sides_take_turns_on_one_node(backlog):
     assert share_of_slots(SharedNodes(1).add(theirs("old", on="n1")), ["n1"] * 40, backlog) == 20

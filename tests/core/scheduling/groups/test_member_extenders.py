@@ -71,6 +71,7 @@ def test_an_extender_that_chooses_one_node_is_asked_again_without_the_nodes_of_s
     tape.check()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("size", [5, 40])
 @pytest.mark.parametrize("reason", ["room", "anti-affinity"])
 def test_each_member_ends_on_the_node_that_the_extender_chose_last(size: int, reason: str) -> None:

@@ -75,6 +75,7 @@ GANGS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("_placing")
 @pytest.mark.parametrize(("objects", "needed"), GANGS.values(), ids=GANGS)
 def test_held_quota_gathers_for_a_gang_with(objects, needed):

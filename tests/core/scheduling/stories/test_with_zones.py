@@ -7,6 +7,7 @@ from testkit.stories.story import GPU, End, Features, Job, Node, Rest
 from berth.contrib.numa.ledger import Ledger
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", [12, 18, 36])
 def test_a_story_breaks_no_rule(seed):
     story = with_zones(a_story(seed), seed)

@@ -91,6 +91,7 @@ ENDED = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", ENDED)
 async def test_each_step_has_its_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, case: str) -> None:
     limit, tls, sent = ENDED[case]
@@ -163,6 +164,7 @@ MALFORMED = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("case", MALFORMED)
 async def test_a_malformed_request_ends_its_connection_and_is_logged_once(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, case: str
