@@ -81,6 +81,8 @@ CASES = {
     "3f2e8f1 with Volcano": Case(HERE / "3f2e8f1" / "chart.tgz", ALL_VOLCANO),
     "425a0f4 with ElasticQuotas and an autoscaler": Case(HERE / "425a0f4" / "chart.tgz", {**ELASTIC, **AUTOSCALER}),
     "425a0f4 with Volcano": Case(HERE / "425a0f4" / "chart.tgz", ALL_VOLCANO),
+    "245daa5 with ElasticQuotas and an autoscaler": Case(HERE / "245daa5" / "chart.tgz", {**ELASTIC, **AUTOSCALER}),
+    "245daa5 with Volcano": Case(HERE / "245daa5" / "chart.tgz", ALL_VOLCANO),
     "today with ElasticQuotas": Case(CHART, ELASTIC),
     "today with Volcano": Case(CHART, ALL_VOLCANO),
 }

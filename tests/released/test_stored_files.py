@@ -19,6 +19,9 @@ and the other reclaims after the delay. A pod waits for quota, and a gang for ro
 node comes, and the gang starts. `sacct-*` are made-up tables in the forms that Slurm prints. `objects-of-sacct.json`
 has the objects that the release's `read_files` made of each.
 
+`245daa5` is 0.4.0. Its story has the Queues of `examples/gpus/models.yaml`. One team borrows the other's GPU model, and
+loses a pod to reclaim. A gang waits, and the leader changes as above. A pod ends, and the gang reclaims the rest.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -54,6 +57,7 @@ STORED = Path(__file__).with_name("0.1.0")
 WITH_QUOTAS = Path(__file__).with_name("4c6d5ab")
 WITH_RACKS = Path(__file__).with_name("3f2e8f1")
 WITH_AUTOSCALER = Path(__file__).with_name("425a0f4")
+WITH_MODELS = Path(__file__).with_name("245daa5")
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -197,6 +201,13 @@ def test_the_recorded_decisions_beside_an_autoscaler_are_repeated(berth):
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(8, 0), (2, 0)]
 
 
+def test_the_recorded_decisions_about_gpu_models_are_repeated(berth):
+    found = berth("replay", str(WITH_MODELS / "models"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 6, "preempt": 2, "wait": 4}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("models/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(9, 0), (3, 0)]
+
+
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     monkeypatch.chdir(file.parent)
@@ -255,10 +266,10 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(folder, kind) for folder in (WITH_RACKS, WITH_AUTOSCALER) for kind in ("queues", "simulate")]
+    + [(folder, kind) for folder in (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS) for kind in ("queues", "simulate")]
     + [
         pytest.param(folder, kind, marks=pytest.mark.slow)
-        for folder in (WITH_RACKS, WITH_AUTOSCALER)
+        for folder in (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS)
         for kind in ("explain", "plan", "size")
     ],
     ids=lambda each: getattr(each, "name", each),
