@@ -91,13 +91,15 @@ class LeaseServer:
 class Candidate:
     """One instance, its story, and the seconds between which its work ran."""
 
-    def __init__(self, server: LeaseServer, identity: str, *, seed: int = 0, work_s: float = 1e9) -> None:
+    def __init__(
+        self, server: LeaseServer, identity: str, *, seed: int = 0, work_s: float = 1e9, config: ElectionConfig = CONFIG
+    ) -> None:
         self.story: list[str] = []
         self.worked: list[list[float]] = []
         self.work_s = work_s
         self.elector = LeaderElector(
             server,
-            CONFIG,
+            config,
             identity,
             on_started_leading=self._work,
             on_stopped_leading=lambda: self.story.append("stopped"),
@@ -426,3 +428,23 @@ async def test_an_elector_needs_an_identity() -> None:
 def test_identities_name_the_host_and_are_new_every_time() -> None:
     assert re.fullmatch(r".+_[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", new_identity())
     assert new_identity() != new_identity()
+
+
+@pytest.mark.parametrize(("lease_s", "deadline_s", "retry_s"), [(2.9, 2.5, 0.5), (0.9, 0.7, 0.1), (3.0, 2.9, 0.5)])
+@in_virtual_time
+async def test_a_lease_with_a_fraction_of_a_second_has_one_leader(lease_s, deadline_s, retry_s):
+    config = ElectionConfig(lease_duration_s=lease_s, renew_deadline_s=deadline_s, retry_period_s=retry_s)
+    server = LeaseServer()
+    first = Candidate(server, "first", config=config)
+    second = Candidate(server, "second", config=config)
+    await asyncio.sleep(5)
+    cut_off = first.elector._session = LeaseServer()
+    cut_off.error = OUTAGE
+    leaders = []
+    for _ in range(500):
+        leaders.append((first.elector.may_still_lead, second.elector.may_still_lead))
+        await asyncio.sleep(0.01)
+    assert (leaders[0], leaders[-1]) == ((True, False), (False, True))
+    assert (True, True) not in leaders
+    await first.stop()
+    await second.stop()

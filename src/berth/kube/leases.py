@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import socket
 import uuid
 from collections.abc import Awaitable, Callable
@@ -316,7 +317,8 @@ class LeaderElector:
         now = micro_time(self._clock.wall_ns())
         return LeaseSpec(
             holder_identity=self.identity,
-            lease_duration_seconds=int(self._config.lease_duration_s),
+            # Rounded up, because the others must wait at least as long as we trust the lease.
+            lease_duration_seconds=math.ceil(self._config.lease_duration_s),
             acquire_time=now,
             renew_time=now,
             lease_transitions=transitions,
