@@ -9,6 +9,7 @@ import statistics
 import time
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from testkit.live.background import DelayedCalls, Watch
@@ -27,12 +28,14 @@ from testkit.live.device_claims import (
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import Scene, condition_of
 from testkit.live.shared_nodes import THEIRS
-from testkit.servers.client import PODS
+from testkit.servers.client import PODS, object_path
+from testkit.servers.webhook import HoldingWebhook
 
 CONTROLLERS = "--controllers=job-controller,resourceclaim-controller"
 _JOBS = "/apis/batch/v1/namespaces/default/jobs"
 _TEMPLATES = f"{API}/namespaces/default/resourceclaimtemplates"
 _SECOND_BINDING_S = 0.7  # longer than Berth's wait after it has written an allocation
+_BURST = 1200  # pods; kube-scheduler needs 22 s for them at its default rate
 _NODES = [f"node-{number}" for number in range(16)]
 
 
@@ -67,9 +70,9 @@ class Contest:
         scene.api.wipe([_JOBS, _TEMPLATES])
         wipe(scene.api)
 
-    def add(self, scheduler_name: str) -> str:
+    def add(self, scheduler_name: str, prefix: str = "pod") -> str:
         """Create a pod and a claim of the same name, and return it."""
-        name = f"pod-{next(self._numbers)}"
+        name = f"{prefix}-{next(self._numbers)}"
         self.scene.create(a_device_claim(name), a_pod_with(name, name, schedulerName=scheduler_name))
         return name
 
@@ -84,7 +87,8 @@ class Contest:
     def _pod_changed(self, pod, is_gone):
         name = pod["metadata"]["name"]
         self._bound.pop(name, None)
-        if pod["spec"].get("nodeName") and not (is_gone or pod["metadata"].get("deletionTimestamp")):
+        is_bound = pod["spec"].get("nodeName") and not (is_gone or pod["metadata"].get("deletionTimestamp"))
+        if is_bound and "resourceClaims" in pod["spec"]:
             (used,) = pod["status"].get("resourceClaimStatuses") or pod["spec"]["resourceClaims"]
             self._bound[name] = used["resourceClaimName"]
         self._judge()
@@ -190,6 +194,40 @@ def no_rival(contest: Contest, rounds: int) -> str:
             contest.scene.bound(contest.add(contest.ours))
             waits_s.append(time.monotonic() - start_s)
     return f"bound after a median of {statistics.median(waits_s):.2f} s, and {max(waits_s):.2f} s at most"
+
+
+def in_a_burst(contest: Contest, rounds: int) -> str:
+    """Among a burst of plain pods for kube-scheduler, a pod of each side wants the last device."""
+    scene = contest.scene
+    plain = [a_pod(f"plain-{number}") for number in range(_BURST)]
+    for number in range(rounds):
+        middle = 200 + 100 * (number % 5)  # the earlier, the longer the line in which the claim's later writes wait
+        with contest.a_round(), ThreadPoolExecutor(8) as pool:
+            scene.create(_one_device(number))
+            list(pool.map(scene.api.create, plain[:middle]))
+            rivals = contest.add(THEIRS), contest.add(contest.ours)
+            list(pool.map(scene.api.create, plain[middle:]))
+            contest.tried(*rivals, plain[-1]["metadata"]["name"])
+    return f"{rounds} rounds of {_BURST} pods"
+
+
+def slow_allocation(contest: Contest, rounds: int) -> str:
+    """A webhook holds kube-scheduler's allocation of the last device, while a pod of Berth's side wants it too."""
+    scene = contest.scene
+    delays_s = list(itertools.islice(itertools.cycle((8, 28)), rounds))
+    for number, delay_s in enumerate(delays_s):
+        with (
+            HoldingWebhook("UPDATE", "resourceclaims/status", delay_s, "resource.k8s.io") as webhook,
+            contest.a_round(),
+        ):
+            configuration, _ = scene.create(webhook.configuration(), _one_device(number))
+            time.sleep(1)  # until the webhook is in force
+            slow = contest.add(THEIRS, "slow")
+            scene.until("the allocation is held", lambda webhook=webhook: webhook.held)
+            contest.tried(contest.add(contest.ours), slow)
+            webhook.release()
+            scene.api.delete(object_path(configuration))
+    return f"held for {', '.join(map(str, delays_s))} s"
 
 
 def forced(contest: Contest, rounds: int) -> str:

@@ -26,13 +26,14 @@ class HoldingWebhook:
         operation: such as ``CREATE``.
         resource: such as ``pods/binding``.
         hold_s: the longest delay; `release` ends it earlier.
+        group: the API group, if the objects are not pods.
     """
 
-    def __init__(self, operation: str, resource: str, hold_s: float = LONGEST_S - 1) -> None:
+    def __init__(self, operation: str, resource: str, hold_s: float = LONGEST_S - 1, group: str = "") -> None:
         self.held = 0
         self.most_held = 0
         self.resource = resource
-        self._rule = {"operations": [operation], "apiGroups": [""], "apiVersions": ["v1"], "resources": [resource]}
+        self._rule = {"operations": [operation], "apiGroups": [group], "apiVersions": ["v1"], "resources": [resource]}
         self._hold_s = hold_s
         self._identity = make_identity(utc_now())
         self._thread = LoopThread("webhook")

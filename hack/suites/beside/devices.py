@@ -2,6 +2,7 @@
 
 from hack.suites.beside.stage import CASTS, TITLES, Faults, Stage, clear
 from testkit.live import shared_devices
+from testkit.live.scene import FAST
 
 # Each scene has its number of rounds.
 SCENES = {
@@ -10,15 +11,18 @@ SCENES = {
     "device-jobs": (shared_devices.two_jobs, 10),
     "device-streams": (shared_devices.streams, 10),
     "device-no-rival": (shared_devices.no_rival, 10),
+    "device-burst": (shared_devices.in_a_burst, 10),
+    "device-slow": (shared_devices.slow_allocation, 2),
     "device-forced": (shared_devices.forced, 2),
 }
 ONLY_FOR_PAIR = ("device-forced",)
+_WITH_DEFAULT_RATE_LIMIT = {"device-burst"}
 
 
 def play(stage: Stage, name: str, cast: str, rounds: int | None) -> Faults:
     """Play a scene on a stage that has the controllers, and print its figures."""
     play_rounds, usual_rounds = SCENES[name]
-    with stage.play(cast) as scene:
+    with stage.play(cast, {} if name in _WITH_DEFAULT_RATE_LIMIT else FAST) as scene:
         contest = shared_devices.Contest(scene, CASTS[cast])
         remark = play_rounds(contest, rounds or usual_rounds)
         faults = Faults(len(contest.used_twice), clear(scene))

@@ -6,6 +6,7 @@ import pytest
 from testkit.drivers.shared_devices import STEP_S, KubeScheduler, SharedDevices
 from testkit.effort import cases
 from testkit.live.device_claims import a_device_claim, a_pod_with, a_slice
+from testkit.live.manifests import a_pod
 from testkit.live.quotas import a_quota, quota_profile
 from testkit.live.volume_claims import a_claim
 
@@ -69,9 +70,65 @@ def test_a_pod_whose_claim_is_still_to_be_made_is_a_rival():
     assert (world.ours().after(0.5).allocations(), world.after(1.5).bound()) == ({}, {"own": "n"})
 
 
-@pytest.mark.parametrize(("is_tried", "seconds"), [(True, 2), (False, 7)], ids=["unschedulable", "never tried"])
+@pytest.mark.parametrize(("is_tried", "seconds"), [(True, 2), (False, 34)], ids=["unschedulable", "never tried"])
 def test_a_foreign_pod_is_a_rival_only_for_a_limited_time(is_tried, seconds):
     assert SharedDevices().theirs(is_tried=is_tried).ours().after(seconds).bound() == {"own": "n"}
+
+
+@pytest.mark.parametrize("delay_s", [8, 20, 29.9])
+@pytest.mark.parametrize(
+    ("is_tried", "is_nominated"),
+    [(False, True), (True, True), (False, False)],
+    ids=["a new pod", "a woken pod", "a new pod in Kubernetes 1.34, which nominates no node"],
+)
+def test_a_foreign_pod_whose_allocation_is_held_up_keeps_its_device(is_tried, is_nominated, delay_s):
+    world = SharedDevices().theirs(is_tried=is_tried)
+    if is_nominated:
+        world.they_nominate("rival")
+    world.ours().after(delay_s).they_give("rival", "d0")
+    assert (world.after(60).allocations(), world.bound()) == ({"rival": "d0"}, {"rival": "n"})
+
+
+def test_a_nominated_pod_that_is_stuck_is_given_up_after_half_a_minute():
+    assert SharedDevices().theirs().they_nominate("rival").ours().after(34).bound() == {"own": "n"}
+
+
+def test_a_late_nomination_gets_its_own_half_minute():
+    world = SharedDevices().theirs().ours().after(25).they_nominate("rival").after(25).they_give("rival", "d0")
+    assert world.after(60).bound() == {"rival": "n"}
+
+
+def with_backlog(world, seconds):
+    """Plain foreign pods keep coming, and each is bound three seconds later."""
+    for number in range(seconds * 4):
+        world.put(a_pod(f"plain-{number}", schedulerName="default-scheduler"))
+        if number >= 12:
+            world.put(world.listed("pods")[f"plain-{number - 12}"] | {"spec": {"nodeName": "elsewhere"}})
+        if number == 16:
+            world.ours()
+        world.after(0.25)
+    return world
+
+
+def test_a_woken_pod_stays_a_rival_although_later_plain_pods_pass_it():
+    world = with_backlog(SharedDevices().theirs(is_tried=True), 15).they_give("rival", "d0")
+    assert world.after(60).allocations() == {"rival": "d0"}
+
+
+def test_an_endless_backlog_delays_it_for_about_a_minute():
+    assert "own" in with_backlog(SharedDevices().theirs(is_tried=True), 72).bound()
+
+
+@pytest.mark.parametrize("write", [SharedDevices.they_nominate, SharedDevices.they_add_finalizer])
+def test_a_scheduler_is_also_behind_while_it_writes_only_the_first_steps_for_other_claims(write):
+    world = SharedDevices().theirs(is_tried=True)
+    names = [f"other-{number}" for number in range(20)]
+    for name in names:
+        world.theirs(name, is_tried=True, spec={"nodeSelector": {"pool": "other"}})
+    world.after(60).ours()
+    for name in names:
+        write(world, name).after(0.25)
+    assert world.they_give("rival", "d0").after(60).allocations() == {"rival": "d0"}
 
 
 def test_new_pods_that_fit_nowhere_do_not_prolong_the_wait():

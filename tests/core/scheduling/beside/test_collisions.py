@@ -30,7 +30,9 @@ def test_the_allocation_stays_unused_until_the_other_claim_ends(is_extended, has
         world.restart()
     assert told(world.after(1)) == ["own", "rival"]
     assert (list(world.after(400).allocations().values()), list(world.bound())) == (["d0", "d0"], ["rival"])
-    assert "allocated twice" in world.listed("pods")["own"]["status"]["conditions"][0]["message"]
+    message = world.listed("pods")["own"]["status"]["conditions"][0]["message"]
+    assert "allocated twice" in message
+    assert "delete neither the pod nor its claim" in message
     assert list(world.end("rival").after(3).bound()) == ["own"]
 
 

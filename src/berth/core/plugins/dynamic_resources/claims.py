@@ -151,7 +151,8 @@ def _owner_fault(claim: ResourceClaim, pod: Pod, kind: str, *, of_groups: bool) 
 
 
 def collision_text(claim: ResourceClaim) -> str:
-    return f"resource claim {claim.key} {COLLIDED}, and waits until the other claim ends"
+    warning = "delete neither the pod nor its claim, or a third pod may get the device"
+    return f"resource claim {claim.key} {COLLIDED}, and waits until the other claim ends; {warning}"
 
 
 def is_reserved_for(claim: ResourceClaim, consumer_uid: str) -> bool:

@@ -11,10 +11,10 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain, takewhile
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
-from berth.api.device_ledger import DeviceLedger
-from berth.api.dra import ResourceClaim
+from berth.api.device_ledger import DeviceLedger, taken_devices
+from berth.api.dra import FINALIZER, ResourceClaim
 from berth.api.meta import PodUid
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import AllocatorPlugin
@@ -25,20 +25,22 @@ from berth.core.queueing.rooms.kept_out import suits
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.beside.foreign_pods import (
     FILTERING_S,
-    OPEN_S,
     ForeignPods,
     is_ready,
     needs_devices,
     verdict_of,
 )
 from berth.core.scheduling.beside.one_node import free_on, lacks
-from berth.core.scheduling.beside.pace import Pace
+from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace
+
+_BOTH_WAITS_S: Final = 2 * LONGEST_WAIT_S  # a pod of ours waits before it writes its allocation, and again afterwards
 
 
 class _Waiting(NamedTuple):
     pod: PodInfo
     arrival_s: float
     is_tried: bool
+    nominated_s: float  # when it last got a node; zero if never
 
 
 class DeviceRivals:
@@ -69,7 +71,15 @@ class DeviceRivals:
             arrival_s = known.arrival_s if known else self._parts.tasks.now_s
             self._spec_of[pod.uid] = pod.spec_template
             is_tried = verdict_of(pod.pod) is not None
-            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s, is_tried)
+            nominated_s = known.nominated_s if known else 0.0
+            if known and pod.pod.status.nominated_node_name not in ("", known.pod.pod.status.nominated_node_name):
+                nominated_s = self._parts.tasks.now_s
+                self._pace.claim_step_written()
+            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s, is_tried, nominated_s)
+
+    def claim_changed(self, old: ResourceClaim | None, new: ResourceClaim | None) -> None:
+        if _steps_written(new) > _steps_written(old):
+            self._pace.claim_step_written()
 
     def pod_left(self, uid: PodUid) -> None:
         self._remove(uid)
@@ -138,7 +148,7 @@ class DeviceRivals:
         A pod that came later has had its chance once it is unschedulable.
         """
         at_work = self._foreign.at_work()
-        has_declined = cache(lambda name: self._pace.has_declined(name, chance_s))
+        has_declined = cache(lambda name: self._has_declined(name, chance_s))
 
         def is_undecided(waiting: _Waiting) -> bool:
             name = waiting.pod.pod.spec.scheduler_name
@@ -152,15 +162,24 @@ class DeviceRivals:
             if self._foreign.is_foreign(sample.pod) and needs_devices(self._cluster, sample):
                 yield (waiting.pod for waiting in line.values() if is_undecided(waiting))
 
+    def _has_declined(self, scheduler_name: str, chance_s: float) -> bool:
+        """Say whether a scheduler would by now have written the allocations of the pods that a free device woke."""
+        is_busy = self._pace.has_backlog(scheduler_name) and self._parts.tasks.now_s < chance_s + _BOTH_WAITS_S
+        return not is_busy and self._pace.has_declined(scheduler_name, chance_s)
+
     def _is_being_tried(self, waiting: _Waiting, chance_s: float) -> bool:
-        """Say whether a pod is new and has its claims, or has a node and is about to be bound."""
-        pod = waiting.pod.pod
-        has_node = self._cluster.is_assumed(waiting.pod.uid)
-        if waiting.is_tried and not has_node:
+        """Say whether a pod is new and has its claims, or has a node and is about to be bound.
+
+        The results for other pods prove nothing here, because they pass a pod whose claim is slow to write.
+        """
+        if self._cluster.is_assumed(waiting.pod.uid):
+            since_s = max(waiting.arrival_s, waiting.nominated_s, chance_s)
+        elif waiting.is_tried:
             return False
-        since_s = max(waiting.arrival_s, chance_s) if has_node else waiting.arrival_s
-        is_recent = self._parts.tasks.now_s < since_s + OPEN_S or self._pace.is_behind(pod.spec.scheduler_name, since_s)
-        return is_recent and not find_claims(pod, self._claims, of_groups=True)[1]
+        else:
+            since_s = waiting.arrival_s
+        is_recent = self._parts.tasks.now_s < since_s + LONGEST_WAIT_S
+        return is_recent and not find_claims(waiting.pod.pod, self._claims, of_groups=True)[1]
 
     def _suitable(self, lines: Iterable[Iterator[PodInfo]], row: int | None) -> Iterator[Iterator[PodInfo]]:
         """Leave out of *lines* of equal pods those that cannot go to a node. Without a *row*, any node will do."""
@@ -187,3 +206,10 @@ class DeviceRivals:
         return next(
             (plugin for profile in self._parts.profiles.by_name.values() for plugin in profile.allocators), None
         )
+
+
+def _steps_written(claim: ResourceClaim | None) -> int:
+    """Count a scheduler's writes to a claim: first the finalizer, then the allocation."""
+    if claim is None or FINALIZER not in claim.metadata.finalizers:
+        return 0
+    return 2 if taken_devices(claim) else 1

@@ -57,6 +57,7 @@ class OtherSchedulers:
             feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
             feed(RESOURCE_SLICE).follow(ledger.slice_changed)
             feed(RESOURCE_CLAIM).follow(collisions.claim_changed)
+            feed(RESOURCE_CLAIM).follow(self._device_rivals.claim_changed)
 
     def __bool__(self) -> bool:
         return bool(self._foreign)
