@@ -1,10 +1,12 @@
-"""A proxy that passes bytes on and cuts idle connections, as a load balancer before an API server does."""
+"""A proxy that passes bytes on, as a load balancer before an API server does. It can cut or freeze connections."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import time
+from collections import Counter
+from collections.abc import Callable
 from typing import Self
 from urllib.parse import urlsplit
 
@@ -26,6 +28,8 @@ class TcpProxy:
         self.url = f"{self._upstream.scheme}://{LOOPBACK}:{self._port}"
         self._thread = LoopThread("tcp-proxy")
         self._used_at_s: dict[asyncio.StreamWriter, float] = {}  # by the connection to the client
+        self._passed_bytes = Counter[asyncio.StreamWriter]()
+        self._frozen: set[asyncio.StreamWriter] = set()
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -40,6 +44,18 @@ class TcpProxy:
         """Close the connections that have been silent for *idle_s*, and return their number."""
         return self._thread.call(self._cut_unused_since(time.monotonic() - idle_s))
 
+    def freeze_all(self) -> int:
+        """Let the open connections pass nothing more, not even their end, and return their number. New ones work."""
+        self._frozen = set(self._used_at_s)
+        return len(self._frozen)
+
+    def freeze_busiest(self, cause_traffic: Callable[[], object]) -> None:
+        """Freeze the connection that passes most bytes during a call. TLS hides what a connection is for."""
+        self._passed_bytes.clear()
+        cause_traffic()
+        ((client, _),) = self._passed_bytes.copy().most_common(1)
+        self._frozen.add(client)
+
     async def _cut_unused_since(self, since_s: float) -> int:
         idle = [client for client, used_at_s in self._used_at_s.items() if used_at_s <= since_s]
         for client in idle:
@@ -50,9 +66,13 @@ class TcpProxy:
         async def relay(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
             with contextlib.closing(target), contextlib.suppress(ConnectionError):
                 while chunk := await source.read(_READ_BYTES):
-                    self._used_at_s[client] = time.monotonic()
-                    target.write(chunk)
-                    await target.drain()
+                    if client not in self._frozen:
+                        self._used_at_s[client] = time.monotonic()
+                        self._passed_bytes[client] += len(chunk)
+                        target.write(chunk)
+                        await target.drain()
+                if target is client and client in self._frozen:
+                    await asyncio.Event().wait()  # until the proxy stops
 
         # asyncio logs an error for a handler that ends as cancelled.
         with contextlib.closing(client), contextlib.suppress(ConnectionError, asyncio.CancelledError):

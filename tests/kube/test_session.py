@@ -461,6 +461,16 @@ async def test_closing_a_session_ends_its_streams() -> None:
             await watch
 
 
+async def test_reconnecting_ends_the_streams_and_the_session_goes_on():
+    async with talking(Answer(chunks=[b"one\n"], stay=True), Answer(chunks=[b"two\n"])) as (server, session):
+        async with session.stream("/x", idle_timeout_s=60) as chunks:
+            await anext(chunks)
+            session.reconnect()
+            with pytest.raises(TransportError):
+                await anext(chunks)
+        assert (await session.request("GET", "/x"), len(server.seen)) == (b"two\n", 2)
+
+
 async def test_new_certificates_that_cannot_be_used_leave_the_old_ones_in_use(authority: trustme.CA) -> None:
     server = FakeServer()
     server.on("GET", "/x", OK)

@@ -23,7 +23,8 @@ from hack.suites.chaos.promptness import seconds_until
 from hack.suites.chaos.stage import GRACE_S, LIVE_WITHIN_S, Figures
 from testkit.live.deployed import Deployed
 from testkit.live.manifests import a_node, a_pod
-from testkit.live.scene import POLL_S, Scene
+from testkit.live.scene import POLL_S, Scene, condition_of
+from testkit.servers.client import NODES
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 from testkit.servers.scheduler import LEADING, SchedulerProcess
@@ -45,6 +46,10 @@ IDLE_S = 2.5  # short, to save time, but above the period of renewals, as with a
 CUT_EVERY_S = 4.0  # so that each cut finds all watches idle
 CUTS_PER_POD = 5  # a backoff would grow to several seconds
 BOUND_WITHIN_S = 1.0  # a few times what kube-scheduler takes
+BLIND_FOR_S = 20.0  # at most, if the watch of nodes freezes
+THAWED_WITHIN_S = 35.0  # if all connections freeze; kube-scheduler needs about so long, with its restart
+FROZEN_LIMIT_S = 150.0  # of the observation; twice the silence after which any watch is given up
+_FROZEN = "the connection is frozen"
 _WARNING = re.compile(r"^[WE]\d{4} .*", re.MULTILINE)
 
 
@@ -102,8 +107,57 @@ def idle_connections_cut(production: Production) -> Figures:
     )
 
 
+def watch_of_nodes_freezes(production: Production) -> Figures:
+    """Only the connection with the nodes freezes, and then a node is deleted. Pods must soon stop going there."""
+    scene, scheduler, proxy, _ = production
+    scheduler.start().wait_log(LEADING)
+
+    def change_a_node() -> None:
+        scene.api.patch(f"{NODES}/node-1", {"metadata": {"annotations": {"filler": "x" * 200_000}}})
+        time.sleep(0.5)
+
+    proxy.freeze_busiest(change_a_node)
+    frozen_s = time.monotonic()
+    scene.api.delete(f"{NODES}/node-0")
+    count = 0
+    while (blind_s := time.monotonic() - frozen_s) < FROZEN_LIMIT_S and _is_bound_to(scene, f"probe-{count}", "node-0"):
+        count += 1
+        time.sleep(0.5)
+    what = "the watch of nodes freezes: time for which pods go to a deleted node"
+    return _after_freeze(scheduler, what, blind_s, BLIND_FOR_S)._replace(pods=count + 1, faults=min(count, 1))
+
+
+def all_connections_freeze(production: Production) -> Figures:
+    """The API server behind all connections hangs, and new connections reach another. A pod has to be bound soon."""
+    scene, scheduler, proxy, _ = production
+    scheduler.start().wait_log(LEADING)
+    _is_bound_to(scene, "before", "node-0")
+    frozen = proxy.freeze_all()
+    scene.create(a_pod("after", schedulerName=NAME))
+    wait_s = seconds_until(lambda: not scene.pending(), FROZEN_LIMIT_S)
+    what = "all connections freeze: time to the next binding"
+    return _after_freeze(scheduler, what, wait_s, THAWED_WITHIN_S)._replace(pods=2, faults=frozen)
+
+
+def _is_bound_to(scene: Scene, name: str, node: str) -> bool:
+    """Create a pod that selects one node, and say whether it is bound. It is deleted again."""
+    scene.create(a_pod(name, schedulerName=NAME, nodeSelector={"kubernetes.io/hostname": node}))
+    condition = scene.until(f"{name} is tried", lambda: condition_of(scene.pod(name), "PodScheduled"))
+    scene.delete_pod(name)
+    return condition["status"] == "True"
+
+
+def _after_freeze(scheduler: SchedulerProcess, what: str, took_s: float, goal_s: float) -> Figures:
+    violations = [f"{what}: {took_s:.1f} s"] if took_s > goal_s else []
+    if not any(_FROZEN in line for line in _WARNING.findall(scheduler.log_text())):
+        violations.append("no warning names the frozen connection")
+    took = {f"{what} (goal {goal_s:g} s)": took_s}
+    return Figures(pods=0, bindings=0, faults=0, recovered_s=0.0, violations=violations, took=took)
+
+
 PRODUCTION_SUITES: Mapping[str, Callable[[Production], Figures]] = {
-    suite.__name__: suite for suite in (webhook_hangs, idle_connections_cut)
+    suite.__name__: suite
+    for suite in (webhook_hangs, idle_connections_cut, watch_of_nodes_freezes, all_connections_freeze)
 }
 
 

@@ -241,7 +241,7 @@ class _Stream:
         self._transfer = multi.add_handle(self._curl)
         self._transfer.add_done_callback(self._finished)
         while not self._has_headers:
-            if not await self._wait(CONNECT_TIMEOUT_S + self._idle_timeout_s):
+            if not await self._wait(max(CONNECT_TIMEOUT_S, self._idle_timeout_s)):
                 raise self._failure("the answer has no headers")
         self.status = self._curl.getinfo(pycurl.RESPONSE_CODE)
         self.retry_after = _retry_after(self._curl) if self.status >= FIRST_ERROR_STATUS else None

@@ -6,6 +6,11 @@ the server no longer has that version (410), it lists again and delivers only th
 Proxies cut idle connections. So a watch that breaks after it has been open for a while is no failure, and opens again
 at once. If the server is away, that attempt fails, and is reported.
 
+A connection can also freeze: it stays open, and passes nothing. A quiet server is just as silent, but it ends a watch
+on time. So an *urgent* kind has watches of 10 s, and 15 s of silence mean a frozen connection. The session then
+replaces all its connections, and the watch resumes at the same version. The server may only be slow, so the allowed
+silence doubles until a watch ends on time again.
+
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.
 """
@@ -16,7 +21,7 @@ import asyncio
 import contextlib
 import logging
 import math
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from functools import partial
 from typing import Generic, Protocol, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
@@ -37,7 +42,7 @@ from berth.kube.errors import (
     UnauthorizedError,
 )
 from berth.kube.json_repair import TOO_DEEP
-from berth.kube.list_pages import LIST_TIMEOUT_S, ListPages
+from berth.kube.list_pages import ListPages
 from berth.kube.list_watch_json import (
     UNREADABLE,
     Decoders,
@@ -57,7 +62,9 @@ _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
 _WATCH_TIMEOUT_S = 300.0  # with jitter of up to 100 %, so that watches do not end together
-_SILENCE_S = 75.0  # servers send a bookmark every minute; without one, the connection may be dead
+_SILENCE_S = 75.0  # a busy server sends a bookmark every minute; without one, the connection may be dead
+_URGENT_WATCH_TIMEOUT_S = 10  # six requests a minute, on one connection
+_URGENT_SILENCE_S = 15.0  # a loaded server gets five more seconds to end the watch
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
 _SHORT_WATCH_S = 1.0  # a server sends what we missed, or its refusal, within this time; a longer watch has worked
 _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
@@ -113,6 +120,7 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         field_selector: as the API takes it, such as `status.phase!=Succeeded`.
         label_selector: likewise, such as `app=web`.
         is_optional: if True, a missing right ends the wait for the first list. The list is still repeated.
+        is_urgent: if True, a frozen connection is noticed within seconds, at the price of more requests.
     """
 
     path: str
@@ -120,6 +128,7 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
     field_selector: str = ""
     label_selector: str = ""
     is_optional: bool = False
+    is_urgent: bool = False
 
     def list_path(self, limit: int, token: str) -> str:
         """Path and query of one page; *limit* 0 asks for everything at once."""
@@ -199,6 +208,10 @@ class Reflector(Generic[T]):
         self._was_gone = False  # True if the last error was a 410
         self._resource_version = ""  # where to watch from; empty when a list is due
         self._in_doubt = False  # True if the server may have lost versions that it had sent us
+        self._confirmed_s = 0.0  # when the server last showed that it has our version
+        self._has_ended_on_time = False  # the last watch; then the next one only continues it
+        self._usual_silence_s = _URGENT_SILENCE_S if resource.is_urgent else _SILENCE_S
+        self._silence_s = self._usual_silence_s  # allowed in the next watch
         self._synced = asyncio.Event()
         self._decode = self._wanted_decode = Decoders(resource.kind)
         self._is_decoding_again = False  # True until the whole store has gone through the new decoders
@@ -330,7 +343,7 @@ class Reflector(Generic[T]):
             self._drop(key)
         self._resource_version = meta.resource_version
         self._behind_until_s = -math.inf
-        self._in_doubt = False
+        self._confirm_version()
         self._is_decoding_again = False
         if self._decode is self._wanted_decode:
             self._synced.set()
@@ -386,42 +399,71 @@ class Reflector(Generic[T]):
     async def _watch(self) -> bool:
         """Watch until the stream ends, is cut or falls silent. False if it ended at once without events."""
         behind_until_s = self._behind_until_s
-        if self._in_doubt:
-            self._behind_until_s = math.inf  # until the stream is open, since the server may hang
-            await self._check_server_version()
-        timeout_s = _WATCH_TIMEOUT_S * (1.0 + self._clock.chance())
-        path = self._resource.watch_path(self._resource_version, int(timeout_s))
-        started_s = self._clock.monotonic()
+        timeout_s = self._next_timeout_s()
+        started_from = self._resource_version
+        path = self._resource.watch_path(started_from, timeout_s)
+        trial_s = 0.0 if self._has_ended_on_time else _SHORT_WATCH_S
+        self._has_ended_on_time = False
+        works_from_s = math.inf
+        try:
+            if self._in_doubt:
+                self._behind_until_s = math.inf  # until the stream is open, since the server may hang
+                await self._check_server_version()
+            started_s = self._clock.monotonic()
+            self._in_doubt = True  # until the stream ends properly
+            async with self._session.stream(path, idle_timeout_s=self._silence_s) as chunks:
+                works_from_s = self._clock.monotonic() + trial_s
+                self._behind_until_s = min(behind_until_s, works_from_s)
+                await self._take_stream(chunks)
+        except TransportError as error:
+            self._judge_break(error, works_from_s)
+            return True
+        now_s = self._clock.monotonic()
+        lasted_s = now_s - started_s
+        self._has_ended_on_time = lasted_s >= timeout_s - _SHORT_WATCH_S  # the server's clock may run a little faster
+        self._in_doubt = not self._has_ended_on_time or now_s >= self._confirmed_s + _SILENCE_S
+        if lasted_s < self._usual_silence_s:
+            self._silence_s = self._usual_silence_s
+        if lasted_s >= _SHORT_WATCH_S:
+            self._watch_worked()
+            return True
+        return self._resource_version != started_from
+
+    def _next_timeout_s(self) -> int:
+        if self._resource.is_urgent:
+            return _URGENT_WATCH_TIMEOUT_S
+        return int(_WATCH_TIMEOUT_S * (1.0 + self._clock.chance()))
+
+    async def _take_stream(self, chunks: AsyncIterator[bytes]) -> None:
         started_from = self._resource_version
         lines = 0
         splitter = LineSplitter()
-        self._in_doubt = True  # until the stream ends properly
-        works_from_s = math.inf
-        try:
-            async with self._session.stream(path, idle_timeout_s=_SILENCE_S) as chunks:
-                works_from_s = self._clock.monotonic() + _SHORT_WATCH_S
-                self._behind_until_s = min(behind_until_s, works_from_s)
-                async for chunk in chunks:
-                    for line in splitter.feed(chunk):
-                        self._take_line(line)
-                        lines += 1
-                        if lines % _YIELD_AFTER_LINES == 0:
-                            await asyncio.sleep(0)
-                    if self._resource_version != started_from:
-                        self._watch_worked()
-        except TransportError as error:
-            fell_silent = works_from_s < math.inf and isinstance(error.__cause__, TimeoutError)
-            if not fell_silent:
-                if self._clock.monotonic() < works_from_s:
-                    raise
+        async for chunk in chunks:
+            for line in splitter.feed(chunk):
+                self._take_line(line)
+                lines += 1
+                if lines % _YIELD_AFTER_LINES == 0:
+                    await asyncio.sleep(0)
+            self._confirmed_s = self._clock.monotonic()
+            if self._resource_version != started_from:
                 self._watch_worked()
-            return True
-        lasted_s = self._clock.monotonic() - started_s
-        self._in_doubt = not lines or lasted_s < int(timeout_s)
-        lasted = lasted_s >= _SHORT_WATCH_S
-        if lasted:
-            self._watch_worked()
-        return lasted or self._resource_version != started_from
+
+    def _judge_break(self, error: TransportError, works_from_s: float) -> None:
+        """Return if a broken watch may open again at once, and raise if it has failed.
+
+        From *works_from_s* on, the watch counts as one that worked. That is infinite if it never opened.
+        """
+        fell_silent = isinstance(error.__cause__, TimeoutError)
+        if fell_silent and self._resource.is_urgent:
+            text = f"the connection is frozen, or the API server is very slow; opening new connections: {error}"
+            self._silence_s = min(2 * self._silence_s, _SILENCE_S)
+            self._session.reconnect()  # the other watches and the writes probably lead to the same server
+            raise TransportError(text, may_be_applied=False) from error
+        if fell_silent and works_from_s < math.inf:  # in a long watch, that is usual
+            return
+        if self._clock.monotonic() < works_from_s:
+            raise error
+        self._watch_worked()
 
     async def _check_server_version(self) -> None:
         """Detect a server whose version is older than ours, which requires a new list.
@@ -432,11 +474,16 @@ class Reflector(Generic[T]):
         Raises:
             GoneError: the server's version is older.
         """
-        body = await self._session.request("GET", self._resource.list_path(1, ""), timeout_s=LIST_TIMEOUT_S)
+        async with self._session.stream(self._resource.list_path(1, ""), idle_timeout_s=self._silence_s) as chunks:
+            body = b"".join([chunk async for chunk in chunks])
         version = self._raw_page(body).metadata.resource_version
         if is_older(version, self._resource_version):
             raise GoneError(410, "Expired", f"the server is at {version}, which lies before {self._resource_version}")
+        self._confirm_version()
+
+    def _confirm_version(self) -> None:
         self._in_doubt = False
+        self._confirmed_s = self._clock.monotonic()
 
     def _take_line(self, line: bytes) -> None:
         try:

@@ -98,6 +98,8 @@ class Api(Protocol):
 
     def stream(self, path: str, *, idle_timeout_s: float) -> AbstractAsyncContextManager[AsyncIterator[bytes]]: ...
 
+    def reconnect(self) -> None: ...
+
 
 class RequestObserver(Protocol):
     """Receives the results of requests, for metrics. Must not raise."""
@@ -285,6 +287,11 @@ class ApiSession:
         finally:
             stream.end()
 
+    def reconnect(self) -> None:
+        """End all streams, and use new connections from now on. Running requests go on, since they may be writes."""
+        self._transport.end_streams()
+        self._replace_transport(self._used)
+
     def _generation(self) -> int:
         """The generation of the credentials for the next request.
 
@@ -324,6 +331,9 @@ class ApiSession:
             self._used = credentials
             self._transport.authorize(credentials.authorization)
             return
+        self._replace_transport(credentials)
+
+    def _replace_transport(self, credentials: Credentials) -> None:
         fresh = _connect(credentials, self._user_agent)  # raises before anything has changed
         retired = self._transport
         self._transport = fresh
