@@ -65,6 +65,20 @@ def test_check_warns_of_each_gate_that_is_on_for_a_lacking_feature(flags: str, g
     assert (code, named) == (0, gates)
 
 
+@pytest.mark.parametrize(
+    ("flags", "gates"),
+    [
+        ("CoordinatedLeaderElection=true", ["CoordinatedLeaderElection"]),
+        ("SchedulerAsyncAPICalls=true", ["SchedulerAsyncAPICalls"]),
+        ("SchedulerAsyncAPICalls=false", []),
+        ("SchedulerPreQueueingHints=true --emulated-version=1.38", []),  # the default there
+    ],
+)
+def test_check_warns_of_a_gate_that_was_turned_on_and_is_ignored(flags, gates, run):
+    code, lines = run(f"check --feature-gates={flags}", a_document())
+    assert (code, [line.split()[3] for line in lines if "but Berth ignores it" in line]) == (0, gates)
+
+
 def test_show_prints_a_file_with_the_same_effect(run: Run) -> None:
     document = with_args("DefaultPreemption", {"minCandidateNodesAbsolute": 7})
     shown = yaml.safe_load("\n".join(run("show", document)[1]))

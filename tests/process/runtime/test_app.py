@@ -334,6 +334,14 @@ async def test_a_signal_ends_it_as_it_ends_upstream_without_leader_election(run:
         assert await asyncio.wait_for(task, 5) == 1
 
 
+async def test_sigusr2_does_not_end_it(run, caplog):
+    caplog.set_level("INFO")
+    async with a_server() as server, scheduling(run, server) as task:
+        os.kill(os.getpid(), signal.SIGUSR2)
+        await until(lambda: "run berth dump" in caplog.text)
+        assert not task.done()
+
+
 def test_the_limit_on_open_files_is_raised() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(soft, hard - 1), hard))

@@ -34,6 +34,15 @@ LACKING_GATES = (
     "DynamicContainers",
 )
 """Gates of features that Berth does not have, or has only in part."""
+_IGNORED_GATES = {
+    "ClientsAllowCBOR": "it speaks only JSON",
+    "ClientsPreferCBOR": "it speaks only JSON",
+    "CoordinatedLeaderElection": "it competes for the lease itself, and creates no LeaseCandidate",
+    "InterPodAffinityHostnameFastPath": "it keeps counts of pods for every topology key",
+    "SchedulerAsyncAPICalls": "its cycles never wait for a write",
+    "SchedulerPreQueueingHints": "it has its own way to find the pods that an event concerns",
+}
+"""Gates of kube-scheduler that change no decision, and what Berth does instead."""
 
 
 def parse_bool(text: str) -> bool:
@@ -120,6 +129,11 @@ def resolve_gates(
         f"feature gate {name} is on, but Berth lacks this feature and may decide otherwise than kube-scheduler"
         for name in _lacking(row)
         if own.get(name)
+    ]
+    notices += [
+        f"feature gate {name} is on, but Berth ignores it: {instead}"
+        for name, instead in _IGNORED_GATES.items()
+        if own.get(name) and not row.gates[name].default
     ]
     return FeatureGates(specs=row.gates, values=_values(row, own)), tuple(notices)
 

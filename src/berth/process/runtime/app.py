@@ -57,6 +57,7 @@ _LOG = logging.getLogger(__name__)
 
 _BACKOFF_FIRST_S: Final = 0.2  # short, because an API server that starts beside us answers soon
 _BACKOFF_CAP_S: Final = 2.0  # short, because the request is cheap and pods are waiting
+_ON_SIGUSR2: Final = "SIGUSR2 has no effect; to see the cache, run berth dump"  # kube-scheduler logs its cache
 
 
 async def run(options: RunOptions, log: LogControl) -> int:
@@ -69,6 +70,7 @@ async def run(options: RunOptions, log: LogControl) -> int:
         LeadershipLostError: another replica leads now.
     """
     stop = _stop_on_signals()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, _LOG.info, _ON_SIGUSR2)
     _allow_open_files()
     files = ConfigFiles(options)
     if files.can_change:

@@ -27,6 +27,7 @@ from berth.process.metrics.process_metrics import register_build, register_regis
 from berth.process.metrics.scheduler_metrics import SchedulerMetrics
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.asyncio_tasks import end
+from berth.process.runtime.clock_steps import report_clock_steps
 from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.informers import Informers
@@ -137,7 +138,7 @@ class Process:
         Raises:
             LeadershipLostError: another replica leads now.
         """
-        works = [self._recorder.run(), self.informers.run()]
+        works = [self._recorder.run(), self.informers.run(), report_clock_steps(self._clock)]
         works.append(report_unread_claims(self.scheduler, self.informers, self._writes, self._clock))
         if period_s := self._options.self_audit_period.seconds:
             works.append(self.informers.audit(period_s))
