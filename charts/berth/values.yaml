@@ -98,6 +98,8 @@ placeholders:
 # An admission policy that sends the new pods of a namespace with the label berth.dev/scheduler=PROFILE to that profile.
 namespaceLabel:
   enabled: false  # needs the API MutatingAdmissionPolicy, which Kubernetes serves by default from 1.36 on
+  # A pod that asks for one of these keeps its scheduler, and so escapes the limits of Berth's quotas.
+  exemptResources: []  # for HAMi: [nvidia.com/gpu, nvidia.com/gpumem, nvidia.com/gpumem-percentage, nvidia.com/gpucores]
 
 # The same for each new pod with spec.resourceClaims, so that only Berth allocates their devices. The pod goes to the
 # first profile, unless namespaceLabel chooses another. Set it in one release only.

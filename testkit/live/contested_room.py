@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 from testkit.live.manifests import a_node, a_pod
-from testkit.live.renaming_webhook import renaming
+from testkit.live.mutating_webhook import renaming
 from testkit.live.scene import Scene
 from testkit.live.shared_nodes import OURS, SLOTS, THEIR_SECOND_PROFILE, THEIRS, Kubelets, a_filler, give_time
 from testkit.live.volume_claims import CLAIMS, SELECTED_NODE, VolumeController, a_claim, a_class, a_pod_with

@@ -9,6 +9,7 @@ import yaml
 from e2e import helm
 from e2e.helm import CHART
 from testkit.live.manifests import a_node, a_pod
+from testkit.live.mutating_webhook import mutating
 from testkit.live.scene import Scene
 from testkit.servers.client import ApiError, object_path
 from testkit.servers.clusters import RealCluster
@@ -25,6 +26,7 @@ LABEL = "berth.dev/scheduler"
 DEFAULT = "default-scheduler"
 ON = "--set=namespaceLabel.enabled=true"
 TWO_PROFILES = '--set-json=config.profiles=[{}, {"schedulerName": "packing"}]'
+EXEMPT = "--set=namespaceLabel.exemptResources={nvidia.com/gpumem,nvidia.com/gpucores}"
 BETA = ("--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=admissionregistration.k8s.io/v1beta1=true")
 
 
@@ -55,7 +57,7 @@ def installed(envtest_assets, real_minor, tmp_path_factory):
     """The release `berth`, which gets the namespace `default`. Other tests would not expect its policy."""
     with ControlPlane(envtest_assets, apiserver_flags=BETA if numbers_of(real_minor) < (1, 36) else ()) as plane:
         scene = Installed(RealCluster(plane), tmp_path_factory.mktemp("installed"))
-        scene.install("berth", ON, TWO_PROFILES, "--set=claimPods.enabled=true")
+        scene.install("berth", ON, TWO_PROFILES, EXEMPT, "--set=claimPods.enabled=true")
         scene.add_namespace("gpus", {})
         scene.api.patch("/api/v1/namespaces/default", {"metadata": {"labels": {LABEL: "berth"}}})
         scene.until_sent("default", "berth")
@@ -120,6 +122,32 @@ def test_a_pod_with_a_claim_is_told_of_the_policy(name, annotations, installed):
     pod = with_metadata(with_claim(a_pod("web", schedulerName=name)), namespace="default", annotations=annotations)
     admitted = installed.api.post("/api/v1/namespaces/default/pods", pod, {"dryRun": "All"})
     assert admitted["metadata"]["annotations"] == annotations | {CLAIM_PODS_ANNOTATION: "berth"}
+
+
+def test_a_pod_without_a_claim_is_told_nothing(installed):
+    admitted = installed.api.post("/api/v1/namespaces/default/pods", a_pod("web"), {"dryRun": "All"})
+    assert "annotations" not in admitted["metadata"]
+
+
+def test_a_claim_that_a_webhook_adds_counts_too(installed):
+    patch = [{"op": "add", "path": "/spec/resourceClaims", "value": with_claim(a_pod("web"))["spec"]["resourceClaims"]}]
+    cases = {case: pair for case, pair in PODS.items() if case != "a mirror pod"}
+    with mutating(installed, lambda _: patch, a_pod("web")):
+        found = {case: installed.scheduler_of(pod, "gpus") for case, (pod, _) in cases.items()}
+    assert found == {case: wanted for case, (_, wanted) in cases.items()}
+
+
+@pytest.mark.parametrize("field", ["containers", "initContainers"])
+@pytest.mark.parametrize(("resource", "wanted"), [("nvidia.com/gpucores", DEFAULT), ("nvidia.com/gpu", "berth")])
+def test_an_exempt_resource_spares_a_pod_from_the_label_only(field, resource, wanted, installed):
+    asking = {"name": "train", "image": "train", "resources": {"limits": {resource: "1"}}}
+    pod = a_pod("web", **{field: [{"name": "plain", "image": "plain"}, asking]})
+    assert installed.scheduler_of(pod, "default") == wanted
+    assert installed.scheduler_of(with_claim(pod), "default") == "berth"
+
+
+def test_the_install_warns_that_exempt_pods_escape_limits(installed):
+    assert "nvidia.com/gpucores. They escape the limits" in installed.helm("get", "notes", "berth").stdout
 
 
 @pytest.mark.parametrize("name", ["system-cluster-critical", "system-node-critical"])

@@ -5,6 +5,7 @@ An admission policy, with its binding, that sends new pods from the default sche
   profile: a CEL expression for the profile that gets the pod
   namespaces: optional, a requirement for the labels of the pod's namespace
   condition: optional, a further match condition
+  lateCondition: optional, a CEL expression that must hold too, but may come true only by a mutating webhook
   annotation: optional, a key under which the pod is told that profile, even if it names one of Berth's itself
 */}}
 {{- define "berth.sendPods" -}}
@@ -29,7 +30,12 @@ metadata:
 spec:
   # A pod that the policy fails on still runs, on the default scheduler.
   failurePolicy: Ignore
+  {{- if .lateCondition }}
+  # Policies run before webhooks, and again afterwards only if they have matched. So the mutations test the condition.
+  reinvocationPolicy: IfNeeded
+  {{- else }}
   reinvocationPolicy: Never
+  {{- end }}
   matchConstraints:
     {{- with .namespaces }}
     namespaceSelector:
@@ -83,12 +89,18 @@ spec:
     - patchType: JSONPatch
       jsonPatch:
         expression: >-
+          {{- with .lateCondition }}
+          !({{ . }}) ? [] :
+          {{- end }}
           [JSONPatch{op: "replace", path: "/spec/schedulerName",
           value: object.spec.schedulerName == "default-scheduler" ? variables.profile : object.spec.schedulerName}]
     {{- with .annotation }}
     - patchType: JSONPatch
       jsonPatch:
         expression: >-
+          {{- with $.lateCondition }}
+          !({{ . }}) ? [] :
+          {{- end }}
           has(object.metadata.annotations)
           ? [JSONPatch{op: "add", path: "/metadata/annotations/{{ replace "/" "~1" . }}", value: variables.profile}]
           : [JSONPatch{op: "add", path: "/metadata/annotations", value: {"{{ . }}": variables.profile}}]

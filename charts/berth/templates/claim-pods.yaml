@@ -7,7 +7,7 @@
 {{- $label := `namespaceObject.metadata.?labels[?"berth.dev/scheduler"].orValue("")` }}
 {{- $profile = printf "%s in %s ? %s : %s" $label (toJson $profiles) $label $profile }}
 {{- end }}
-{{- $condition := dict "name" "has-a-claim" "expression" "size(object.spec.?resourceClaims.orValue([])) > 0" }}
+{{- $hasClaim := "size(object.spec.?resourceClaims.orValue([])) > 0" }}
 # Makes Berth the only scheduler that allocates the devices of these pods. kubectl why reads the annotation.
-{{ include "berth.sendPods" (dict "root" . "value" "claimPods" "profile" $profile "condition" $condition "annotation" "berth.dev/claim-pods") }}
+{{ include "berth.sendPods" (dict "root" . "value" "claimPods" "profile" $profile "lateCondition" $hasClaim "annotation" "berth.dev/claim-pods") }}
 {{- end }}
