@@ -12,12 +12,20 @@ RUN python3 -m pip install --quiet --no-cache-dir --disable-pip-version-check --
       --require-hashes --only-binary=:all: --target=/packages --requirement=/requirements.lock \
  && rm -r /packages/bin /packages/cel_expr_python/ext/ext_encoders.* \
       /packages/cel_expr_python/ext/ext_proto.* /packages/zstandard/_cffi.* \
- && find /packages \( -type d -name tests -o -type f -regex '.*\.\(a\|c\|h\|pxd\|pyi\|pyx\)' \) -prune -exec rm -r {} +
+ && find /packages \( -type d -name tests -o -type f -regex '.*\.\(a\|c\|h\|pxd\|pyi\|pyx\)' \) -prune -exec rm -r {} + \
+ && chmod -R a+rX /packages
+
+# COPY keeps the modes of the checkout. After a clone with umask 027, the image's user could not read the files.
+FROM ${PACKAGES} AS source
+COPY hack/release/commands /files/opt/berth/bin
+COPY src/berth /files/opt/berth/source/berth
+# Many manifests start kube-scheduler by this path.
+COPY hack/release/commands/berth /files/usr/local/bin/kube-scheduler
+RUN chmod -R u=rwX,go=rX /files
 
 FROM ${BASE} AS scheduler
 COPY --from=packages /packages /opt/berth/packages
-COPY hack/release/commands /opt/berth/bin
-COPY src/berth /opt/berth/source/berth
+COPY --from=source /files /
 ENV PATH=/opt/berth/bin:/usr/local/bin:/usr/bin:/bin \
     PYTHONPATH=/opt/berth/source:/opt/berth/packages \
     PYTHONPYCACHEPREFIX=/opt/berth/bytecode \
@@ -28,6 +36,8 @@ FROM scheduler AS checked
 USER 0
 COPY hack/release/check_image.py /
 RUN ["/usr/bin/python3", "/check_image.py"]
+USER 65532:65532
+RUN ["/usr/local/bin/kube-scheduler", "--version"]
 
 FROM scheduler
 COPY --from=checked /opt/berth/bytecode /opt/berth/bytecode

@@ -128,7 +128,7 @@ def build(
     if archive:
         archive.parent.mkdir(parents=True, exist_ok=True)
         archive.unlink(missing_ok=True)
-        run(engine, *shlex.split(ENGINES[engine].save.format(file=archive, image=image)))
+        run(engine, *(word.format(file=archive, image=image) for word in shlex.split(ENGINES[engine].save)))
     print(f"built {image}" + (f" and wrote {archive}" if archive else ""))
 
 
