@@ -453,6 +453,14 @@ def test_any_owner_is_asked_about_and_changed(live, files, word, kinds, command)
         assert "patch pod/" not in commands
 
 
+@pytest.mark.parametrize(
+    "word", ["sts", "sts.apps.kruise.io", "sts.v1beta1.apps.kruise.io", "statefulsets.apps.kruise.io"]
+)
+def test_a_custom_namesake_has_the_short_name_of_the_built_in_kind(files, word):
+    pod = a_chain(("apps.kruise.io/v1beta1", "StatefulSet"))[-1]
+    assert "tune-x" in files(f"{word}/tune --time=1ms", TAINTED, pod)
+
+
 def test_an_owner_whose_template_is_unread_or_in_doubt_is_only_named(live):
     for objects in (a_chain(RAY_JOB, RAY_CLUSTER)[1:], a_chain(RAY_JOB, RAY_CLUSTER, role="other")):
         commands = tolerating(live("rayjob/tune -o json --time=60", TAINTED, *objects))
