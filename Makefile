@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox kind test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest prepare release release-check publish released clean
+.PHONY: help env runtime demo sandbox kind test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest newest prepare release release-check publish released clean
 
 help: ## this list
 	@for target in $(COMMON); do $(DESCRIBED) | grep "^$$target "; done
@@ -195,6 +195,10 @@ lock: $(RELEASE_TOOLS) ## the newest versions of all packages for the image, wit
 lowest: $(RELEASE_TOOLS) ## some tests with the lowest versions that pyproject.toml allows; ARGS names other tests
 	@PYTHONDONTWRITEBYTECODE= $(BIN)/python -m hack.release.lowest $(ARGS)
 
+newest: ## the README's two commands on the newest Python, in a clone with a space in its path and with umask 027
+	@folder=$$(mktemp -d) && trap 'rm -rf "$$folder"' EXIT && umask 027 && git clone --quiet . "$$folder/my clone" && \
+	$(MAKE) --directory="$$folder/my clone" --jobs=1 demo test PYTHON=python$(firstword $(PYTHONS))
+
 image: ## the container image; `make image PLATFORM=linux/arm64 BASE=debian ARCHIVE=berth.tar`
 	@$(PYTHON) -m e2e.image $(if $(IMAGE),--image='$(IMAGE)') $(if $(PLATFORM),--platform='$(PLATFORM)') \
 		$(if $(BASE),--base='$(BASE)') $(if $(ARCHIVE),--archive='$(ARCHIVE)') $(ARGS)
@@ -225,7 +229,7 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m hack.release.check
-	@$(MAKE) --no-print-directory --jobs=1 lowest timed fuzz soak stories compat
+	@$(MAKE) --no-print-directory --jobs=1 newest lowest timed fuzz soak stories compat
 	@$(MAKE) --no-print-directory e2e-upstream ARGS='--quick --scheduler berth'
 	@$(MAKE) --no-print-directory release
 

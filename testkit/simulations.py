@@ -1,6 +1,7 @@
 """Runs `berth simulate` within the test's process."""
 
 import io
+import shlex
 import tempfile
 from contextlib import chdir, redirect_stdout
 
@@ -18,7 +19,7 @@ def printed(arguments: str, *objects: AnyObject, code: int = 0) -> str:
     """Runs in the folder of the six-node example. A file with the *objects* is the last argument."""
     with tempfile.NamedTemporaryFile(buffering=0) as file, chdir(SIX_NODES), redirect_stdout(io.StringIO()) as output:
         file.write(msgspec.json.encode(list(map(manifest_of, objects))))
-        assert simulate(["--namespace=default", *arguments.split(), *([file.name] if objects else [])]) == code
+        assert simulate(["--namespace=default", *shlex.split(arguments), *([file.name] if objects else [])]) == code
     return output.getvalue()
 
 

@@ -18,6 +18,8 @@ ROOT = image.ROOT
 DIST = ROOT / "dist"
 TOOLS = Path(sys.executable).parent
 MANIFESTS = ("replacement", "second-scheduler")
+# For a wheel, uv takes the first Python on PATH, even one for which a dependency has no build.
+INSTALLING = "\nTo install the commands: `uv tool install --python 3.14 kube_berth-{version}-py3-none-any.whl`\n"
 
 
 def run(*command: str | Path) -> None:
@@ -103,7 +105,7 @@ def main() -> None:
     python_package()
     contents()
     cluster_files(version, options.registry, DIST)
-    (DIST / "notes.md").write_text(notes(version), "utf-8")
+    (DIST / "notes.md").write_text(notes(version) + INSTALLING.format(version=version), "utf-8")
     for platform in options.platform or [""]:
         image_archive(version, options.registry, platform, options.base)
     sums = [f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in sorted(DIST.iterdir())]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -105,7 +106,7 @@ def test_two_at_once_do_not_disturb_each_other(shown: Shown) -> None:
 def test_the_last_line_of_the_demo_is_a_working_command(shown: Shown) -> None:
     assert "kubeconfig" not in shown.other_text.lower().replace("--kubeconfig …", "")
     command = shown.other_text.splitlines()[-1].strip()
-    assert command == f"{sys.executable} -m berth demo --keep"
+    assert shlex.split(command) == [sys.executable, "-m", "berth", "demo", "--keep"]
 
 
 def test_a_kubeconfig_that_cannot_be_written_is_a_clear_error(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import signal
 import socket
 import subprocess
@@ -52,7 +53,7 @@ def test_it_serves_nodes_and_a_kubeconfig_until_it_is_asked_to_end(tmp_path: Pat
         assert it.lines[0].startswith("API server at http://127.0.0.1:")
         assert it.lines[0].endswith(" with 3 hollow nodes; Ctrl-C ends it\n")
         assert it.lines[1] == f"  kubectl --kubeconfig {it.kubeconfig} get nodes\n"
-        assert it.lines[2].startswith(f"  {sys.executable} -m berth run --kubeconfig {it.kubeconfig} ")
+        assert it.lines[2].startswith(f"  {shlex.quote(sys.executable)} -m berth run --kubeconfig {it.kubeconfig} ")
         assert sandbox([f"--kubeconfig={it.kubeconfig}"]) == 1, "it would take the kubeconfig of one that runs"
         assert it.lines[2].endswith(" --feature-gates=GenericWorkload=true,GangScheduling=true\n")
         assert it.get("/apis/scheduling.k8s.io/v1alpha2/podgroups")["items"] == []

@@ -18,7 +18,7 @@ for module, names in {
 }.items():
     for name in names.split():
         vars(module).pop(name, None)
-del sys.modules["selectors"]  # it has chosen epoll
+sys.modules.pop("selectors", None)  # if it is loaded, it has chosen epoll
 
 def refuse(event, arguments):
     if event in ("open", "os.listdir", "os.scandir") and str(arguments[0]).startswith(("/proc", "/sys")):

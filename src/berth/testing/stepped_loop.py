@@ -5,6 +5,7 @@ import math
 import selectors
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from typing import Any
 
 
@@ -45,12 +46,15 @@ class SteppedLoop(asyncio.SelectorEventLoop):
 
     def run_until_idle(self) -> None:
         """Run until all coroutines wait. The caller may be an async test with a loop of its own."""
-        outer = asyncio._get_running_loop()  # noqa: SLF001 - asyncio exports it for event loops
-        asyncio._set_running_loop(None)  # noqa: SLF001 - the same
-        try:
+        with ExitStack() as restore:
+            if outer := asyncio._get_running_loop():  # noqa: SLF001 - asyncio exports it for event loops
+                # From Python 3.14 on, the current task belongs to the thread, and no other could start beside it.
+                if task := asyncio.current_task():
+                    asyncio._leave_task(outer, task)  # noqa: SLF001 - the same
+                    restore.callback(asyncio._enter_task, outer, task)  # noqa: SLF001 - the same
+                asyncio._set_running_loop(None)  # noqa: SLF001 - the same
+                restore.callback(asyncio._set_running_loop, outer)  # noqa: SLF001 - the same
             self.run_forever()
-        finally:
-            asyncio._set_running_loop(outer)  # noqa: SLF001 - the same
 
     def end(self) -> None:
         """Cancel all coroutines, and close the loop."""

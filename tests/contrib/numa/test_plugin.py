@@ -262,7 +262,7 @@ def test_a_profile_may_name_the_points_of_the_original():
 
 
 def test_simulate_reads_the_reports_of_the_example():
-    text = printed(f"--config={EXAMPLE}/scheduler.yaml {EXAMPLE}/cluster.yaml")
+    text = printed(f'--config="{EXAMPLE}/scheduler.yaml" "{EXAMPLE}/cluster.yaml"')
     assert "too little is known to be free within the NUMA zones" in text
     assert "Skipped" not in text
 

@@ -24,9 +24,10 @@ def small_objects():
         chain = chain, str(number)
 
 limits, hoard = plugin_limits.ProcessLimits(100, 40 << 20), []
-print(outcome(small_objects), {outcome(lambda: len(bytes(35 << 20))) for _ in range(9)})
-print(*(outcome(lambda: hoard.append(bytes(15 << 20))) for _ in range(3)), outcome(list), len(bytes(1 << 28)))
 """
+# After many small objects, the allocator keeps some megabytes by chance, and they count. So these cases run apart.
+FREED = "print(outcome(small_objects), {outcome(lambda: len(bytes(35 << 20))) for _ in range(9)})"
+KEPT = "print(*(outcome(lambda: hoard.append(bytes(15 << 20))) for _ in range(3)), outcome(list), len(bytes(1 << 28)))"
 
 STUCK = """
 async def main():
@@ -43,9 +44,12 @@ def run(code: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux limits the memory")
-def test_memory_counts_while_the_plugin_keeps_it() -> None:
-    result = run(MEMORY)
-    assert result.stdout.splitlines() == ["refused {'ok'}", f"ok ok refused ok {1 << 28}"], result.stderr
+@pytest.mark.parametrize(
+    ("calls", "outcomes"), [(FREED, "refused {'ok'}"), (KEPT, f"ok ok refused ok {1 << 28}")], ids=["freed", "kept"]
+)
+def test_memory_counts_while_the_plugin_keeps_it(calls, outcomes) -> None:
+    result = run(MEMORY + calls)
+    assert result.stdout.strip() == outcomes, result.stderr
 
 
 def test_a_process_that_is_stuck_in_c_code_writes_its_stacks_and_exits() -> None:

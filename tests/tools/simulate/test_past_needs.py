@@ -120,7 +120,7 @@ def test_a_namespace_that_is_being_deleted_takes_its_past_pods():
 def test_a_queue_that_is_gone_has_no_limit():
     queue = an_object("scheduling.volcano.sh/v1beta1", "Queue", "other", spec={})
     pod = past_pod("a", {"metadata": {"annotations": {"scheduling.volcano.sh/queue-name": "old"}}})
-    starts, notes = starts_and_notes(queue, pod, flags=f"--config {EXAMPLES}/quotas/with-queues.yaml")
+    starts, notes = starts_and_notes(queue, pod, flags=f'--config "{EXAMPLES}/quotas/with-queues.yaml"')
     assert (starts, "1 queue" in notes) == ([0], True)
 
 

@@ -32,7 +32,10 @@ for question in map(json.loads, sys.stdin):
 
 def an_oracle(folder: Path, version: str, **fields) -> Path:
     program = folder / f"oracle-{version}"
-    program.write_text(f"#!{sys.executable} -S{ORACLE}", encoding="utf-8")
+    python = folder / f"python-{version}"  # the first line of a script cannot name a path with a space
+    python.unlink(missing_ok=True)
+    python.symlink_to(sys.executable)
+    program.write_text(f"#!{python} -S{ORACLE}", encoding="utf-8")
     program.chmod(0o755)
     answers = {
         "scenario": {"version": version, "expect": scenario()["expect"], **fields},
