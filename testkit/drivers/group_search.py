@@ -12,8 +12,8 @@ from berth.api.node import Node
 from berth.api.pod import Pod, PodResourceClaim, PodResourceClaimStatus, TopologySpreadConstraint
 from berth.api.selectors import LabelSelector
 from berth.core.cluster.group_kinds import POD_GROUP
-from berth.core.scheduling.groups.decision import Decision, Leaf
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.search.decision import Decision, Leaf
+from berth.core.scheduling.groups.search.group_search import GroupSearch
 from berth.testing.builders import a_node
 
 GROUPS_ON = {"GenericWorkload": True}

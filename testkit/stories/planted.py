@@ -29,7 +29,7 @@ _QUOTAS: Final = "batch/quotas/quotas.py"
 _HELD_QUOTA: Final = "batch/holds/held_quota.py"
 _FAIR_ORDER: Final = "batch/order/fair_order.py"
 _READERS: Final = "batch/quotas/readers.py"
-_REST: Final = "scheduling/groups/rest.py"
+_REST: Final = "scheduling/groups/search/rest.py"
 _PICK_NODE: Final = "framework/preemption/pick_node.py"
 
 FAULTS: Final = (

@@ -34,7 +34,7 @@ from testkit.stories.story import (
 )
 
 from berth.api.json_objects import JsonObject
-from berth.core.scheduling.groups import greedy, large_groups
+from berth.core.scheduling.groups.search import greedy, large_groups
 
 # The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
 # five minutes after which Berth retries pods without an event.

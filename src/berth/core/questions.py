@@ -37,9 +37,10 @@ from berth.core.scheduling.attempt import Attempt as RunningAttempt
 from berth.core.scheduling.attempt import Unfit
 from berth.core.scheduling.extenders.consultation import interested
 from berth.core.scheduling.groups.commit import failed_members
-from berth.core.scheduling.groups.decision import Cause, RootDecision
-from berth.core.scheduling.groups.group_cycle import GroupCycle, leaves_of, refusal_of
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.group_cycle import leaves_of, refusal_of
+from berth.core.scheduling.groups.search.cycle import GroupCycle
+from berth.core.scheduling.groups.search.decision import Cause, RootDecision
+from berth.core.scheduling.groups.search.group_search import GroupSearch
 from berth.core.scheduling.nodes.diagnosis import NO_NODES, FitError
 from berth.core.scheduling.nodes.filters import CycleError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder, NoNodes
@@ -275,7 +276,8 @@ class Questions:
             since_s = finder.steps.now()
         with GroupSearch(finder, self.cluster, entry.members, attempt, self.progress) as search:
             cycle = GroupCycle(search, entry.root, leaves, last_round, self.progress, parts_since_s=since_s)
-            return cycle.decide(preempt=preempt)
+            decision = cycle.place()
+            return cycle.preempt(decision) if preempt else (decision, None)
 
     @contextmanager
     def _with_own_room(self, pod: Pod) -> Iterator[None]:

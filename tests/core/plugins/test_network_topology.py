@@ -13,7 +13,7 @@ from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups
 
 from berth.api.json_objects import merge_patch
 from berth.core.config.faults import ConfigError
-from berth.core.scheduling.groups import greedy
+from berth.core.scheduling.groups.search import greedy
 
 VOLCANO = VolcanoGroups()
 CUSTOM = CustomGroups()

@@ -36,7 +36,7 @@ from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.groups.search.decision import RootDecision
 from berth.core.scheduling.reasons import UNSCHEDULABLE, reason_by_pre_filter
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 

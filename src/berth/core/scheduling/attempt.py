@@ -11,7 +11,7 @@ from berth.core.framework.unfinished import MustWait, Progress
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.extenders.consultation import Consultation
-from berth.core.scheduling.groups.rest import Rest
+from berth.core.scheduling.groups.search.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
 

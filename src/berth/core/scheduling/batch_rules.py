@@ -13,7 +13,7 @@ from berth.core.queueing.queue_rules import QueueRules
 from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.groups.search.decision import RootDecision
 from berth.core.scheduling.reasons import Reason, Rejected
 
 T = TypeVar("T")

@@ -30,7 +30,8 @@ from berth.core.scheduling.evicting.group_evictions import GroupEvictions
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
 from berth.core.scheduling.failures import Failure, failed_scheduling, handle_failure
 from berth.core.scheduling.groups.commit import GroupCommits
-from berth.core.scheduling.groups.group_cycle import GroupCycles, GroupOutcome
+from berth.core.scheduling.groups.group_cycle import GroupCycles
+from berth.core.scheduling.groups.search.cycle import GroupOutcome
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
 from berth.core.scheduling.reports.ignored_groups import warn_of_ignored_groups

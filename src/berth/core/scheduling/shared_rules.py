@@ -6,8 +6,8 @@ from berth.core.queueing.rooms.kept_room import KEPT_S
 from berth.core.scheduling.audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.audit import OUTDATED as AUDIT_OUTDATED
-from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec, shape_of
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
+from berth.core.scheduling.groups.search.bounds import MAX_SHAPES, by_spec, shape_of
 from berth.core.scheduling.nodes.diagnosis import left_out
 from berth.core.scheduling.nodes.score_cache import draw
 

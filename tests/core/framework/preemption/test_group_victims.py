@@ -9,7 +9,7 @@ from testkit.effort import cases
 
 from berth.core.cluster.group_kinds import COMPOSITE_POD_GROUP, POD_GROUP
 from berth.core.framework.preemption import group_reprieve, group_victims
-from berth.core.scheduling.groups.post_filter import GroupWhatIf
+from berth.core.scheduling.groups.search.post_filter import GroupWhatIf
 
 
 @pytest.fixture(autouse=True, params=["small cluster", "large cluster"])

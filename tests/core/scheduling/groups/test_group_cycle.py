@@ -13,7 +13,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.framework.unfinished import Unfinished
 from berth.core.plugins.node_ports import NodePorts
-from berth.core.scheduling.groups import greedy
+from berth.core.scheduling.groups.search import greedy
 from berth.testing.builders import a_node
 
 

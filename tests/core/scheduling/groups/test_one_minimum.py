@@ -13,7 +13,7 @@ from testkit.live.volume_claims import BOUND, a_claim, a_volume
 from berth.api.json_objects import merge_patch
 from berth.core.scheduling.core_events import Answered
 from berth.core.scheduling.extenders.extender_calls import FilterReply
-from berth.core.scheduling.groups import greedy, large_groups
+from berth.core.scheduling.groups.search import greedy, large_groups
 
 FORM = BuiltInGroups()
 LIMIT = 6

@@ -7,7 +7,7 @@ from testkit.live.pod_groups import BuiltInGroups, members
 from testkit.live.quotas import a_quota, in_namespace, quota_profile
 
 from berth.api.json_objects import merge_patch
-from berth.core.scheduling.groups.group_cycle import GroupCycle
+from berth.core.scheduling.groups.search.cycle import GroupCycle
 
 FORM = BuiltInGroups()
 UNTAINTED = merge_patch(a_node("tainted", cpu="2"), {"spec": {"taints": []}})
@@ -17,8 +17,8 @@ NO_HOLDS = {"heldRoom": {"forGangsAfter": "0s"}}
 @pytest.fixture
 def searches(monkeypatch):
     found = []
-    decide = GroupCycle.decide
-    monkeypatch.setattr(GroupCycle, "decide", lambda self, **how: found.append(self.root.name) or decide(self, **how))
+    place = GroupCycle.place
+    monkeypatch.setattr(GroupCycle, "place", lambda self: found.append(self.root.name) or place(self))
     return found
 
 

@@ -21,7 +21,7 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.decision import Cause, RootDecision
+from berth.core.scheduling.groups.search.decision import Cause, RootDecision
 from berth.core.scheduling.reasons import UNSCHEDULABLE, Rejected
 
 

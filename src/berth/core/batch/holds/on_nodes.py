@@ -33,7 +33,7 @@ from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.rooms.kept_out import suits
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.groups.search.decision import RootDecision
 
 _LONGEST_WAIT_S: Final = 86_400.0  # of such a borrower; with half a day, a busy cluster does a twentieth less work
 

@@ -34,11 +34,11 @@ from berth.core.framework.preemption.victim_units import dry_run_by_node, victim
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.groups.decision import Leaf
 from berth.core.scheduling.groups.group_cycle import leaves_of
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.group_tree import subtree_of
-from berth.core.scheduling.groups.post_filter import GroupWhatIf
+from berth.core.scheduling.groups.search.decision import Leaf
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.group_tree import subtree_of
+from berth.core.scheduling.groups.search.post_filter import GroupWhatIf
 from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 from berth.core.scheduling.verdicts import QuestionFinders
@@ -160,7 +160,7 @@ class RoomSearch:
             return _Lack.MEMBERS
         rows = [row for row in map(cluster.table.row_of, preferred) if row is not None]
         with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
-            search.greedy.renew_time(_LONGEST_SEARCH_S)
+            search.greedy.begin_what_ifs(_LONGEST_SEARCH_S)
             what_if = GroupWhatIf(search, cluster.groups, entry.root, tree.untried(), None, None)
             own = frozenset(what_if.leaves)  # their running members wait for the others
             units = victim_units(cluster, self._ranking, ending, own, protected=stuck)

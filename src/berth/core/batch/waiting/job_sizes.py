@@ -21,8 +21,8 @@ from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import by_spec
-from berth.core.scheduling.groups.decision import RootDecision
+from berth.core.scheduling.groups.search.bounds import by_spec
+from berth.core.scheduling.groups.search.decision import RootDecision
 
 
 def size_of_pod(parts: Parts, entry: QueueEntry, failure: Failure) -> JobSize | None:

@@ -22,7 +22,9 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.batch_rules import BatchRules
 from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.decision import (
+from berth.core.scheduling.groups.group_binding import GroupBinding
+from berth.core.scheduling.groups.group_reports import GroupReports, name_of
+from berth.core.scheduling.groups.search.decision import (
     GREEDY,
     NO_MERGED_PLACEMENTS,
     NO_PLACEMENTS,
@@ -30,8 +32,6 @@ from berth.core.scheduling.groups.decision import (
     Decision,
     RootDecision,
 )
-from berth.core.scheduling.groups.group_binding import GroupBinding
-from berth.core.scheduling.groups.group_reports import GroupReports, name_of
 from berth.core.scheduling.reasons import INVALID_GROUP, WAITING_FOR_GROUP, Reason
 
 _INVALID: Final = ("mixed", "invalid")  # kinds of causes that only a change of the group removes

@@ -23,9 +23,9 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import POD_IS_GONE, AssumedPod, Bindings, node_is_gone, unexpected
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.failures import Failure, failure_of_one_node
-from berth.core.scheduling.groups.bounds import counted_requests, overcommitted_resource
-from berth.core.scheduling.groups.decision import Assignment, Cause, RootDecision
 from berth.core.scheduling.groups.group_reports import GroupReports, record_event
+from berth.core.scheduling.groups.search.bounds import counted_requests, overcommitted_resource
+from berth.core.scheduling.groups.search.decision import Assignment, Cause, RootDecision
 from berth.core.scheduling.instructions import DeletePod
 from berth.core.scheduling.tasks import Future
 

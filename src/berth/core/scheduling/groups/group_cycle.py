@@ -1,122 +1,39 @@
-"""The scheduling cycle of a group: it checks the group, searches nodes for the members, and may look for victims.
+"""`GroupCycles`: checks a group that has left the queue, collects the inputs of its cycle, and runs that.
 
 A cycle is never interrupted. A large gang gets several cycles in one attempt; see `large_groups`.
 
-Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup`` and ``podGroupCycle``.
+Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``scheduleOnePodGroup``.
 """
 
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Final, NamedTuple
-
-from msgspec.structs import replace
 
 from berth.api.quantity import QuantityError
 from berth.core.cluster.groups import Group, GroupKey
-from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
-from berth.core.framework.status import Code, Status, error, unschedulable
-from berth.core.framework.unfinished import Progress, Unfinished
+from berth.core.framework.group_interface import PreemptionRound
+from berth.core.framework.status import Status, error
+from berth.core.framework.unfinished import Unfinished
 from berth.core.log_lines.schedule_one_podgroup import attempt_begins, no_gang_plugin
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
-from berth.core.scheduling.groups.causes import unproven
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Decision, Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.group_tree import failed_tree, invalid_tree
-from berth.core.scheduling.groups.large_groups import must_go_whole, ready_for_parts, rest_of, with_cause_for_size
 from berth.core.scheduling.groups.member_checks import disagreement
-from berth.core.scheduling.groups.member_extenders import GroupConsultation
-from berth.core.scheduling.groups.post_filter import GroupWhatIf, after_post_filter, run_pod_group_post_filter
-from berth.core.scheduling.groups.root_search import place_root
+from berth.core.scheduling.groups.search.cycle import GroupCycle, GroupOutcome
+from berth.core.scheduling.groups.search.decision import Cause, Decision, Leaf, RootDecision
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.group_tree import failed_tree, invalid_tree
+from berth.core.scheduling.groups.search.large_groups import (
+    must_go_whole,
+)
+from berth.core.scheduling.groups.search.member_extenders import GroupConsultation
 from berth.core.scheduling.groups.shortages import Shortages
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.nodes.filters import CycleError
 
 _LOG = logging.getLogger(__name__)
-
-# Other pods wait during the search for victims, which cannot pause. It places all members about three times.
-_VICTIMS_S: Final = 1.0
-_VICTIMS_S_PER_MEMBER: Final = 0.001
-_LONGEST_VICTIMS_S: Final = 3.0  # well below the time in which the leader must renew its lease
-_OUT_OF_TIME: Final = "the search for pods to evict ran out of time"
-
-GroupOutcome = tuple[RootDecision, GroupPostFilterResult | None]
-
-
-class GroupCycle(NamedTuple):
-    """The inputs of a group's cycle. The block of *search* has been entered.
-
-    Attributes:
-        last_round: the group's preemption that is under way, if any.
-        review: raises `Unanswered` until the extenders have accepted the victims.
-        reconsider: raises `Unanswered` if another question to the extenders may help a failed search.
-        parts_since_s: the stopwatch when other pods began to wait. None if the cycle must place the whole minimum.
-    """
-
-    search: GroupSearch
-    root: Group
-    leaves: Sequence[Leaf]
-    last_round: PreemptionRound | None
-    progress: Progress | None
-    review: Callable[[GroupPostFilterResult], None] | None = None
-    reconsider: Callable[[], None] | None = None
-    parts_since_s: float | None = None
-
-    def decide(self, *, preempt: bool = True) -> GroupOutcome:
-        """Return the decision, and the result of PodGroupPostFilter if that ran. Placed members stay on the trial."""
-        search = self.search
-        greedy = search.greedy
-        groups = search.cluster.groups
-        decision = self._place()
-        if self.reconsider and decision.status.rejected:
-            self.reconsider()
-        greedy.planned = {}
-        if decision.status.ok and self._spoils_plan(decision):
-            search.trial.undo_to(0)
-            decision = replace(decision, status=unschedulable(GROUP_UNSCHEDULABLE))
-        if decision.status.ok and greedy.paused_on is not None:
-            return replace(decision, rest=rest_of(search, decision, greedy.paused_on)), None
-        greedy.paused_on = None
-        if decision.status.ok and self.last_round is not None:
-            return replace(decision, nominations=search.greedy.nominated), None
-        if not preempt or decision.status.code is not Code.UNSCHEDULABLE:
-            return decision, None
-        if search.greedy.extenders:
-            search.greedy.extenders.is_what_if = True
-        greedy.renew_time(min(_VICTIMS_S + _VICTIMS_S_PER_MEMBER * len(search.members), _LONGEST_VICTIMS_S))
-        what_if = GroupWhatIf(search, groups, self.root, decision, self.last_round, self.progress)
-        result = run_pod_group_post_filter(what_if)
-        if self.review and result.victims and not result.is_ongoing:
-            self.review(result)
-        if not result.status.ok:
-            decision = replace(decision, obstacles=frozenset(what_if.obstacles))
-        if greedy.overtime_s and decision.is_proven:  # a later search for victims may get further
-            result = result._replace(remark="" if result.status.ok else _OUT_OF_TIME)
-            leaves = (replace(each, cause=each.cause and unproven(each.cause)) for each in decision.leaves)
-            decision = replace(decision, leaves=tuple(leaves))
-        return after_post_filter(decision, result), result
-
-    def _place(self) -> RootDecision:
-        search = self.search
-        if self.parts_since_s is None:
-            return place_root(search, self.root, self.leaves)
-        with search.greedy.in_parts(self.parts_since_s):
-            ready = ready_for_parts(search, self.leaves)
-            if not isinstance(ready, Cause):
-                return place_root(search, self.root, ready)
-        return with_cause_for_size(place_root(search, self.root, self.leaves), ready)
-
-    def _spoils_plan(self, decision: RootDecision) -> bool:
-        """Return True if a part of the group would start off its nominated nodes, so the rest may need new victims."""
-        if self.last_round is None or not self.last_round.victims_left(self.search.cluster):
-            return False
-        assigned = {each.member.uid: each.node_name for each in decision.assignments}
-        nominated = self.search.greedy.nominated
-        return not (nominated.keys() <= assigned.keys() or assigned.items() <= nominated.items())
 
 
 class GroupCycles:
@@ -166,8 +83,11 @@ class GroupCycles:
         with GroupSearch(finder, self._parts.cluster, entry.members, tie_breaker, attempt.progress) as search:
             last_round = self._rounds.get(entry.root.key)
             awaits_victims = last_round is not None and last_round.victims_left(self._parts.cluster)
+            # A gang that awaits victims is not divided: its first part would start, and the rest find no room yet.
             since_s = None if entry.goes_whole or awaits_victims else attempt.run_start_s
-            cycle = GroupCycle(search, entry.root, leaves, last_round, attempt.progress, parts_since_s=since_s)
+            cycle = GroupCycle(
+                search, entry.root, leaves, last_round, attempt.progress, entry.planned, parts_since_s=since_s
+            )
             if isinstance(extenders, GroupConsultation):
                 configured = self._parts.profiles.config.extenders
                 search.consult(extenders, configured, leaves)
@@ -193,22 +113,18 @@ class GroupCycles:
 
 
 def _decide(attempt: Attempt, entry: GroupEntry, cycle: GroupCycle, recorder: Recorder | None) -> GroupOutcome:
-    """Run the cycle. If it must wait, keep the nodes that it has found, so that its next run gets further."""
-    search = cycle.search
-    greedy = search.greedy
-    greedy.planned = entry.planned
     if recorder is not None:
-        may_pause = cycle.parts_since_s is not None
-        recorder.group_search_begins(search, cycle.root, cycle.leaves, cycle.last_round, may_pause=may_pause)
+        recorder.group_search_begins(cycle)
     try:
-        decision, result = cycle.decide(preempt=not attempt.has_parts)
+        decision = cycle.place()
     except Unfinished:
-        is_before_post_filter = greedy.planned is entry.planned
-        if is_before_post_filter and len(greedy.chosen) > len(entry.planned):
-            entry.planned = greedy.chosen
+        # The cycle must wait, and will run again. With the nodes that it has found so far, it then gets further.
+        entry.planned = max(entry.planned, cycle.search.greedy.chosen, key=len)
         raise
+    # A later part does not preempt. All parts are released, and the next attempt tries the gang as a whole.
+    decision, result = (decision, None) if attempt.has_parts else cycle.preempt(decision)
     if recorder is not None:
-        recorder.group_decided(search, cycle.progress, decision, result)
+        recorder.group_decided(cycle.search, cycle.progress, decision, result)
     return decision, result
 
 

@@ -32,7 +32,7 @@ from berth.core.queueing.reports import ReportKind
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.core_events import WriteResult
 from berth.core.scheduling.failures import Failure, failed_scheduling
-from berth.core.scheduling.groups.decision import Cause
+from berth.core.scheduling.groups.search.decision import Cause
 from berth.core.scheduling.instructions import PatchObject, PatchPodStatus, RecordEvent, Write
 from berth.core.scheduling.reasons import UNSCHEDULABLE, WAITING_FOR_GROUP
 from berth.core.scheduling.tasks import Tasks, TimedWait

@@ -17,9 +17,9 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import Code
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
-from berth.core.scheduling.groups.bounds import MAX_SHAPES, by_spec
-from berth.core.scheduling.groups.decision import Leaf, RootDecision
-from berth.core.scheduling.groups.slot_counts import SlotCounts
+from berth.core.scheduling.groups.search.bounds import MAX_SHAPES, by_spec
+from berth.core.scheduling.groups.search.decision import Leaf, RootDecision
+from berth.core.scheduling.groups.search.slot_counts import SlotCounts
 
 _REPEATED_S: Final = 900.0  # the details in the message, such as the reasons of each node, are at most so old
 

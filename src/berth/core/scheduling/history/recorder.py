@@ -9,22 +9,22 @@ from typing import Any
 from msgspec.structs import replace
 
 from berth.api.meta import PodKey, PodUid
-from berth.core.cluster.groups import Group
 from berth.core.cluster.kinds import NODE, POD, RESOURCE_SLICE
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.tried_models import TriedModels
-from berth.core.framework.group_interface import GroupPostFilterResult, PreemptionRound
+from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.status import Status
 from berth.core.framework.unfinished import CUT_SHORT, Progress
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod, FittingResize
 from berth.core.scheduling.core_events import CoreEvent, Difference, ObjectDeleted, ObjectUpdated
 from berth.core.scheduling.extenders.consultation import Consultation
-from berth.core.scheduling.groups.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.group_reports import name_of
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.member_extenders import GroupConsultation
+from berth.core.scheduling.groups.search.cycle import GroupCycle
+from berth.core.scheduling.groups.search.decision import RootDecision
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.member_extenders import GroupConsultation
 from berth.core.scheduling.history.assumptions import Assumptions, RecordedUsage
 from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import KINDS, DecisionLine, ExtenderAnswers, GroupInputs, ObjectLine
@@ -122,18 +122,10 @@ class Recorder:
         if found is not None and found.scored is not None:
             self._journal.nodes_scored(pod.key, found.node_name, found.scored.rows, found.scored.totals)
 
-    def group_search_begins(
-        self,
-        search: GroupSearch,
-        root: Group,
-        leaves: Sequence[Leaf],
-        last_round: PreemptionRound | None,
-        *,
-        may_pause: bool,
-    ) -> None:
+    def group_search_begins(self, cycle: GroupCycle) -> None:
         """Note the inputs of a group's search, before the search changes them."""
-        self._group_name = name_of(root)
-        self._group_inputs = replace(_group_inputs(search, root, leaves, last_round), may_pause=may_pause)
+        self._group_name = name_of(cycle.root)
+        self._group_inputs = _group_inputs(cycle)
 
     def group_decided(
         self,
@@ -200,16 +192,17 @@ class Recorder:
         return known.metadata.resource_version if known else ""
 
 
-def _group_inputs(
-    search: GroupSearch, root: Group, leaves: Sequence[Leaf], last: PreemptionRound | None
-) -> GroupInputs:
+def _group_inputs(cycle: GroupCycle) -> GroupInputs:
+    search = cycle.search
+    last = cycle.last_round
     cluster = search.cluster
     inputs = GroupInputs(
-        root=root.key,
+        root=cycle.root.key,
         members=tuple(each.key for each in search.members),
-        minimums={leaf.group.key: leaf.min_count for leaf in leaves},
+        minimums={leaf.group.key: leaf.min_count for leaf in cycle.leaves},
         look_ahead=search.look_ahead_steps,
-        remembered=search.greedy.planned,
+        remembered=dict(cycle.planned),
+        may_pause=cycle.parts_since_s is not None,
     )
     if last is None:
         return inputs

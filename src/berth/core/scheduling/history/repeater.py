@@ -28,10 +28,10 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.extenders.consultation import Consultation, Unanswered, interested
 from berth.core.scheduling.extenders.extender_calls import FilterReply, PreemptReply, PrioritizeReply
-from berth.core.scheduling.groups.decision import Leaf
-from berth.core.scheduling.groups.group_cycle import GroupCycle
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.member_extenders import GroupConsultation
+from berth.core.scheduling.groups.search.cycle import GroupCycle
+from berth.core.scheduling.groups.search.decision import Leaf
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.member_extenders import GroupConsultation
 from berth.core.scheduling.history.assumptions import RecordedUsage
 from berth.core.scheduling.history.journal import Journal
 from berth.core.scheduling.history.lines import (
@@ -155,12 +155,12 @@ class Repeater:
         self._recorder.cycle_begins(finder)
         with GroupSearch(finder, cluster, members, line.attempt) as search:
             search.look_ahead_steps = inputs.look_ahead
-            search.greedy.planned = inputs.remembered
             if extenders := self._answers(GroupConsultation, line, members):
                 search.consult(extenders, self._parts.profiles.config.extenders, leaves)
-            self._recorder.group_search_begins(search, root, leaves, last_round, may_pause=inputs.may_pause)
             since_s = search.finder.steps.now() if inputs.may_pause else None
-            decision, result = GroupCycle(search, root, leaves, last_round, None, parts_since_s=since_s).decide()
+            cycle = GroupCycle(search, root, leaves, last_round, None, inputs.remembered, parts_since_s=since_s)
+            self._recorder.group_search_begins(cycle)
+            decision, result = cycle.preempt(cycle.place())
             self._recorder.group_decided(search, None, decision, result)
 
     def _pod(self, line: DecisionLine, key: PodKey) -> PodInfo:

@@ -31,7 +31,7 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, NeedsSlice
 from berth.core.scheduling.extenders.consultation import Unanswered
 from berth.core.scheduling.extenders.extenders import Extenders
-from berth.core.scheduling.groups.rest import Rest, endangers
+from berth.core.scheduling.groups.search.rest import Rest, endangers
 from berth.core.scheduling.resizes import waiting_version
 from berth.core.scheduling.waiting.time_budgets import QUICK_S, SLICE_S, TimeBudgets
 

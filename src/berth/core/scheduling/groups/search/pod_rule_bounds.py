@@ -21,7 +21,14 @@ from berth.core.plugins.inter_pod_affinity.plugin import REQUIRED_STATE
 from berth.core.plugins.inter_pod_affinity.required_terms import RequiredState
 from berth.core.plugins.pod_topology_spread.hard_constraints import HardConstraint
 from berth.core.plugins.pod_topology_spread.plugin import HARD_STATE
-from berth.core.scheduling.groups.bounds import MAX_REQUIREMENTS, MAX_TERMS, Bounds, DomainLimit, Shape, short_terms
+from berth.core.scheduling.groups.search.bounds import (
+    MAX_REQUIREMENTS,
+    MAX_TERMS,
+    Bounds,
+    DomainLimit,
+    Shape,
+    short_terms,
+)
 
 
 def count_pod_rules(profile: Profile, bounds: Bounds, shape: Shape) -> None:

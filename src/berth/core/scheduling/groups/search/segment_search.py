@@ -22,11 +22,11 @@ from berth.core.cluster.topology.tree import Level, NetworkTree, by_domain, in_d
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import Code, Status, unresolvable
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.causes import unproven
-from berth.core.scheduling.groups.closeness import Closeness
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
-from berth.core.scheduling.groups.greedy import PART_STEPS
-from berth.core.scheduling.groups.group_search import FEW_STEPS, GroupSearch
+from berth.core.scheduling.groups.search.causes import unproven
+from berth.core.scheduling.groups.search.closeness import Closeness
+from berth.core.scheduling.groups.search.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.core.scheduling.groups.search.greedy import PART_STEPS
+from berth.core.scheduling.groups.search.group_search import FEW_STEPS, GroupSearch
 
 _LEAST_TRIES: Final = 4  # domains for a segment, even if the budget of steps is spent
 

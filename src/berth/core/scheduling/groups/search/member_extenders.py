@@ -30,7 +30,7 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.status import Code, PluginError, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.extenders.consultation import Consultation, Unanswered, interested
-from berth.core.scheduling.groups.bounds import shape_of
+from berth.core.scheduling.groups.search.bounds import shape_of
 from berth.core.scheduling.nodes.filters import CycleError
 
 _NOT_OFFERED: Final = unschedulable("node(s) had no room when the extenders were asked").by(EXTENDER)

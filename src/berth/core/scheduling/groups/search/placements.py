@@ -29,17 +29,17 @@ from berth.core.framework.run import FAULTS, fault_text
 from berth.core.framework.status import Code, PluginError, error, unschedulable
 from berth.core.framework.timing import timed
 from berth.core.framework.traits import ROOM_CHECKS
-from berth.core.scheduling.groups.bounds import Bounds
-from berth.core.scheduling.groups.causes import unproven
-from berth.core.scheduling.groups.decision import (
+from berth.core.scheduling.groups.search.bounds import Bounds
+from berth.core.scheduling.groups.search.causes import unproven
+from berth.core.scheduling.groups.search.decision import (
     GROUP_UNSCHEDULABLE,
     NO_MERGED_PLACEMENTS,
     NO_PLACEMENTS,
     Cause,
     RootDecision,
 )
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.group_tree import Subtree, overruled
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.group_tree import Subtree, overruled
 from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.nodes.find_nodes import Found
 

@@ -5,7 +5,7 @@ from testkit.builders.groups import a_member, members_of
 from testkit.drivers.group_search import GangSearch, nodes_of, nodes_with
 
 from berth.core.framework.status import Code
-from berth.core.scheduling.groups import greedy
+from berth.core.scheduling.groups.search import greedy
 
 
 @pytest.mark.parametrize(

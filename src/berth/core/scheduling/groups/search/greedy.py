@@ -7,7 +7,7 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``podGroupSchedulingDefaultA
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -25,8 +25,8 @@ from berth.core.framework.status import SUCCESS, Code, Status, error, unresolvab
 from berth.core.framework.traits import SPEC_CHECKS
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure, failure_of_one_node
-from berth.core.scheduling.groups.causes import cause_of_member, lack_of_member
-from berth.core.scheduling.groups.decision import (
+from berth.core.scheduling.groups.search.causes import cause_of_member, lack_of_member
+from berth.core.scheduling.groups.search.decision import (
     GROUP_UNSCHEDULABLE,
     Assignment,
     Cause,
@@ -35,8 +35,8 @@ from berth.core.scheduling.groups.decision import (
     Pick,
     Proposals,
 )
-from berth.core.scheduling.groups.member_extenders import GroupConsultation
-from berth.core.scheduling.groups.shortlist import Shortlist, needs_shortlist
+from berth.core.scheduling.groups.search.member_extenders import GroupConsultation
+from berth.core.scheduling.groups.search.shortlist import Shortlist, needs_shortlist
 from berth.core.scheduling.nodes.diagnosis import NO_NODES, FitError
 from berth.core.scheduling.nodes.equal_pods import CACHED_SIGNATURES
 from berth.core.scheduling.nodes.filters import CycleError
@@ -81,7 +81,6 @@ class Greedy:
     Attributes:
         steps: the work so far. The cycle of an ordinary pod is one step.
         nominated: the nodes that members try first.
-        planned: the same for members without a nomination, from held room or from an attempt that had to wait.
         chosen: the last node of each member that has had one.
         paused_on: the rows of a run that has ended before the minimum was placed. Its success is only a part, which
             the search must return at once.
@@ -107,7 +106,7 @@ class Greedy:
         self.steps = 0
         self.num_alternatives = 1
         self.nominated: dict[PodUid, str] = {}
-        self.planned: dict[PodUid, str] = {}
+        self._planned: Mapping[PodUid, str] = {}
         self.chosen: dict[PodUid, str] = {}
         self.paused_on: Rows | None = None
         self._ran_out_before = False
@@ -125,7 +124,20 @@ class Greedy:
     def ran_out_of_time(self) -> bool:
         return self._ran_out_before or self.overtime_s > 0
 
-    def renew_time(self, limit_s: float) -> None:
+    @contextmanager
+    def placing(self, planned: Mapping[PodUid, str]) -> Iterator[None]:
+        """Let members try their *planned* nodes first. These, and a pause, end with the block."""
+        self._planned = planned
+        try:
+            yield
+        finally:
+            self._planned = {}
+            self.paused_on = None
+
+    def begin_what_ifs(self, limit_s: float) -> None:
+        """Prepare the runs that try the cluster without some pods. They get a time limit of their own."""
+        if self.extenders:
+            self.extenders.is_what_if = True
         self._ran_out_before = self.ran_out_of_time
         self._end_s = self._finder.steps.now() + limit_s
 
@@ -302,7 +314,7 @@ class Greedy:
         self, member: PodInfo, rows: Rows, proposals: Proposals | None
     ) -> tuple[CycleState, Found] | None:
         proposed = proposals.nodes.get(member.uid) if proposals else None
-        row = self.table.row_of(self.nominated.get(member.uid) or proposed or self.planned.get(member.uid, ""))
+        row = self.table.row_of(self.nominated.get(member.uid) or proposed or self._planned.get(member.uid, ""))
         if row is None or len(rows) == 1 or row not in rows:
             return None
         state, found = self.find(member, np.array([row], dtype=np.intp))

@@ -22,8 +22,8 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.status import histogram
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import Bounds, Shape, counted_requests
-from berth.core.scheduling.groups.decision import Cause, Leaf
+from berth.core.scheduling.groups.search.bounds import Bounds, Shape, counted_requests
+from berth.core.scheduling.groups.search.decision import Cause, Leaf
 
 _MAX_DETAIL: Final = 400  # characters; a pod may name thousands of resources
 

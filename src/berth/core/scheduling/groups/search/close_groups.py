@@ -18,10 +18,10 @@ from berth.core.cluster.topology.segments import Segment, limits_of, segments_of
 from berth.core.cluster.topology.tree import Level, NetworkTree
 from berth.core.framework.group_interface import Domains
 from berth.core.framework.profile import Profile
-from berth.core.scheduling.groups.bounds import Bounds
-from berth.core.scheduling.groups.closeness import Closeness
-from berth.core.scheduling.groups.decision import Leaf
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.search.bounds import Bounds
+from berth.core.scheduling.groups.search.closeness import Closeness
+from berth.core.scheduling.groups.search.decision import Leaf
+from berth.core.scheduling.groups.search.group_search import GroupSearch
 
 _NO_TREE: Final = NetworkTree(fault="the profile lacks the plugin NetworkTopology (in the chart: topology.enabled)")
 

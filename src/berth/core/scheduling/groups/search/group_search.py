@@ -22,13 +22,13 @@ from berth.core.framework.status import Code, unschedulable
 from berth.core.framework.traits import ROOM_CHECKS
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import Bounds, by_spec
-from berth.core.scheduling.groups.causes import cause_of_bounds, unproven
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
-from berth.core.scheduling.groups.greedy import Greedy, is_rejected_by
-from berth.core.scheduling.groups.look_ahead import LookAhead
-from berth.core.scheduling.groups.member_extenders import GroupConsultation
-from berth.core.scheduling.groups.pod_rule_bounds import count_pod_rules
+from berth.core.scheduling.groups.search.bounds import Bounds, by_spec
+from berth.core.scheduling.groups.search.causes import cause_of_bounds, unproven
+from berth.core.scheduling.groups.search.decision import GROUP_UNSCHEDULABLE, Assignment, Cause, Decision, Leaf
+from berth.core.scheduling.groups.search.greedy import Greedy, is_rejected_by
+from berth.core.scheduling.groups.search.look_ahead import LookAhead
+from berth.core.scheduling.groups.search.member_extenders import GroupConsultation
+from berth.core.scheduling.groups.search.pod_rule_bounds import count_pod_rules
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 from berth.core.scheduling.trial import Trial
 

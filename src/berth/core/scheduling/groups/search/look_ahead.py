@@ -26,10 +26,10 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.slots import free_amounts
 from berth.core.framework.traits import SPEC_CHECKS, Checks
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import MAX_TERMS, Bounds, Shape, short_terms
-from berth.core.scheduling.groups.causes import unproven
-from berth.core.scheduling.groups.decision import Assignment, Decision
-from berth.core.scheduling.groups.greedy import Greedy, is_rejected_by
+from berth.core.scheduling.groups.search.bounds import MAX_TERMS, Bounds, Shape, short_terms
+from berth.core.scheduling.groups.search.causes import unproven
+from berth.core.scheduling.groups.search.decision import Assignment, Decision
+from berth.core.scheduling.groups.search.greedy import Greedy, is_rejected_by
 from berth.core.scheduling.nodes.find_nodes import Found
 
 _SMALL: Final = 32  # members; in a larger group, backtracking would never get back to the first choices

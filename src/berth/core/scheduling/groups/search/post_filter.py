@@ -38,7 +38,7 @@ from berth.core.framework.status import Code, PluginError, Status, error, unsche
 from berth.core.framework.traits import ROOM_CHECKS, Checks
 from berth.core.framework.unfinished import Progress
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.bounds import (
+from berth.core.scheduling.groups.search.bounds import (
     Bounds,
     by_spec,
     counted_requests,
@@ -46,11 +46,11 @@ from berth.core.scheduling.groups.bounds import (
     overcommitted_resource,
     repel_each_other,
 )
-from berth.core.scheduling.groups.close_groups import domains_of, levels_for, segment_domains_of
-from berth.core.scheduling.groups.decision import Cause, Leaf, RootDecision
-from berth.core.scheduling.groups.fewest_domains import Near, closest_slots, count_domains
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.root_search import by_tasks, place_root
+from berth.core.scheduling.groups.search.close_groups import domains_of, levels_for, segment_domains_of
+from berth.core.scheduling.groups.search.decision import Cause, Leaf, RootDecision
+from berth.core.scheduling.groups.search.fewest_domains import Near, closest_slots, count_domains
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.root_search import by_tasks, place_root
 from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.nodes.filters import FEASIBLE, numbered_filters, run_filters
 from berth.core.scheduling.nodes.find_nodes import Found

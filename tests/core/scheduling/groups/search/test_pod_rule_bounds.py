@@ -12,8 +12,8 @@ from testkit.drivers.group_search import GangSearch, apart, near, nodes_with, sp
 from testkit.effort import cases
 
 from berth.core.cluster.pods import PodInfo
-from berth.core.scheduling.groups.decision import Assignment
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.search.decision import Assignment
+from berth.core.scheduling.groups.search.group_search import GroupSearch
 from berth.testing.builders import a_node, a_pod
 
 

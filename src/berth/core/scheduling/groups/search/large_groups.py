@@ -25,10 +25,10 @@ from berth.core.cluster.columns import Rows
 from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.status import unresolvable
-from berth.core.scheduling.groups.bounds import by_spec, shape_of
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
-from berth.core.scheduling.groups.group_search import GroupSearch
-from berth.core.scheduling.groups.rest import Rest
+from berth.core.scheduling.groups.search.bounds import by_spec, shape_of
+from berth.core.scheduling.groups.search.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
+from berth.core.scheduling.groups.search.group_search import GroupSearch
+from berth.core.scheduling.groups.search.rest import Rest
 from berth.core.scheduling.nodes.diagnosis import fit_error_of_nodes
 from berth.core.scheduling.nodes.find_nodes import Found
 

@@ -16,7 +16,7 @@ from berth.core.cluster.columns import Rows
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.slots import slots_on_nodes
-from berth.core.scheduling.groups.bounds import by_spec, repel_each_other
+from berth.core.scheduling.groups.search.bounds import by_spec, repel_each_other
 
 _MOST_TAKEN: Final = 2**63 - 1  # of a resource; a sum of requests may exceed what a node's column holds
 

@@ -17,7 +17,8 @@ from berth.api.pod import Pod
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.framework.unfinished import Progress
 from berth.core.plugins.node_ports import NodePorts
-from berth.core.scheduling.groups import greedy, group_binding, group_search, large_groups
+from berth.core.scheduling.groups import group_binding
+from berth.core.scheduling.groups.search import greedy, group_search, large_groups
 from berth.core.scheduling.instructions import BindPod, PatchPodStatus
 from berth.core.scheduling.observer import Observer
 from berth.testing.builders import a_node, a_pod

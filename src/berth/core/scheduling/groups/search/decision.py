@@ -15,7 +15,7 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.failures import Failure
-from berth.core.scheduling.groups.rest import Rest
+from berth.core.scheduling.groups.search.rest import Rest
 from berth.core.scheduling.nodes.find_nodes import Found
 
 GREEDY: Final = "greedy"

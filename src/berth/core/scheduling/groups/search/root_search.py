@@ -23,14 +23,14 @@ from berth.core.cluster.topology.limits import TopologyError
 from berth.core.cluster.topology.segments import Segment, segments_of
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Code, Status, error, unresolvable, unschedulable
-from berth.core.scheduling.groups.causes import cause_of_bounds, unproven
-from berth.core.scheduling.groups.close_groups import checked_segments, closeness_for, tree_of
-from berth.core.scheduling.groups.closeness import Closeness
-from berth.core.scheduling.groups.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
-from berth.core.scheduling.groups.group_search import FEW_STEPS, GroupSearch
-from berth.core.scheduling.groups.group_tree import Subtree, overruled, subtree_of
-from berth.core.scheduling.groups.placements import PlacementSearch
-from berth.core.scheduling.groups.segment_search import SegmentSearch
+from berth.core.scheduling.groups.search.causes import cause_of_bounds, unproven
+from berth.core.scheduling.groups.search.close_groups import checked_segments, closeness_for, tree_of
+from berth.core.scheduling.groups.search.closeness import Closeness
+from berth.core.scheduling.groups.search.decision import GROUP_UNSCHEDULABLE, Cause, Leaf, RootDecision
+from berth.core.scheduling.groups.search.group_search import FEW_STEPS, GroupSearch
+from berth.core.scheduling.groups.search.group_tree import Subtree, overruled, subtree_of
+from berth.core.scheduling.groups.search.placements import PlacementSearch
+from berth.core.scheduling.groups.search.segment_search import SegmentSearch
 
 _FURTHER_RUNS: Final = 2  # each may walk the whole tree again, and all share one budget
 

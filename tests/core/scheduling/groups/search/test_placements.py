@@ -13,7 +13,7 @@ from testkit.effort import cases
 from berth.core.cluster.group_kinds import POD_GROUP
 from berth.core.cluster.kinds import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.core.scheduling.core_events import ScheduleOne
-from berth.core.scheduling.groups import group_search, placements
+from berth.core.scheduling.groups.search import group_search, placements
 from berth.testing import Taint, a_node, a_pod, a_world
 from berth.v1 import Answer, Node, Placement, Plugin, Pod, PodGroup, Scores
 

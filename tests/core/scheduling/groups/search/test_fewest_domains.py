@@ -8,7 +8,7 @@ import pytest
 from testkit.effort import cases
 
 from berth.core.cluster.topology.tree import LevelValues, nested
-from berth.core.scheduling.groups.fewest_domains import choose_slots
+from berth.core.scheduling.groups.search.fewest_domains import choose_slots
 
 
 def domains_used(paths):

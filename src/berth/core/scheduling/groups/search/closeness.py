@@ -29,10 +29,10 @@ from berth.core.cluster.topology.growth import resources_to_come
 from berth.core.cluster.topology.ranks import HOSTNAME, has_devices, rank_of, spread_keys
 from berth.core.cluster.topology.segments import Segment
 from berth.core.cluster.topology.tree import Level, rows_of
-from berth.core.scheduling.groups.bounds import Bounds, Shape
-from berth.core.scheduling.groups.decision import Assignment, Leaf, Proposals
-from berth.core.scheduling.groups.fewest_domains import Near, closest_slots, count_domains
-from berth.core.scheduling.groups.group_search import GroupSearch
+from berth.core.scheduling.groups.search.bounds import Bounds, Shape
+from berth.core.scheduling.groups.search.decision import Assignment, Leaf, Proposals
+from berth.core.scheduling.groups.search.fewest_domains import Near, closest_slots, count_domains
+from berth.core.scheduling.groups.search.group_search import GroupSearch
 from berth.core.scheduling.nodes.find_nodes import Found
 
 _ROUNDING: Final = 1e-6  # shares of a node are floats

@@ -24,7 +24,7 @@ from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.victim_units import group_priorities
 from berth.core.framework.run import run_pre_filter
 from berth.core.framework.traits import Checks
-from berth.core.scheduling.groups.bounds import counted_requests, names_of_rejecting
+from berth.core.scheduling.groups.search.bounds import counted_requests, names_of_rejecting
 from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, run_filters
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
