@@ -63,11 +63,6 @@ class SharedDevices(GroupSimulation):
         self.put(pod | {"status": pod.get("status", {}) | {"nominatedNodeName": "n"}})
         return self
 
-    def they_add_finalizer(self, name):
-        claim = self.listed("resourceclaims")[name]
-        self.put(claim | {"metadata": claim["metadata"] | {"finalizers": [FINALIZER]}})
-        return self
-
     def they_give(self, name, device, **result):
         """Allocate a device and bind the pod, without a look at other claims."""
         pod = self.listed("pods")[name]

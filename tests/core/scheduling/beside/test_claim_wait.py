@@ -6,7 +6,6 @@ import pytest
 from testkit.drivers.shared_devices import STEP_S, KubeScheduler, SharedDevices
 from testkit.effort import cases
 from testkit.live.device_claims import a_device_claim, a_pod_with, a_slice
-from testkit.live.manifests import a_pod
 from testkit.live.quotas import a_quota, quota_profile
 from testkit.live.volume_claims import a_claim
 
@@ -98,37 +97,31 @@ def test_a_late_nomination_gets_its_own_half_minute():
     assert world.after(60).bound() == {"rival": "n"}
 
 
-def with_backlog(world, seconds):
-    """Plain foreign pods keep coming, and each is bound three seconds later."""
-    for number in range(seconds * 4):
-        world.put(a_pod(f"plain-{number}", schedulerName="default-scheduler"))
-        if number >= 12:
-            world.put(world.listed("pods")[f"plain-{number - 12}"] | {"spec": {"nodeName": "elsewhere"}})
-        if number == 16:
-            world.ours()
-        world.after(0.25)
-    return world
+def after_a_release(*rivals):
+    """Foreign pods and one of ours have waited for the only device, which is free now."""
+    world = SharedDevices().theirs("first").they_give("first", "d0")
+    for name in rivals:
+        world.theirs(name, is_tried=True)
+    return world.ours().after(100).end("first")
 
 
-def test_a_woken_pod_stays_a_rival_although_later_plain_pods_pass_it():
-    world = with_backlog(SharedDevices().theirs(is_tried=True), 15).they_give("rival", "d0")
-    assert world.after(60).allocations() == {"rival": "d0"}
+@pytest.mark.parametrize("delay_s", [3, 29])
+def test_woken_pods_keep_their_device_even_if_their_scheduler_is_silent(delay_s):
+    world = after_a_release("one", "two").after(delay_s).they_give("one", "d0")
+    assert world.after(60).allocations() == {"one": "d0"}
+    assert world.end("one").after(delay_s).they_give("two", "d0").after(60).allocations() == {"two": "d0"}
 
 
-def test_an_endless_backlog_delays_it_for_about_a_minute():
-    assert "own" in with_backlog(SharedDevices().theirs(is_tried=True), 72).bound()
+def test_so_does_a_pod_that_a_new_device_has_woken():
+    world = SharedDevices(0).theirs(is_tried=True).ours().after(60)
+    world.put(a_slice("n", "d0"))
+    assert world.after(29).they_give("rival", "d0").after(60).allocations() == {"rival": "d0"}
 
 
-@pytest.mark.parametrize("write", [SharedDevices.they_nominate, SharedDevices.they_add_finalizer])
-def test_a_scheduler_is_also_behind_while_it_writes_only_the_first_steps_for_other_claims(write):
-    world = SharedDevices().theirs(is_tried=True)
-    names = [f"other-{number}" for number in range(20)]
-    for name in names:
-        world.theirs(name, is_tried=True, spec={"nodeSelector": {"pool": "other"}})
-    world.after(60).ours()
-    for name in names:
-        write(world, name).after(0.25)
-    assert world.they_give("rival", "d0").after(60).allocations() == {"rival": "d0"}
+def test_a_pod_that_waits_for_something_else_costs_half_a_minute_only_once():
+    world = after_a_release("stuck")
+    assert world.after(34).bound() == {"own": "n"}
+    assert world.ours("next").after(60).end("own").after(2).bound() == {"next": "n"}
 
 
 def test_new_pods_that_fit_nowhere_do_not_prolong_the_wait():

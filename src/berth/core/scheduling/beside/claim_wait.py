@@ -39,7 +39,11 @@ class ClaimWait:
 
     async def before_write(self, claims: Sequence[ResourceClaim]) -> str:
         """Wait for new pods only at first, or a stream of pods that fit nowhere would prolong the wait."""
-        return await self._wait(claims, lambda: not self._has_rival(claims, self._start_s + OPEN_S))
+        reason = await self._wait(claims, lambda: not self._has_rival(claims, self._start_s + OPEN_S))
+        row = self._cluster.table.row_of(self._pod.pod.spec.node_name)
+        if not reason and row is not None and self._tasks.now_s >= self._start_s + LONGEST_WAIT_S:
+            self._rivals.waited_in_vain(row, self._start_s)
+        return reason
 
     async def after_write(self, claims: Sequence[ResourceClaim]) -> str:
         """Wait also for claims that an earlier attempt has allocated, because that may have been a moment ago."""

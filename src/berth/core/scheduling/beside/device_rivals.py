@@ -3,6 +3,9 @@
 For example, a slice has four free devices, and Berth has chosen the last. Three waiting pods of one device each would
 get the first three, so they are no rivals. Four such pods are, and so is one pod that asks for four.
 
+A rival gets the longest wait, whatever the `Pace` of its scheduler. It needs up to four writes: nomination, finalizer,
+allocation and binding. Each goes to the end of the line, so the results for later pods prove nothing.
+
 A pod that waits for its volume has got its devices already, but its scheduler writes them only afterwards. Berth
 assumes the allocation that it foresees for such a pod, so that its own pods go elsewhere.
 """
@@ -11,10 +14,10 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain, takewhile
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from berth.api.device_ledger import DeviceLedger, taken_devices
-from berth.api.dra import FINALIZER, ResourceClaim
+from berth.api.dra import ResourceClaim
 from berth.api.meta import PodUid
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import AllocatorPlugin
@@ -32,8 +35,6 @@ from berth.core.scheduling.beside.foreign_pods import (
 )
 from berth.core.scheduling.beside.one_node import free_on, lacks
 from berth.core.scheduling.beside.pace import LONGEST_WAIT_S, Pace
-
-_BOTH_WAITS_S: Final = 2 * LONGEST_WAIT_S  # a pod of ours waits before it writes its allocation, and again afterwards
 
 
 class _Waiting(NamedTuple):
@@ -60,6 +61,8 @@ class DeviceRivals:
         self._by_spec: dict[bytes, dict[PodUid, _Waiting]] = {}
         self._spec_of: dict[PodUid, bytes] = {}
         self._assumed: dict[PodUid, list[ResourceClaim]] = {}
+        self._stuck: set[PodUid] = set()
+        self._woken_s = -math.inf
         self._in_doubt_until_s = 0.0  # after a search that ran out of time, the next would only do the same
         self.just_written: dict[PodUid, Sequence[ResourceClaim]] = {}
 
@@ -74,15 +77,33 @@ class DeviceRivals:
             nominated_s = known.nominated_s if known else 0.0
             if known and pod.pod.status.nominated_node_name not in ("", known.pod.pod.status.nominated_node_name):
                 nominated_s = self._parts.tasks.now_s
-                self._pace.claim_step_written()
             self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s, is_tried, nominated_s)
 
     def claim_changed(self, old: ResourceClaim | None, new: ResourceClaim | None) -> None:
-        if _steps_written(new) > _steps_written(old):
-            self._pace.claim_step_written()
+        if taken_devices(old) and not taken_devices(new):
+            self.note_chance()
+
+    def note_chance(self) -> None:
+        """Note a change after which other schedulers try their unschedulable pods again."""
+        self._woken_s = self._parts.tasks.now_s
+
+    def waited_in_vain(self, row: int, chosen_s: float) -> None:
+        """Note the pods that have left a node's devices unused for the longest wait. They wait for something else."""
+        allocator = self._allocator()
+        stopwatch = self._parts.observer.stopwatch
+        end_s = stopwatch() + FILTERING_S
+        lines = (
+            (waiting.pod for uid, waiting in line.items() if waiting.arrival_s <= chosen_s and uid not in self._stuck)
+            for line in self._by_spec.values()
+            if stopwatch() < end_s
+        )
+        for pods in map(list, self._suitable(lines, row)):
+            if allocator and allocator.foresee(row, [pods[:1]], self._unseen(), ()):
+                self._stuck.update(pod.uid for pod in pods)
 
     def pod_left(self, uid: PodUid) -> None:
         self._remove(uid)
+        self._stuck.discard(uid)
         self.forget(uid)
 
     def assume(self, pod: PodInfo, row: int) -> None:
@@ -148,7 +169,7 @@ class DeviceRivals:
         A pod that came later has had its chance once it is unschedulable.
         """
         at_work = self._foreign.at_work()
-        has_declined = cache(lambda name: self._has_declined(name, chance_s))
+        has_declined = cache(lambda name: self._pace.has_declined(name, chance_s))
 
         def is_undecided(waiting: _Waiting) -> bool:
             name = waiting.pod.pod.spec.scheduler_name
@@ -162,22 +183,18 @@ class DeviceRivals:
             if self._foreign.is_foreign(sample.pod) and needs_devices(self._cluster, sample):
                 yield (waiting.pod for waiting in line.values() if is_undecided(waiting))
 
-    def _has_declined(self, scheduler_name: str, chance_s: float) -> bool:
-        """Say whether a scheduler would by now have written the allocations of the pods that a free device woke."""
-        is_busy = self._pace.has_backlog(scheduler_name) and self._parts.tasks.now_s < chance_s + _BOTH_WAITS_S
-        return not is_busy and self._pace.has_declined(scheduler_name, chance_s)
-
     def _is_being_tried(self, waiting: _Waiting, chance_s: float) -> bool:
-        """Say whether a pod is new and has its claims, or has a node and is about to be bound.
-
-        The results for other pods prove nothing here, because they pass a pod whose claim is slow to write.
-        """
+        """Say whether a pod has its claims, and has lately got a node, been created or been woken."""
         if self._cluster.is_assumed(waiting.pod.uid):
             since_s = max(waiting.arrival_s, waiting.nominated_s, chance_s)
-        elif waiting.is_tried:
-            return False
-        else:
+        elif not waiting.is_tried:
             since_s = waiting.arrival_s
+        elif waiting.pod.uid in self._stuck or waiting.arrival_s > chance_s:  # it has seen free devices, and taken none
+            return False
+        elif self._woken_s > max(waiting.arrival_s, chance_s - LONGEST_WAIT_S):
+            since_s = chance_s
+        else:
+            return False
         is_recent = self._parts.tasks.now_s < since_s + LONGEST_WAIT_S
         return is_recent and not find_claims(waiting.pod.pod, self._claims, of_groups=True)[1]
 
@@ -206,10 +223,3 @@ class DeviceRivals:
         return next(
             (plugin for profile in self._parts.profiles.by_name.values() for plugin in profile.allocators), None
         )
-
-
-def _steps_written(claim: ResourceClaim | None) -> int:
-    """Count a scheduler's writes to a claim: first the finalizer, then the allocation."""
-    if claim is None or FINALIZER not in claim.metadata.finalizers:
-        return 0
-    return 2 if taken_devices(claim) else 1

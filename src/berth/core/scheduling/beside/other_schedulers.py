@@ -56,6 +56,7 @@ class OtherSchedulers:
             feed = parts.cluster.objects.feed
             feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
             feed(RESOURCE_SLICE).follow(ledger.slice_changed)
+            feed(RESOURCE_SLICE).follow(lambda _old, _new: self._device_rivals.note_chance())
             feed(RESOURCE_CLAIM).follow(collisions.claim_changed)
             feed(RESOURCE_CLAIM).follow(self._device_rivals.claim_changed)
 
@@ -95,6 +96,7 @@ class OtherSchedulers:
     def room_freed(self, node_name: str, ended: PodInfo | None = None) -> None:
         if self._foreign:
             self._foreign.room_freed(node_name, ended)
+            self._device_rivals.note_chance()
         if ended is not None:
             self._foreign.pod_ended(ended)
             self._passed_over.pod_ended(ended)

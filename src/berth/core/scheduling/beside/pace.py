@@ -5,13 +5,9 @@ It assumes them all at once, and then binds 50 a second. It sends its writes in 
 caught up with a time when it writes the result for a pod that came later, or when its writes pause. New pods can
 therefore only shorten a wait, however many a tenant creates.
 
-A pod with claims needs up to four writes: nomination, finalizer, allocation and binding. Each goes to the end of the
-line, so pods that came later pass it. Its scheduler has surely caught up only when it has no backlog at all.
-
 On a slow API server everything takes longer. Berth measures that by its own writes.
 """
 
-import math
 from collections.abc import Callable
 from typing import Final
 
@@ -46,7 +42,6 @@ class Pace:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._writes: dict[str, _Writes] = {}  # by scheduler name
-        self._claim_step_s = -math.inf
         self._measured_lag_s = 0.0
         self._measured_until_s = 0.0
 
@@ -67,16 +62,6 @@ class Pace:
         writes = self._writes.setdefault(scheduler_name, _Writes())
         writes.last_s = self._clock()
         writes.newest_arrival_s = max(writes.newest_arrival_s, arrival_s)
-
-    def claim_step_written(self) -> None:
-        """Note a write that comes before the binding of a pod with claims. A claim does not show who wrote it."""
-        self._claim_step_s = self._clock()
-
-    def has_backlog(self, scheduler_name: str) -> bool:
-        """Say whether a scheduler keeps writing, but not for a pod that has only just come."""
-        writes = self._writes.get(scheduler_name, _Writes())
-        is_writing = not self._has_passed(max(writes.last_s, self._claim_step_s))
-        return is_writing and self._has_passed(writes.newest_arrival_s)
 
     def is_behind(self, scheduler_name: str, time_s: float) -> bool:
         """Say whether a scheduler is still writing the results for pods that came before *time_s*."""
