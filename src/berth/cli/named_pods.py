@@ -60,12 +60,12 @@ def resolved(world: SimulatedCluster, named: Named) -> Named:
     if named.kind in ("Pod", "PodGroup", "Workload") or world.get(*named):
         return named
     word, _, group = _ALIASES.get(named.kind, named.kind.lower()).partition(".")
-    word = (kind_of(word, _NAMED_KINDS) or word).lower()  # a namesake may have the short name too: sts.apps.kruise.io
+    built_in = (kind_of(word, _NAMED_KINDS) or "").lower()  # a namesake has its short name too: sts.apps.kruise.io
     for each in sorted(known_owners(world, named.namespace), key=lambda it: (it.name != named.name, it.kind)):
         kind, _, own_group = each.kind.lower().partition(".")
         is_meant = each.name == named.name or named.kind not in _NAMED_KINDS
         is_in_group = own_group.startswith(group) or group.partition(".")[2] == own_group  # after a version
-        if is_meant and is_in_group and word in (kind, plural_of({"kind": kind})):
+        if is_meant and is_in_group and (kind == built_in or word in (kind, plural_of({"kind": kind}))):
             return named._replace(kind=each.kind)
     return named
 

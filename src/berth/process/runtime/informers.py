@@ -6,11 +6,11 @@ Source: k8s pkg/scheduler/eventhandlers.go, ``addAllEventHandlers``.
 import asyncio
 import logging
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any, Final
 
-from berth.core.cluster.kinds import DEVICE_CLASS, DEVICE_TAINT_RULE, NODE, POD, RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.core.cluster.kinds import DEVICE_TAINT_RULE, NODE, POD
 from berth.core.cluster.objects import Kind
 from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import AuditEnded, CoreEvent, ObjectDeleted, ObjectUpdated
@@ -36,14 +36,11 @@ _DISCOVER_AGAIN_S: Final = 5.0  # while a custom resource is not installed; its 
 _CATCH_UP_S: Final = 30.0  # time for new lists; one kind that keeps failing must not leave the cluster without a leader
 _CATCH_UP_POLL_S: Final = 0.01  # adds no noticeable delay to a takeover
 _AUDIT_AT_ONCE: Final = 500  # objects that are compared before other tasks run
-_WITHOUT_DEVICES: Final = "--emulated-version=1.34 --feature-gates=DynamicResourceAllocation=false"
-FLAGS_WITHOUT: Final[Mapping[Kind[Any], str]] = {
-    DEVICE_TAINT_RULE: "--emulated-version=1.36",
-    DEVICE_CLASS: _WITHOUT_DEVICES,
-    RESOURCE_CLAIM: _WITHOUT_DEVICES,
-    RESOURCE_SLICE: _WITHOUT_DEVICES,
-}
-"""The kinds that the role of an older kube-scheduler lacks, and the flags with which Berth does not read them."""
+# The only kind that kube-scheduler has begun to read by default within the versions that Berth serves.
+_WITHOUT_TAINT_RULES: Final = (
+    "the role of a kube-scheduler before 1.37 lacks this right; "
+    "add it, or let Berth ignore DeviceTaintRules with --emulated-version=1.36"
+)
 
 
 class NotListedError(Exception):
@@ -207,9 +204,8 @@ class Informers:
     def _read_failed(self, kind: Kind[Any], what: str, error: KubeError) -> None:
         if kind.if_forbidden and isinstance(error, ForbiddenError):
             self._warnings.failed(what, f"{error}; Berth goes on without {kind.plural}, so {kind.if_forbidden}")
-        elif kind in FLAGS_WITHOUT and isinstance(error, ForbiddenError):
-            advice = f"add the rights to list and watch {kind.plural}, or start Berth with {FLAGS_WITHOUT[kind]}"
-            self._failed(what, f"{error}; if the role was written for an older kube-scheduler, {advice}")
+        elif kind is DEVICE_TAINT_RULE and isinstance(error, ForbiddenError) and not self.synced:
+            self._failed(what, f"{error}; {_WITHOUT_TAINT_RULES}")  # later, a 403 comes from a starting server
         else:
             self._failed(what, error)
 
