@@ -156,7 +156,8 @@ class Player(Leader):
         while True:
             evicted = len(self.evicted)
             was_dead = self.back_at_s is not None
-            self._kubelets.work()
+            if self._kubelets.work():
+                self._moved_s = self.now_s
             self.work()
             self.judge.writes_ended()
             has_changed = [each.work() for each in (self._kubelets, self._disruptions, *self.jobs.values())]

@@ -8,9 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
 
+from testkit.drivers.reclaiming_teams import Teams
 from testkit.drivers.running_process import running
 from testkit.fakes.cluster_api import ClusterApi
 from testkit.fakes.virtual_time import in_virtual_time
+from testkit.live.quotas import team_pods
 
 from berth.api.node import Taint
 from berth.api.pod import Toleration
@@ -80,6 +82,14 @@ async def test_a_woken_pod_takes_the_steps_on_the_page() -> None:
             await asyncio.sleep(1)
     assert api.placements() == {"web": "tainted"}
     check_steps("From a changed node to a woken pod", calls)
+
+
+def test_a_gang_that_reclaims_takes_the_steps_on_the_page() -> None:
+    teams = Teams(2, 2, a=0, b=4).arrive(*team_pods("a", 4))
+    with traced() as calls:
+        teams.arrive(*teams.gang("b", "g", 2, 2)).end_victims()
+    assert len(teams.evicted) == len(teams.bound("g-")) == 2
+    check_steps("From a gang that reclaims to its start", calls)
 
 
 @in_virtual_time

@@ -54,6 +54,7 @@ from berth.core.scheduling.instructions import Instruction
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.reconfiguration import Reconfiguration
 from berth.core.scheduling.reports.reporter import Reporter
+from berth.core.scheduling.reviews import ReviewClock
 from berth.core.scheduling.schedule_one import Attempts
 from berth.core.scheduling.user_plugins import UserPlugins
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
@@ -64,7 +65,6 @@ __all__ = ["NotRepeatableError", "Repetition", "Scheduler", "SchedulerCounts", "
 _LOG = logging.getLogger(__name__)
 
 MAX_BINDINGS: Final = 32  # more would save CPU, but a small API server then drops watches that fall behind
-_FLUSH_S: Final = 1.0  # as in kube-scheduler, the period in which pods leave the backoff
 LEFTOVER_FLUSH_S: Final = 30.0  # as in kube-scheduler, the period of looking for pods that have waited too long
 
 
@@ -137,7 +137,7 @@ class Scheduler:
         self._audit = SelfAudit(parts, self._handlers)
         self._reconfiguration = Reconfiguration(parts, self._bindings, self._batch.reconfigure)
         self._user_plugins = UserPlugins(parts)
-        self._flush_at_s = 0.0
+        self._reviews = ReviewClock(self._review_at_s)
         self._leftover_flush_at_s = 0.0
 
     def handle(self, event: CoreEvent, now_s: float) -> Sequence[Instruction]:
@@ -151,6 +151,8 @@ class Scheduler:
             self._recorder.event_begins(event, now_s)
         self._tasks.now_s = now_s
         self._tasks.events += 1
+        if not isinstance(event, Tick) or self._timer_s <= now_s:
+            self._reviews.note_change(now_s)
         self._batch.advance(now_s)
         match event:
             case ObjectUpdated():
@@ -243,11 +245,19 @@ class Scheduler:
     @property
     def wake_at_s(self) -> float:
         """The time of the next `Tick`."""
-        return min(self._flush_at_s, self.next_timer_s)
+        return min(self._leftover_flush_at_s, self.next_timer_s)
 
     @property
     def next_timer_s(self) -> float:
         """The time of the next `Tick` that a pod or a group waits for. The others only look for work."""
+        return min(self._timer_s, self._reviews.next_s)
+
+    def has_timed_work(self, now_s: float) -> bool:
+        """Say whether a `Tick` would do anything. At a whole second, it reviews the events of that very moment."""
+        return self.wake_at_s <= now_s or self._reviews.is_due(now_s)
+
+    @property
+    def _timer_s(self) -> float:
         return min(self._tasks.next_timer_s, self._parts.queue.next_timer_s, self._batch.next_timer_s)
 
     @property
@@ -360,24 +370,32 @@ class Scheduler:
         return Repeater(self._parts, self._usage)
 
     def _tick(self, now_s: float) -> None:
-        """Run the timers and the periodic work whose time has come.
-
-        Periods begin at whole seconds, because backoffs end there.
-        """
+        """Run the timers and the periodic work whose time has come."""
         self._tasks.fire_timers()
         _guarded(self._parts.queue.fire_timers)
-        if now_s >= self._flush_at_s:
-            self._flush_at_s = (now_s // _FLUSH_S + 1) * _FLUSH_S
+        is_flush = now_s >= self._leftover_flush_at_s
+        if is_flush:  # so that a step which has failed, or has missed a change, is late by one period at most
+            self._reviews.note_change(self._leftover_flush_at_s)
+        if self._reviews.is_due(now_s):
+            self._reviews.begin(now_s)
             _guarded(self._parts.queue.flush_backoff_completed)
-            for step in self._batch.steps_of_each_second():
+            for step in self._batch.steps_of_review():
                 _guarded(step)
             _guarded(self._evictions.check_deadlines)
-            _guarded(self._user_plugins.each_second)
+            _guarded(self._user_plugins.review)
             _guarded(self._reconfiguration.retire_plugins)
-        if now_s >= self._leftover_flush_at_s:
+        if is_flush:
             self._leftover_flush_at_s = (now_s // LEFTOVER_FLUSH_S + 1) * LEFTOVER_FLUSH_S
             _guarded(self._parts.queue.flush_unschedulable_leftover)
             _guarded(self._commits.reports.find_unmarked)
+
+    def _review_at_s(self) -> float:
+        return min(
+            self._parts.queue.places.backoff.next_end_s,
+            self._batch.review_at_s,
+            self._evictions.review_at_s,
+            self._user_plugins.review_at_s,
+        )
 
 
 def _guarded(flush: Callable[[], None]) -> None:

@@ -39,6 +39,7 @@ class Leader(GroupSimulation):
     async def lead(self, seconds):
         for _ in range(seconds):
             self.run(1)
+            self.tick()  # as the process does each second
             await asyncio.sleep(1)
 
     @property

@@ -203,9 +203,9 @@ async def test_timers_fire_at_once_and_then_on_whole_multiples_of_the_wall_clock
     monkeypatch.setattr(SchedulingQueue, "flush_unschedulable_leftover", lambda _: leftover.append(now_s()))
     loop = SchedulerInLoop(clock=replace(clock, wall_ns=lambda: start_ns + int(now_s() * 1e9))).loop
     async with running(loop):
-        await asyncio.sleep(70.5)
-    assert completed[:4] == pytest.approx([0, 0.75, 1.75, 2.75], abs=1e-5)
-    assert leftover == pytest.approx([0, 9.75, 39.75, 69.75], abs=1e-5)
+        await asyncio.sleep(75.5)
+    assert loop._scheduler.now_s == pytest.approx(start_ns / 1e9 + 74.75, abs=1e-5)
+    assert completed == leftover == pytest.approx([0, 9.75, 39.75, 69.75], abs=1e-5)
 
 
 @in_virtual_time

@@ -156,18 +156,26 @@ class Batch:
         }
         return [f"{name} has {promise}, but does not wait" for promise, names in owners.items() for name in names]
 
-    def steps_of_each_second(self) -> Sequence[Callable[[], None]]:
+    def steps_of_review(self) -> Sequence[Callable[[], None]]:
         if not self._is_on:
             return ()
         room = self._room_holding
         return (
             self.held_room.review,
-            self._over_quota.wake_due_pods,
+            self._over_quota.review,
             room.review,
             self._quota_holding.review,
             self._model_cycles.review,
             self._status.warn_of_models,
         )
+
+    @property
+    def review_at_s(self) -> float:
+        """The first time at which one of these steps, or `settle`, has work without an event."""
+        if not self._is_on:
+            return math.inf
+        status_s = self._status.next_round_s if self.quotas.is_on else math.inf
+        return min(self.held_room.review_at_s, self._over_quota.review_at_s, self._quota_holding.review_at_s, status_s)
 
     @property
     def next_timer_s(self) -> float:

@@ -77,6 +77,7 @@ class Cluster:
         groups: the pod groups.
         followers: they keep sums of their own over the pods.
         nodes_version: grows with each change of a node.
+        watch_version: grows with each event of a watch, except for those that add or update a pending pod.
         rules: how the requests of placed pods are added up.
         in_question: True while a cycle runs only to answer a question. Plugins must then write and remember nothing.
         unrecorded: during a recording, the pods that were just assumed or forgotten, each as it was before.
@@ -110,6 +111,7 @@ class Cluster:
         self.preemptions = Preemptions()
         self.followers: list[Follower] = []
         self.nodes_version = 0
+        self.watch_version = 0
         self._attached: dict[object, Any] = {}
 
     def attached(self, kind: "Callable[[Cluster], T]") -> T:

@@ -13,6 +13,7 @@ further round. A change of the pod does not end it.
 Written by the preemption evaluator, the evictions, the plugin DefaultBinder and `OtherSchedulers`.
 """
 
+import math
 from typing import Final
 
 import msgspec
@@ -149,6 +150,13 @@ class PreemptionBackoff:
         if record is None or record.until_s is None or now_s >= record.until_s:
             return False
         return _version(record.pod) == _version(pod)
+
+    @property
+    def next_end_s(self) -> float:
+        """The first end of a backoff or a pause."""
+        ends_s = [end_s for record in self._records.values() for end_s in (record.until_s, record.futile_until_s)]
+        ends_s += [streak.until_s for streak in self.streaks.values() if streak.is_paused]
+        return min(filter(None, ends_s), default=math.inf)
 
     def ended(self, now_s: float) -> list[Pod]:
         """Return the pods whose backoff has ended since the last call. They are worth another attempt."""

@@ -104,6 +104,11 @@ class BackoffQueue:
         """Return the next rejected entry, even during its backoff."""
         return self._rejected.peek()
 
+    @property
+    def next_end_s(self) -> float:
+        heads = filter(None, (self._rejected.peek(), self._failed.peek()))
+        return min(map(self.expiration_s, heads), default=math.inf)
+
     def pop_completed(self) -> list[QueueEntry]:
         completed = []
         for heap in (self._rejected, self._failed):

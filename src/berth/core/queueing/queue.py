@@ -94,7 +94,7 @@ class SchedulingQueue:
         self._rules: QueueRules = NoRules()
         self.places = Places(settings, sort_key_of(profiles), clock, observer)
         self.parked = self.places.unschedulable.parked
-        self.groups = GroupAdmission(cluster, self.rooms, self.parked, self.reports, clock, self.get)
+        self.groups = GroupAdmission(cluster, self.rooms, self.reports, clock, self.get)
         self.moves = Moves(self.places, self.groups, groups, self.reports, clock, observer)
         self.waking = Waking(self.places, self.moves, self.groups, self.in_flight, behaviours)
         self.group_attempts = GroupAttempts(self.places, self.moves, self.waking, self.groups, self.in_flight, clock)

@@ -15,7 +15,7 @@ class ReportKind(enum.Enum):
     """The occasion of a report. The comment names the type of its subject."""
 
     GATED = enum.auto()  # `QueueEntry`
-    PARKED_GROUP_GONE = enum.auto()  # `GroupKey`
+    WAITING_GROUP_GONE = enum.auto()  # `GroupKey`
     GROUP_NOT_ADMITTED = enum.auto()  # `GroupWait`
     GROUP_RUNS = enum.auto()  # the `Group` and its scheduler name
     KEPT_OUT = enum.auto()  # `QueueEntry`

@@ -58,6 +58,8 @@ class EventHandlers:
         )
 
     def updated(self, kind: Kind[Any], new: Any) -> None:
+        if kind is not POD or new.spec.node_name:
+            self._cluster.watch_version += 1
         if kind is POD:
             self._pod_updated(new)
         elif kind is NODE:
@@ -66,6 +68,7 @@ class EventHandlers:
             self._object_changed(kind, self._cluster.objects.get(kind, new.metadata.name, new.metadata.namespace), new)
 
     def deleted(self, kind: Kind[Any], old: Any) -> None:
+        self._cluster.watch_version += 1
         if kind is POD:
             self._pod_deleted(old)
         elif kind is NODE:

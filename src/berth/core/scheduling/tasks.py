@@ -10,11 +10,11 @@ import logging
 import math
 from collections import deque
 from collections.abc import Coroutine, Generator
-from heapq import heappop, heappush
 from itertools import count
 from typing import Any, Generic, TypeVar
 
 from berth.core.framework.user_calls import BackgroundCall
+from berth.core.queueing.heap import KeyedHeap
 from berth.core.scheduling.core_events import Answered
 from berth.core.scheduling.extenders.extender_calls import ExtenderCall
 from berth.core.scheduling.instructions import (
@@ -85,7 +85,7 @@ class Tasks:
         self._instructions: list[Instruction] = []
         self._ready: deque[Task[Any]] = deque()
         self._unanswered: dict[int, Future[Answered]] = {}
-        self._timers: list[tuple[float, int, Future[None]]] = []
+        self._timers: KeyedHeap[Future[None], tuple[float, Future[None]]] = KeyedHeap()
         self._ids = count(1)
 
     def clock(self) -> float:
@@ -130,16 +130,22 @@ class Tasks:
 
     def sleep_until(self, time_s: float) -> Future[None]:
         timer: Future[None] = Future()
-        heappush(self._timers, (time_s, next(self._ids), timer))
+        self._timers.put(timer, (time_s, timer), time_s)
         return timer
 
     @property
     def next_timer_s(self) -> float:
-        return self._timers[0][0] if self._timers else math.inf
+        first = self._timers.peek()
+        return math.inf if first is None else first[0]
 
     def fire_timers(self) -> None:
-        while self.next_timer_s <= self.now_s:
-            self.resolve(heappop(self._timers)[2], None)
+        while (first := self._timers.peek()) is not None and first[0] <= self.now_s:
+            self.fire(first[1])
+
+    def fire(self, timer: Future[None]) -> None:
+        """End a timer, also before its time."""
+        self._timers.remove(timer)
+        self.resolve(timer, None)
 
     def resolve(self, future: Future[T], result: T) -> None:
         future.is_done = True
@@ -197,7 +203,7 @@ class TimedWait:
 
     def wake(self) -> None:
         self._is_woken = True
-        self._tasks.resolve(self._timer, None)
+        self._tasks.fire(self._timer)
 
     async def pause(self, at_most_s: float) -> bool:
         tasks = self._tasks

@@ -1,5 +1,6 @@
 """`UserPlugins`: handles the notices of users' plugins, and starts and stops their `run`."""
 
+import math
 from typing import Final
 
 from berth.api.meta import PodUid
@@ -46,7 +47,12 @@ class UserPlugins:
                     self._note_gated(notice)
             self._tasks.run()
 
-    def each_second(self) -> None:
+    @property
+    def review_at_s(self) -> float:
+        has_work = self._changed or self._gated or any(plugin.is_suspended for plugin in self._running)
+        return self._tasks.now_s if has_work else math.inf
+
+    def review(self) -> None:
         self._follow_profiles()
         self._parts.notices.extend(notice for notice, came_again in self._changed.items() if came_again)
         self._changed.clear()

@@ -141,7 +141,8 @@ class SchedulerLoop:
     def _set_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._tick_at_s = self._scheduler.wake_at_s
+        # A tick without work only moves the core's time on, which questions, dumps and the past use of teams read.
+        self._tick_at_s = min(self._scheduler.wake_at_s, self._scheduler.now_s // 1 + 1)
         delay_s = max(self._tick_at_s - self._clock.wall_ns() / 1e9, _SHORTEST_SLEEP_S)
         self._timer = asyncio.get_running_loop().call_later(delay_s, self._tick)
 

@@ -314,8 +314,8 @@ class SimulatedCluster:
         next_s = min(self._lives.next_timer_s, due.timestamp() if due else math.inf)
         if self._timing.pods_end and min(next_s, end_s) < math.inf and self.cluster.unscheduled:
             next_s = min(next_s, self._core.next_decision_s(self._progress_s))
-        if self.now_s < self._progress_s + self._core.patience_s():
-            next_s = min(next_s, self.scheduler.wake_at_s)
+        if self.now_s < (patient_until_s := self._progress_s + self._core.patience_s()):
+            next_s = min(next_s, self.scheduler.wake_at_s, float(math.ceil(patient_until_s)))
         next_s = max(next_s, self.now_s + _SHORTEST_STEP_S)
         if next_s == math.inf or next_s > end_s or self._lives.is_endless:
             return False
@@ -332,7 +332,7 @@ class SimulatedCluster:
         while version != self._server.store.version:
             version = self._server.store.version
             self._fire_timers()
-            if self.scheduler.wake_at_s <= self.now_s:
+            if self.scheduler.has_timed_work(self.now_s):
                 self._core.handle(Tick())
                 self._deliver()
             self.schedule()

@@ -14,8 +14,8 @@ from testkit.live.pod_groups import VOLCANO_PROFILE, BuiltInGroups, CustomGroups
 from testkit.live.quotas import a_quota, in_namespace, quota_profile
 
 from berth.api.json_objects import merge_patch
+from berth.core.batch.holds.room_search import RoomSearch
 from berth.core.config.faults import ConfigError
-from berth.core.framework.preemption.group_victims import VictimSearch
 from berth.core.framework.preemption.ranking import Ranking
 from berth.core.scheduling.observer import Observer
 
@@ -89,14 +89,31 @@ def test_a_hold_moves_to_nodes_where_less_is_lacking():
     assert held(cluster) == {"large": ["n1", "n2"]}
 
 
-def test_a_hold_searches_ever_less_often(monkeypatch):
-    cluster = half_empty(giveUpAfter="10h")
-    times_s = []
-    search = VictimSearch.search
+@pytest.fixture
+def times_s(monkeypatch):
+    """The times of the searches for held room."""
+    found = []
+    search = RoomSearch._search
     monkeypatch.setattr(
-        VictimSearch, "search", lambda self, **how: times_s.append(cluster.scheduler.now_s) or search(self, **how)
+        RoomSearch, "_search", lambda self, *rest: found.append(self._parts.tasks.now_s) or search(self, *rest)
     )
+    return found
+
+
+def test_a_hold_does_not_search_while_nothing_changes(times_s):
+    cluster = half_empty(giveUpAfter="10h")
+    cluster.run(300)
+    times_s.clear()
     cluster.run(7200)
+    assert held(cluster)
+    assert times_s == []
+
+
+def test_a_hold_searches_ever_less_often(times_s):
+    cluster = half_empty(giveUpAfter="10h")
+    for beat in range(240):
+        cluster.put(merge_patch(cluster.listed("nodes")["n1"], {"metadata": {"annotations": {"beat": str(beat)}}}))
+        cluster.run(30)
     periods_s = [round(later - earlier) for earlier, later in pairwise(times_s)]
     assert periods_s == sorted(periods_s)
     assert (periods_s[0], periods_s[-1]) == (30, 600)

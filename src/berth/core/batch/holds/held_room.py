@@ -34,7 +34,7 @@ from berth.core.queueing.rooms.room_texts import name_for, pod_name_for, some_na
 from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
 
 _STEP_SHARE: Final = 1 / 8  # of the time left; each step replaces all stand-ins, and an hour takes about 50 steps
-_LEAST_STEP_S: Final = 1.0  # the period of `HeldRoom.review`
+_LEAST_STEP_S: Final = 1.0  # the shortest period of `HeldRoom.review`
 
 
 class HoldWait(msgspec.Struct):
@@ -200,6 +200,10 @@ class HeldRoom:
         if (hold := self._by_owner.pop(key, None)) is not None:
             del self._by_queue[hold.quota_queue]
             self._rooms.shrink(hold, 0)
+
+    @property
+    def review_at_s(self) -> float:
+        return min((hold.step_at_s - _LEAST_STEP_S for hold in self), default=math.inf)
 
     def review(self) -> None:
         """Count down the time for which the holds lend."""

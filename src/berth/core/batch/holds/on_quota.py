@@ -6,11 +6,12 @@ first. Once it is within the limit, room on nodes is held for it, if it lacks an
 No quota is held for a gang that would not fit on emptied nodes, because its queue would drain for nothing. If
 the cluster grows, it may: the gang can ask for nodes only once it has its quota.
 
-Pods that are over their limit get no attempts. So their waits advance each second.
+Pods that are over their limit get no attempts. So their waits advance in reviews.
 
 For a job within the limit, the guarantee is held in the same way; see `refilled`.
 """
 
+import math
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Sequence
 from functools import partial
@@ -41,7 +42,11 @@ _UNKNOWN_END_S: Final = 2**30  # from now; later than any deadline, and within t
 
 
 class QuotaHolding:
-    """The holds on quota, at most one on the limit of each queue. Implements `HoldKind`."""
+    """The holds on quota, at most one on the limit of each queue. Implements `HoldKind`.
+
+    Attributes:
+        review_at_s: the time of the next step of any wait.
+    """
 
     def __init__(
         self, parts: Parts, held_room: HeldRoom, life_cycle: LifeCycle, refusals: Callable[[], list[Refusal]]
@@ -56,17 +61,22 @@ class QuotaHolding:
         self._life_cycle = life_cycle
         self._on_nodes = RoomSearch(parts, life_cycle.ranking)
         self._holds: dict[Hashable, Hold] = {}  # by the queue that has the limit
+        self.review_at_s = math.inf
 
     def review(self) -> None:
         """Renew or end the holds, and give one to the refused units that have waited long enough."""
         queue = self._parts.queue
         self._drop_ended()
-        for hold in list(self._holds.values()):
+        self.review_at_s = math.inf
+        before = dict(self._holds)
+        for hold in before.values():
             self._advance(hold.entry, hold.members)
         for pods in (refusal.pods for refusal in self._refusals() if refusal.excess):
             entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
             if entry is not None and not any(self._held.is_for(pod.uid) for pod in pods):
                 self._advance(entry, pods)
+        if self._holds != before:  # the units that came earlier in this review have not seen that
+            self.review_at_s = self._parts.tasks.now_s
 
     def lacks_room(self, entry: QueueEntry) -> None:
         """Advance the wait of an entry that has failed on the nodes, unless held room will do, or is for another."""
@@ -104,7 +114,11 @@ class QuotaHolding:
             return
         if entry not in self._waits:
             self._waits[entry] = HoldWait.of(pods, self._parts.tasks.now_s)
-        self._life_cycle.advance(self, WaitingJob(entry, pods, self._waits[entry], is_gang), self.review)
+        wait = self._waits[entry]
+        self._life_cycle.advance(self, WaitingJob(entry, pods, wait, is_gang), self.review)
+        # If that time has passed, the job could get no hold. Only an event or a change of standings helps it.
+        if (next_s := max(wait.wake_at_s, wait.search_at_s)) > self._parts.tasks.now_s:
+            self.review_at_s = min(self.review_at_s, next_s)
 
     # -- `HoldKind` -----------------------------------------------------------------------------------------------
 

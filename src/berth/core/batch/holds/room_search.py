@@ -5,12 +5,15 @@ That one never ends, so the gang gets n2 and n3, and awaits three pods.
 
 This is the search of preemption, with the pods that may end as its victims. So it follows all filters and topology
 domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
+
+A hold repeats its search for hours. While the inputs of a group's search are the same, it gets the last result again.
 """
 
 import enum
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
+from weakref import WeakKeyDictionary
 
 import numpy as np
 from msgspec.structs import replace
@@ -24,6 +27,7 @@ from berth.core.cluster.columns import Amounts, Mask
 from berth.core.cluster.node_view import MovablePods
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import VictimRanks
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.preemption.dry_run import Budgets, Coverage
 from berth.core.framework.preemption.group_victims import VictimSearch
@@ -76,6 +80,7 @@ class RoomSearch:
         self._cluster = parts.cluster
         self._finders = QuestionFinders(parts)
         self._ranking = ranking
+        self._last = WeakKeyDictionary[QueueEntry, tuple[object, Plan | _Lack]]()  # inputs and result
 
     def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
         """Return a plan for an entry that has just failed, or None if the end of pods cannot help.
@@ -86,12 +91,17 @@ class RoomSearch:
             CycleError, PluginError: a plugin failed.
         """
         with self._question(entry) as finder:
-            found = self._search(finder, entry, self._ending(), stuck, preferred)
+            arguments = set(stuck), set(preferred), set(self._cluster.nominations.pods())
+            found = self._cached(
+                entry, arguments, lambda: self._search(finder, entry, self._ending(), stuck, preferred)
+            )
         return found if isinstance(found, Plan) and found.awaited else None
 
     def is_hopeless(self, entry: QueueEntry) -> bool:
         """Say whether an entry would fit neither now nor on emptied nodes, even without limits and held room."""
-        return self._without(entry, np.ones_like(self._ranking.placed_pods().priorities, dtype=np.bool_)) is _Lack.ROOM
+        all_pods = np.ones_like(self._ranking.placed_pods().priorities, dtype=np.bool_)
+        nominated = {pod for pod in self._cluster.nominations.pods() if not isinstance(pod.pod, StandIn)}
+        return self._cached(entry, nominated, lambda: self._without(entry, all_pods)) is _Lack.ROOM
 
     def fits_without(self, entry: QueueEntry, pods: Iterable[PodInfo]) -> bool:
         """Say whether an entry would fit if some running pods were gone, and no room were held."""
@@ -99,6 +109,24 @@ class RoomSearch:
         cells = self._ranking.cells_of([pod.uid for pod in pods])
         are_gone.put(cells[cells >= 0], True)
         return isinstance(self._without(entry, are_gone), Plan)
+
+    def _cached(self, entry: QueueEntry, arguments: object, search: Callable[[], Plan | _Lack]) -> Plan | _Lack:
+        if not isinstance(entry, GroupEntry):  # the search for one pod is a single dry run
+            return search()
+        cluster = self._cluster
+        inputs = (
+            arguments,
+            self._finders.of(entry.profile),
+            cluster.watch_version,
+            cluster.table.pod_count.tobytes(),  # no watch shows assumed pods
+            entry.tried,
+            [pod.uid for pod in self._parts.queue.needed_pods(entry)],
+            dict(quotas_of(cluster).models.tried),
+        )
+        last = self._last.get(entry)
+        if last is None or last[0] != inputs or last[1] is _Lack.TIME:
+            last = self._last[entry] = inputs, search()
+        return last[1]
 
     def _without(self, entry: QueueEntry, are_gone: Mask) -> Plan | _Lack:
         gone = VictimRanks(may_evict=are_gone, ranks=np.zeros_like(are_gone, dtype=np.int64))

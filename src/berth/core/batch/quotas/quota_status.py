@@ -62,9 +62,13 @@ class QuotaStatus:
         self._models_version = -1
         self._quotas.fault_changes.follow(self._fault_changed)
 
+    @property
+    def next_round_s(self) -> float:
+        return self._write_at_s if self._unwritten or self._quotas.mark() != self._mark else math.inf
+
     def follow_use(self) -> None:
         """Ask for a round of writes if the use of a queue has changed, and the rest after the last round is over."""
-        if self._tasks.now_s >= self._write_at_s and (self._unwritten or self._quotas.mark() != self._mark):
+        if self._tasks.now_s >= self._write_at_s and self.next_round_s < math.inf:
             self._reports.add(QuotaReport.QUOTA_USE, None, None)
 
     def write_use(self, _subject: None) -> None:

@@ -7,6 +7,7 @@ No queueing hint does that, because it would look at each of thousands of equal 
 3. `DuePods` wakes the pods that may reclaim, and `RefusalReports` tells gated pods why they wait.
 """
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -27,7 +28,7 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import tell_gated
 from berth.core.scheduling.reasons import WAITING_FOR_QUOTA
 
-_RECHECK_S: Final = 1.0  # as long as the shortest backoff, so users notice no delay
+_STANDINGS_S: Final = 30.0  # between two comparisons of teams; without an event, their standings change over hours
 _MAY_RECLAIM: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "MayReclaim")
 
 
@@ -51,7 +52,8 @@ class OverQuota:
         self._wants_no_node = wants_no_node
         self.due_pods = DuePods(cluster)
         self._mark: Mark | None = None  # None while no pod waits for a change
-        self._recheck_at_s = 0.0
+        self._must_recheck = True
+        self._recheck_at_s = math.inf
         self._moved: list[Pod] = []
         self._tried_with: dict[PodUid, object] = {}  # by the first pod of a unit: what its last attempt could evict
         self._quotas.moves.follow(self._pod_moved)
@@ -65,7 +67,8 @@ class OverQuota:
         if is_busy or self._held.by_queue or self._held.changed:
             self._follow_pods()
             self._follow_quotas()
-            self._follow_time()
+            if self._must_recheck:
+                self._recheck()
             self._follow_holds()
             self._take_refusals()
             self._refused.follow_woken()
@@ -75,7 +78,14 @@ class OverQuota:
         checks.passed.clear()
         return is_busy
 
-    def wake_due_pods(self) -> None:
+    @property
+    def review_at_s(self) -> float:
+        return min(self._recheck_at_s, self._cluster.preemptions.retry_at_s)
+
+    def review(self) -> None:
+        """Wake the pods that may reclaim. The refused units are checked in `settle`, once all holds are renewed."""
+        self._must_recheck = True
+        self._recheck_at_s = math.inf
         if (test := self.due_pods.test_for_waking(self._clock())) is not None:
             self._waking.wake_for(_MAY_RECLAIM, None, None, test)
 
@@ -108,14 +118,14 @@ class OverQuota:
         else:
             self._refused.follow_use(changed)
 
-    def _follow_time(self) -> None:
-        """Check each second what changes without an event for the queue, such as the standings of teams."""
-        if self._clock() >= self._recheck_at_s:
-            self._recheck_at_s = self._clock() + _RECHECK_S
-            self._refused.follow_cluster()
-            for queue in [at for at, held in self._held.by_queue.items() if held.overtaking.has_rivals]:
-                self._refused.follow_hold(queue)
-            self._wake_preemptors()
+    def _recheck(self) -> None:
+        """Check what changes without an event for the queue, such as the standings of teams."""
+        self._must_recheck = False
+        self._refused.follow_cluster()
+        for queue in [at for at, held in self._held.by_queue.items() if held.overtaking.has_rivals]:
+            self._refused.follow_hold(queue)
+            self._recheck_at_s = self._clock() + _STANDINGS_S
+        self._wake_preemptors()
 
     def _follow_holds(self) -> None:
         while self._held.changed:
@@ -137,8 +147,12 @@ class OverQuota:
                 self._wake(pod.pod)
 
     def _is_worth_another_try(self, entry: QueueEntry, refusal: Refusal) -> bool:
-        has_changed = self._tried_with.get(refusal.pods[0].uid) != self._evictable(refusal)
-        return has_changed and self._places.backoff.expiration_s(entry) <= self._clock()
+        if self._tried_with.get(refusal.pods[0].uid) == self._evictable(refusal):
+            return False
+        if (end_s := self._places.backoff.expiration_s(entry)) > self._clock():
+            self._recheck_at_s = min(self._recheck_at_s, end_s)
+            return False
+        return True
 
     def _evictable(self, refusal: Refusal) -> object:
         """Return a value that changes with the pods that a refused unit could evict, and with the room on nodes.

@@ -6,17 +6,20 @@ member on its node still fits, so a is reprieved. Beside b the member does not f
 A what-if sees one node at a time, and members depend on each other. So these pods really leave the table of nodes.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import ExitStack
-from typing import Final, Self
+from typing import Any, Final, Self, TypeVar
 
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GroupFit, UnfitGroup
 from berth.core.framework.preemption.victim_plans import VictimUnit
 
 _MOVES_PER_STEP: Final = 32  # a step is the work of an ordinary cycle; moving one pod costs far less
 _MOST_STEPS: Final = 3000  # bounds the wait of other pods; each member adds three, for its own checks
+
+T = TypeVar("T")
 
 
 class Removal:
@@ -26,6 +29,7 @@ class Removal:
         self.cluster = cluster
         self._group = group
         self._off: dict[VictimUnit, None] = {}
+        self._answers: dict[Hashable, tuple[Any, int]] = {}  # each with the steps that it took
         self._claims = cluster.device_claims if cluster.evictions_free_devices(group.members[0].pod) else None
 
     def __enter__(self) -> Self:
@@ -37,6 +41,20 @@ class Removal:
         self.take_only(())
         if self._claims:
             self._claims.is_hiding = False
+
+    def ask_without(self, units: Sequence[VictimUnit], question: Callable[..., T], rows: Rows, *numbers: int) -> T:
+        """Take only these *units* off, and ask about *rows*. Plans that begin with the same pods share answers."""
+        self.take_only(units)
+        key = question, rows.tobytes(), numbers, frozenset(pod.uid for unit in units for pod in unit.pods)
+        answer: T
+        if key in self._answers:
+            answer, steps = self._answers[key]
+            self._group.spend(steps)  # so the search ends at the same point, with or without this cache
+        else:
+            before = self._group.steps
+            answer = question(rows, *numbers)
+            self._answers[key] = answer, self._group.steps - before
+        return answer
 
     def take_only(self, units: Iterable[VictimUnit]) -> None:
         wanted = dict.fromkeys(units)

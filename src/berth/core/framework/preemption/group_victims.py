@@ -364,12 +364,11 @@ class VictimSearch:
         return enough, fit
 
     def _most_without(self, order: list[VictimUnit], rows: Rows, count: int) -> int:
-        self._removal.take_only(order[:count])
-        return self._group.most(rows)
+        return self._removal.ask_without(order[:count], self._group.most, rows)
 
     def _fit_without(self, units: list[VictimUnit], rows: Rows, wanted: int = 0) -> GroupFit:
-        self._removal.take_only(units)
-        return self._group.place(rows, wanted if self._choice else 0)  # upstream tries one order
+        wanted = wanted if self._choice else 0  # upstream tries one order
+        return self._removal.ask_without(units, self._group.place, rows, wanted)
 
     def _try_like_upstream(self, everywhere: Indices) -> None:
         units = self._units_on(everywhere)

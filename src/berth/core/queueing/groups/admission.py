@@ -8,7 +8,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 """
 
 import math
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import chain, count
 from typing import Any, Final
@@ -94,7 +94,6 @@ class GroupAdmission:
         self,
         cluster: Cluster,
         rooms: Rooms,
-        parked: Container[QueueEntry],
         reports: Reports,
         clock: Callable[[], float],
         queued: Callable[[PodKey], QueueEntry | None],
@@ -105,7 +104,6 @@ class GroupAdmission:
         self.profiles: Mapping[str, Profile] = {}
         self.members = GroupMembers()
         self._rooms = rooms
-        self._parked = parked
         self._rules: QueueRules = NoRules()
         self.kept_room = KeptRoom(cluster, rooms, clock)
         self.kept_out = KeptOut(rooms, reports, clock)
@@ -303,8 +301,8 @@ class GroupAdmission:
             self.recounted.append(entry)
         elif entry is not None:
             del self._entries[key]
-            if entry in self._parked:
-                self._reports.add(ReportKind.PARKED_GROUP_GONE, key, key)
+            if entry.has_sleeping_report:
+                self._reports.add(ReportKind.WAITING_GROUP_GONE, key, key)
             entry.is_admitted = False
             self._plan_report(entry, math.inf)
             self.recounted.append(entry)

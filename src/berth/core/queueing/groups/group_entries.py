@@ -58,6 +58,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         goes_whole: its next attempt must not pause; see `large_groups`.
         has_advanced: its attempt has placed a member for the first time.
         has_yielded: since its last attempt, it has let a group of a better rank go first; see `Pace`.
+        has_sleeping_report: the task that reports its wait must be told when no member is left.
         retry: what its last attempt has left it waiting for.
         shortage: while it lasts, the change of a pod does not wake the group.
         paced_until_s: each attempt that places no new member moves this time on; see `Pace`.
@@ -83,6 +84,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     goes_whole: bool = False
     has_advanced: bool = False
     has_yielded: bool = False
+    has_sleeping_report: bool = False
     retry: Retry = Retry.AT_ONCE
     shortage: Shortage | None = None
     paced_until_s: float = -math.inf

@@ -28,7 +28,7 @@ def begin_round(cluster: Cluster, pods: Sequence[PodInfo], node_names: Iterable[
 
 
 def review_pauses(parts: Parts) -> None:
-    """Begin and end pauses, and forget the pods that are bound or gone. Call it each second."""
+    """Begin and end pauses, and forget the pods that are bound or gone. Call it in each review."""
     cluster = parts.cluster
     streaks = cluster.preemption_backoff.streaks
     for uid in [uid for uid, streak in streaks.items() if cluster.pending(streak.pod.pod) is None]:

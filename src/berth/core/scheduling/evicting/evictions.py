@@ -375,6 +375,12 @@ class Evictions:
         for info in self._ours_on(name):
             self.give_up(info, name, f"node {name} is gone")
 
+    @property
+    def review_at_s(self) -> float:
+        """The time at which `check_deadlines` has work without an event."""
+        deadlines_s = filter(None, (terminating.deadline_s for terminating in self._terminating.values()))
+        return min((self._cluster.preemption_backoff.next_end_s, *deadlines_s))
+
     def check_deadlines(self) -> None:
         """Give up nominations whose victims take too long, and retry the pods that may preempt again."""
         cluster = self._cluster

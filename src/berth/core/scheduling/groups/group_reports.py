@@ -202,7 +202,12 @@ class GroupReports:
 
     def look_again(self, key: GroupKey) -> None:
         if report := self._reports.get(key):
-            report.wait.wake()
+            self._tasks.start(self._wake_later(report))
+
+    async def _wake_later(self, report: _Report) -> None:
+        """A PodGroup is mostly deleted just after its members, and then needs no last message."""
+        await self._tasks.sleep_until(self._tasks.now_s + _CHECK_S / 2)
+        report.wait.wake()
 
     def kept_out(self, entry: QueueEntry) -> None:
         """Tell an entry's pods that kept room may be in their way.
@@ -307,10 +312,11 @@ class GroupReports:
             del self._reports[group.key]
 
     def _quiet_s(self, report: _Report) -> float:
-        """Return the time until the next look. A parked gang needs none until its event must be renewed."""
+        """Return the time until the next look. A group in the queue needs none until its event must be renewed."""
         entry = self._admission.get(report.group.key)
-        if entry not in self._parts.queue.parked:
+        if entry is None or report.group.children:  # the queue would not tell of its end
             return _CHECK_S
+        entry.has_sleeping_report = True
         return max(_CHECK_S, report.said_at_s + _RENEW_S - self._tasks.now_s)
 
     def _notice_end(self, report: _Report) -> bool:

@@ -19,7 +19,7 @@ class Reporter:
         self._tasks = parts.tasks
         self._senders: Senders = {
             ReportKind.GATED: self._gated,
-            ReportKind.PARKED_GROUP_GONE: groups.look_again,
+            ReportKind.WAITING_GROUP_GONE: groups.look_again,
             ReportKind.GROUP_NOT_ADMITTED: groups.not_admitted,
             ReportKind.GROUP_RUNS: groups.found_running,
             ReportKind.KEPT_OUT: groups.kept_out,
