@@ -1,4 +1,4 @@
-"""The build of Kueue's manager, for ``hack.suites.kueue`` and ``hack.bench.quota_peers``.
+"""The build of Kueue's manager, for ``hack.suites.kueue``.
 
 It stands on the modules that its release was tested with, so it shares few compiled packages with the control plane.
 CI does not build it.

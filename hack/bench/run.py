@@ -12,7 +12,6 @@ from __future__ import annotations
 import argparse
 import asyncio
 import dataclasses
-import math
 import shlex
 import statistics
 import sys
@@ -119,16 +118,6 @@ def report(rounds: Mapping[str, Sequence[Measurement]]) -> str:
     header = "".join(f"{title:>14}" for title in COLUMNS.values())
     rows = [*(row(name, figures) for name, figures in of.items()), row("ratio", ratios, digits=2)]
     return "\n".join([f"{'':15}{header}", *rows])
-
-
-def rate_lost(before: Sequence[float], after: Sequence[float]) -> tuple[float, float]:
-    """The loss in percent, and its standard error. Rates are compared in pairs, because a machine's speed drifts."""
-    if not all((*before, *after)):
-        return 100.0 if all(before) else math.nan, math.nan
-    logs = [math.log(new / old) for old, new in zip(before, after, strict=True)]
-    kept = math.exp(statistics.fmean(logs))
-    spread = statistics.stdev(logs) if logs[1:] else math.nan
-    return 100 * (1 - kept), 100 * kept * spread / math.sqrt(len(logs))
 
 
 def row(name: str, figures: Mapping[str, float], digits: int = 1) -> str:

@@ -3,7 +3,7 @@
 A round creates ten pods at once. Some claims are provisioned after a node is selected. Some compete for too few
 existing volumes until more are created. One pod has both kinds. Other claims have immediate binding, but are slow.
 
-`test_volumes` checks the order of writes in a few rounds. `hack.bench.volumes` times many.
+`test_volumes` checks the order of writes in a few rounds.
 """
 
 from __future__ import annotations

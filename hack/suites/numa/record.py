@@ -37,7 +37,7 @@ def main() -> None:
     admissions = admission_cases()
     scored = score_cases()
     verdicts = _answers(gobuild.ensure(_KUBELET) / "kubelet-verdicts", admissions)
-    scores = _answers(peer.ensure("numa-scores"), scored)
+    scores = _answers(peer.ensure(), scored)
     answers = {
         "kubelet": _KUBELET.kubernetes,
         "checksums": [checksum(admissions), checksum(scored)],
