@@ -229,7 +229,9 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m hack.release.check
-	@$(MAKE) --no-print-directory --jobs=1 newest lowest timed fuzz soak stories compat
+	@$(MAKE) --no-print-directory --jobs=1 newest lowest timed fuzz soak compat
+	@$(MAKE) --no-print-directory unit STORY_SEEDS=50 ARGS='$(PARALLEL) --quiet tests/core/scheduling/stories'
+	@$(MAKE) --no-print-directory stories SEED=230 ARGS='--seeds 100'
 	@$(MAKE) --no-print-directory e2e-upstream ARGS='--quick --scheduler berth'
 	@$(MAKE) --no-print-directory release
 

@@ -20,7 +20,7 @@ from testkit.stories.tellings import stories_of
 
 from berth.core.scheduling.instructions import RecordEvent
 
-_SEEDS_PER_FLAW: Final = 25  # one in so many may break a rule of quality; chance alone must not stop a release
+_SEEDS_PER_FLAW: Final = 50  # one in so many may break a rule of quality; chance alone must not stop a release
 
 
 def _first_violations(player: Player) -> dict[str, Violation]:

@@ -1,0 +1,13 @@
+"""A hold outlasts `giveUpAfter` while the pods that it awaits keep ending."""
+
+from pathlib import Path
+
+from testkit.simulations import run_of
+
+CLUSTER = Path(__file__).with_name("room-hold-progress.yaml")
+CONFIG = Path(__file__).parents[4] / "examples" / "gpus" / "scheduler.yaml"
+
+
+def test_the_gang_starts_when_the_last_awaited_pod_ends():
+    run = run_of(f'"{CLUSTER}" --config "{CONFIG}" --until 3h')
+    assert [binding.at_s // 60 for binding in run.bound if binding.pod.startswith("a/big-")] == [80] * 4
