@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox kind test test-all timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest newest prepare release release-check publish released clean
+.PHONY: help env runtime demo sandbox kind test test-all test-slow seeds timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano soak fuzz bench manifests reference docs docs-serve image lock lowest newest prepare release release-check publish released clean
 
 help: ## this list
 	@for target in $(COMMON); do $(DESCRIBED) | grep "^$$target "; done
@@ -98,7 +98,15 @@ test-all: env ## `make test`, the slow tests, and those with the real control pl
 	@nice $(BIN)/python -m e2e.controlplane.build $(K8S) >/dev/null & build=$$!; \
 	trap 'kill $$build 2>/dev/null || true' EXIT; \
 	$(MAKE) --no-print-directory test && wait $$build && \
-	$(MAKE) --no-print-directory unit ARGS='$(PARALLEL) --quiet -m "not ($(QUICK)) and not timed"'
+	$(MAKE) --no-print-directory test-slow
+
+test-slow: env ## only the tests that `make test` leaves out, and a list of the slowest; MARKS='not real' for some of them
+	K8S=$(K8S) $(PYTEST) $(PARALLEL) --quiet --durations=20 -m "not ($(QUICK)) and not timed$(if $(MARKS), and ($(MARKS)))"
+
+seeds: env ## the tests that need no Go and no browser, with all their random cases
+	$(ALL_SEEDS) $(PYTEST) $(PARALLEL) --quiet -m "not real and not browser and not timed"
+ALL_SEEDS := CASES_PERCENT=100 ALIKE_SEEDS=16 CAUSE_SEEDS=16 GROUP_SEEDS=6 INCREMENTAL_EXAMPLES=50 QUOTA_SEEDS=2 \
+	QUOTA_STORIES=20 REPLAY_SEEDS=3 SIZE_SEEDS=10 STORY_SEEDS=50 TRACE_SEEDS=2
 
 check: lint types imports ## style, types, import contracts
 
@@ -229,8 +237,7 @@ release: $(RELEASE_TOOLS) ## all files of a release, in dist; takes PLATFORM and
 
 release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the long and the timed checks; then `make release`
 	@$(BIN)/python -m hack.release.check
-	@$(MAKE) --no-print-directory --jobs=1 newest lowest timed fuzz soak compat
-	@$(MAKE) --no-print-directory unit STORY_SEEDS=50 ARGS='$(PARALLEL) --quiet tests/core/scheduling/stories'
+	@$(MAKE) --no-print-directory --jobs=1 newest lowest timed fuzz soak compat seeds
 	@$(MAKE) --no-print-directory stories SEED=230 ARGS='--seeds 100'
 	@$(MAKE) --no-print-directory e2e-upstream ARGS='--quick --scheduler berth'
 	@$(MAKE) --no-print-directory release

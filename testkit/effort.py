@@ -9,9 +9,9 @@ import pytest
 _PERCENT: Final = int(os.environ.get("CASES_PERCENT", "25"))  # enough to show a plain mistake
 
 
-def cases(in_ci: int) -> int:
-    """Return the number of seeds or examples for this run. CI sets `CASES_PERCENT=100`."""
-    return math.ceil(in_ci * _PERCENT / 100)
+def cases(most: int) -> int:
+    """Return the number of seeds or examples for this run. CI tries half of `most`, and `make seeds` all."""
+    return math.ceil(most * _PERCENT / 100)
 
 
 def slow(*values: object) -> list[object]:

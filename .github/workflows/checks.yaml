@@ -6,14 +6,24 @@ permissions: {}
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, real, e2e]
     permissions: {contents: read}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false, fetch-depth: 0} # the test of an upgrade builds an earlier commit
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with: {python-version: "3.13"}
-      - run: bash .ci/run
+      # The Go programs. Each has a stamp of its sources, so an older cache is safe: what has changed is built again.
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.cache/berth
+          key: go-${{ matrix.part }}-${{ hashFiles('e2e/**/*.go', 'e2e/**/*.mod', 'e2e/**/*.sum', 'e2e/**/*build.py') }}
+          restore-keys: go-${{ matrix.part }}-
+      - run: bash .ci/run ${{ matrix.part }}
   macos:
     runs-on: macos-15
     timeout-minutes: 15

@@ -1,4 +1,4 @@
-"""Plants faults in a copy of the core, one at a time, and fails unless the stories of CI catch each."""
+"""Plants faults in a copy of the core, one at a time, and fails unless the stories of `make seeds` catch each."""
 
 import argparse
 import logging
@@ -18,7 +18,7 @@ from testkit.stories.player import played
 import berth
 
 _ROOT: Final = Path(__file__).parents[2]
-_SEEDS_OF_CI: Final = "50"
+_SEEDS: Final = "50"  # as in `make seeds`
 
 
 def _print_first_violation() -> None:
@@ -35,7 +35,7 @@ def _first_violation(fault: Fault | None) -> str:
         package = Path(shutil.copytree(Path(berth.__file__).parent, Path(folder) / "berth"))
         if fault:
             (package / "core" / fault.file).write_text(fault.planted_in(package), encoding="utf-8")
-        env = {"STORY_SEEDS": _SEEDS_OF_CI, **os.environ, "PYTHONPATH": os.pathsep.join((folder, str(_ROOT)))}
+        env = {"STORY_SEEDS": _SEEDS, **os.environ, "PYTHONPATH": os.pathsep.join((folder, str(_ROOT)))}
         command = [sys.executable, "-m", "hack.suites.stories_planted", "--play"]
         return subprocess.run(command, env=env, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
 

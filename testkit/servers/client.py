@@ -249,8 +249,9 @@ def _decoded(text: str) -> dict[str, Any]:
 
 
 def _tls_context(ca_file: Path | None) -> ssl.SSLContext:
-    context = ssl.create_default_context(cafile=ca_file)
-    if ca_file is None:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
+    if ca_file is not None:
+        return ssl.create_default_context(cafile=ca_file)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default context would read all the system's certificates
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return context

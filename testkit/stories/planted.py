@@ -1,4 +1,4 @@
-"""Faults of one line each, which the stories of CI must catch. `python -m hack.suites.stories_planted` checks that."""
+"""Faults of one line each, which the tested stories must catch. `python -m hack.suites.stories_planted` checks that."""
 
 from pathlib import Path
 from typing import Final, NamedTuple
