@@ -63,6 +63,7 @@ OTHER: dict[str, Any] = {
     "heldRoom.forPodsAfter": "1m",
     "heldRoom.giveUpAfter": "1h",
     "topology.levels": ["example.com/rack"],
+    "namespaceLabel.exemptResources": ["nvidia.com/gpumem"],
     "record.size": "1Gi",
     "config.leaderElection.leaderElect": None,
     "config.profiles": [{"schedulerName": "other"}],

@@ -28,7 +28,7 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import tell_gated
 from berth.core.scheduling.reasons import WAITING_FOR_QUOTA
 
-_STANDINGS_S: Final = 30.0  # between two comparisons of teams; without an event, their standings change over hours
+_STANDINGS_S: Final = 1.0  # between two comparisons of teams at one limit; equal teams swap places just as a job ends
 _MAY_RECLAIM: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "MayReclaim")
 
 
