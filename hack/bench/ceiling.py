@@ -97,7 +97,7 @@ async def measure(title: str, workload: Workload, folder: Path) -> tuple[Ceiling
                 return found
 
             first = await mark(api.has_begun, signal.SIGUSR1)
-            last = await mark(api.has_ended, signal.SIGUSR2)
+            last = await mark(api.has_ended, signal.SIGQUIT)
             await ended
     stacks: dict[str, float] = json.loads(samples.read_bytes())
     figures = Ceiling(

@@ -89,6 +89,11 @@ class InstantApi:
             self._confirm = send
             for line in self._unwatched:
                 send(line)
+            self._unwatched.clear()
+
+    def end_watch(self, path: str) -> None:
+        if urlsplit(path).path == "/api/v1/pods":
+            self._confirm = self._unwatched.append
 
     def _bind(self, binding: Json) -> None:
         self.has_begun.set()

@@ -11,6 +11,7 @@ import struct
 from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Protocol, cast
+from urllib.parse import parse_qs, urlsplit
 
 from pycurl import _pycurl
 
@@ -44,6 +45,9 @@ class Api(Protocol):
 
     def watch(self, path: str, send: Callable[[bytes], None]) -> None:
         """Begin a watch. Each call of *send* writes one chunk."""
+
+    def end_watch(self, path: str) -> None:
+        """Keep further events for the next watch."""
 
 
 class _Header(ctypes.Structure):
@@ -133,9 +137,16 @@ class Connection(asyncio.Protocol):
         if "watch=1" in path:
             self._write(head % 200)
             self._api.watch(path, lambda data: self._write(_chunk(data)))
+            timeout_s = int(parse_qs(urlsplit(path).query)["timeoutSeconds"][0])
+            asyncio.get_running_loop().call_later(timeout_s, self._end_watch, path)
         else:
             status, body = self._api.answer(path, b"")
             self._write(head % status + _chunk(body) + _chunk(b""))
+
+    def _end_watch(self, path: str) -> None:
+        """End a watch on time, or Berth would take the connection for frozen."""
+        self._api.end_watch(path)
+        self._write(_chunk(b""))
 
     def _frames(self) -> Iterator[tuple[int, int, int, bytes]]:
         """The type, flags, stream and payload of each complete frame."""

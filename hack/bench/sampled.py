@@ -1,6 +1,6 @@
 """Runs ``berth`` with a sampling profiler.
 
-SIGUSR1 starts the samples. SIGUSR2 writes them to a file, and ends the process. The file has the seconds of CPU by
+SIGUSR1 starts the samples. SIGQUIT writes them to a file, and ends the process. The file has the seconds of CPU by
 stack, as JSON. A stack is a line of ``FILE:FUNCTION``, innermost first.
 """
 
@@ -51,5 +51,5 @@ def run(output: str) -> int:
 
     signal.signal(signal.SIGUSR1, start)
     signal.signal(signal.SIGPROF, sample)
-    signal.signal(signal.SIGUSR2, end)
+    signal.signal(signal.SIGQUIT, end)
     return berth()
