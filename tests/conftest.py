@@ -71,19 +71,22 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.real)
         if "browser" in getattr(item, "fixturenames", ()):
             item.add_marker(pytest.mark.browser)
-    _mark_unsampled_as_slow(items)
+    _mark_unsampled(items)
     _mark_real_twins_as_repeated(items)
     # The slowest files go first, so that parallel workers finish at about the same time.
     items.sort(key=lambda item: not item.nodeid.startswith(SLOWEST))
 
 
-def _mark_unsampled_as_slow(items: list[pytest.Item]) -> None:
+def _mark_unsampled(items: list[pytest.Item]) -> None:
+    """Of four cases of a `sampled` table, one stays quick, one is slow, and two are also repeated."""
     seen = Counter[str]()
     for item in items:
         if item.get_closest_marker("sampled") and not any(map(item.get_closest_marker, ("slow", "real", "browser"))):
             table = item.nodeid.partition("[")[0]
             if seen[table] % CASES_PER_SAMPLE:
                 item.add_marker(pytest.mark.slow)
+            if seen[table] % 2:
+                item.add_marker(pytest.mark.repeated)
             seen[table] += 1
 
 
