@@ -31,6 +31,10 @@ class Scene(msgspec.Struct, kw_only=True):
         """Berth's median over kube-scheduler's."""
         return self.median(BERTH, figure) / self.median(UPSTREAM, figure)
 
+    def ratios(self, figure: str) -> list[float]:
+        """Berth's figure over kube-scheduler's, in each round."""
+        return [each[BERTH][figure] / each[UPSTREAM][figure] for each in self.rounds]
+
 
 class Ceiling(msgspec.Struct, kw_only=True):
     """A workload's sizes, and what `hack.bench.ceiling` measured with it."""

@@ -16,16 +16,17 @@ def headline() -> str:
     scenes = run.measured()
     large = [scene for scene in scenes.values() if scene.nodes == max(each.nodes for each in scenes.values())]
     small = min(scenes.values(), key=lambda scene: scene.nodes)
-    rates = sorted(scene.ratio(RATE) for scene in large)
-    costs = sorted(scene.ratio(CPU) for scene in large)
-    lone = [scene.ratio(CPU) for scene in run.measured(has_arrivals=True).values()]
+    rates = [ratio for scene in large for ratio in scene.ratios(RATE)]
+    costs = [ratio for scene in large for ratio in scene.ratios(CPU)]
+    lone = [ratio for scene in run.measured(has_arrivals=True).values() for ratio in scene.ratios(CPU)]
     most = max(lone, default=0)
     loss = f" It loses if pods arrive one by one in a small cluster: it then needs up to {most:.1f} times the CPU."
-    rounds = "one run" if all(_rounds(scene) == "1" for scene in scenes.values()) else "several runs"
+    fewest = min(len(scene.rounds) for scene in scenes.values())
+    rounds = "one round" if fewest == 1 else f"{fewest} rounds"
     return (
-        f"On {_count(large[0].nodes)} nodes, Berth places pods {rates[0]:.1f} to {rates[-1]:.1f} times as fast as "
-        f"kube-scheduler, with {costs[0]:.0%} to {costs[-1]:.0%} of its CPU time. On {_count(small.nodes)} nodes, "
-        f"it is {small.ratio(RATE):.1f} times as fast.{loss * (most > 1)}\n"
+        f"On {_count(large[0].nodes)} nodes, Berth places pods {_span(rates, '.1f')} times as fast as "
+        f"kube-scheduler, with {_span(costs, '.0%')} of its CPU time. On {_count(small.nodes)} nodes, "
+        f"it is {_span(small.ratios(RATE), '.1f')} times as fast.{loss * (most > 1)}\n"
         f"That is from {rounds} with `qps: {REQUESTS_PER_S}`, on {run.hardware}. "
         "The API server and etcd shared them, which favours the scheduler that needs less CPU."
     )
@@ -85,11 +86,8 @@ def bench_variation() -> str:
     repeated = [scene for scene in results.read().measured().values() if len(scene.rounds) > 1]
     if not repeated:
         return "Each scene had one round, so this run does not show how much the figures vary."
-    spans = []
-    for scene in repeated:
-        ratios = [each[BERTH][RATE] / each[UPSTREAM][RATE] for each in scene.rounds]
-        spans.append(f"{min(ratios):.2f} to {max(ratios):.2f} in *{scene.title}*")
-    return f"Between rounds, the ratio of the rates until the last event ranged from {', '.join(spans)}."
+    spans = [f"{_span(scene.ratios(RATE), '.2f')} in *{scene.title}*" for scene in repeated]
+    return f"Between rounds, the ratio of the rates until the last event was {', '.join(spans)}."
 
 
 def bench_ceiling() -> str:
@@ -119,6 +117,13 @@ def _comparison(*columns: tuple[str, str, int], has_arrivals: bool = False) -> s
 def _cell(scene: Scene, figure: str, decimals: int) -> str:
     ours, theirs = (f"{scene.median(name, figure):.{decimals}f}" for name in (BERTH, UPSTREAM))
     return f"**{ours}**/{theirs} ({scene.ratio(figure):.2f})"
+
+
+def _span(values: list[float], form: str) -> str:
+    """The lowest and the highest value, or only one if they look the same."""
+    low = format(min(values), form)
+    high = format(max(values), form)
+    return low if low == high else f"{low} to {high}"
 
 
 def _titles(scenes: list[Scene]) -> str:
