@@ -2,6 +2,10 @@
 
 Pods come one by one, in a random order, until they have asked for the load. With --pods-end, they ask for the load on
 average, and a refused pod is dropped. Then only the time after the cluster has filled counts.
+
+The trace is ``cluster-trace-gpu-v2023`` (Apache 2.0), with 1213 nodes and 6212 shared GPUs. The method is that of Weng
+et al., "Beware of Fragmentation", USENIX ATC 2023, whose FGD allocates 95.4 % of the GPUs at a load of 130 %.
+DevicePacking's constants were chosen on this trace, so it is no independent test of them.
 """
 
 import argparse

@@ -8,6 +8,8 @@ Jobs of 1 to 64 whole nodes arrive at 85 % load, in virtual time. The gangs have
   all jobs     the same with the jobs of one node, which always use the one rack that they need
   fewest       the gangs that took the fewest blocks, and then racks, that the free nodes allowed at that moment
   changes      how often the next rank is in another rack; "least" is the racks of each gang, less one
+
+The ratios depend on the seed, because a cluster that is nearly full has only scattered nodes left.
 """
 
 import argparse

@@ -38,8 +38,7 @@ def test_groups_go_to_the_fullest_domain_with_room(racked: Scene, built_in: Buil
     assert set(racked.bound("job-0", "job-1", "job-2").values()) == {"x9"}
     if built_in.minor == "1.36":
         return
-    section = (DOCS / "groups" / "use.md").read_text("utf-8").partition("### A group of groups")[2]
-    example = section.split("```")[1].removeprefix("yaml")
+    example = (DOCS.parent / "examples" / "group-of-groups.yaml").read_text("utf-8")
     example = example.replace(BuiltInGroups().composite_api_version, built_in.composite_api_version)
     pods = [*members(built_in, "prefill", 2, cpu="1"), *members(built_in, "decode", 2, cpu="3")]
     racked.create(*pods, *reversed(list(yaml.safe_load_all(example))))

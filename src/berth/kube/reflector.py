@@ -9,7 +9,8 @@ at once. If the server is away, that attempt fails, and is reported.
 A connection can also freeze: it stays open, and passes nothing. A quiet server is just as silent, but it ends a watch
 on time. So an *urgent* kind has watches of 10 s, and 15 s of silence mean a frozen connection. The session then
 replaces all its connections, and the watch resumes at the same version. The server may only be slow, so the allowed
-silence doubles until a watch ends on time again.
+silence doubles until a watch ends on time again. A frozen watch of another kind is renewed after 75 s, without a
+warning. Meanwhile, a pod may be allocated a device that another scheduler has taken, but it is not bound.
 
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.

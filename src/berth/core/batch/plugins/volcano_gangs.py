@@ -3,7 +3,8 @@
 Spark's driver comes alone, and its group's `minResources` include the executors that it will create. If every driver
 that fits were started, the drivers could fill the room and all wait for executors. So the part of `minResources` that
 a running group does not use yet counts as taken when the next such group is checked. A tenant can raise that field at
-any time, so it counts only up to the limit of its queue.
+any time, so it counts only up to the limit of its queue. A group that could preempt the driver inside its queue may use
+that part. So may all groups, if the waiting executors are too large for each node.
 
 What a group could take back from other teams, within its guarantee, counts as free. If the cluster grows, only
 the limits of its queue count, because nodes come only for pods that exist.
