@@ -81,11 +81,12 @@ def _mark_unsampled(items: list[pytest.Item]) -> None:
     """Of four cases of a `sampled` table, one stays quick, one is slow, and two are also repeated."""
     seen = Counter[str]()
     for item in items:
-        if item.get_closest_marker("sampled") and not any(map(item.get_closest_marker, ("slow", "real", "browser"))):
+        sampled = item.get_closest_marker("sampled")
+        if sampled and not any(map(item.get_closest_marker, ("slow", "real", "browser"))):
             table = item.nodeid.partition("[")[0]
             if seen[table] % CASES_PER_SAMPLE:
                 item.add_marker(pytest.mark.slow)
-            if seen[table] % 2:
+            if seen[table] % 2 and not sampled.kwargs.get("all_in_ci"):
                 item.add_marker(pytest.mark.repeated)
             seen[table] += 1
 

@@ -261,7 +261,7 @@ def commands_for(folder, name):
     ]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("folder", "kind"),

@@ -23,7 +23,7 @@ def left_out(version: str) -> list[str]:
     return [line.partition(": ")[0] for line in lines]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("file", FILES)
 def test_every_part_of_every_answer_is_that_of_kube_scheduler(file: str, version: str) -> None:
