@@ -100,6 +100,7 @@ class Questions:
         self.quotas = batch.quotas
         self.held_room = batch.held_room
         self.crowding = batch.crowding
+        self.eviction_delay = batch.eviction_delay
         self._attempts = attempts
         self.cluster = parts.cluster
         self.queue = parts.queue

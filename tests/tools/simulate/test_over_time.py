@@ -70,6 +70,14 @@ def test_a_preemptor_is_not_dropped_while_its_victims_end():
     assert (starts(run), run.dropped) == ({"low": 0, "high": 90}, [])
 
 
+@pytest.mark.parametrize("runs", [None, "9h"])
+@pytest.mark.parametrize(("delay", "delay_s"), [("3m", 180), ("2h", 2 * HOUR_S)])
+def test_a_simulation_outlasts_the_delay_before_evictions(runs, delay, delay_s):
+    pods = pod("low", 4, runs=runs), pod("high", 4, at="1m", priority=9)
+    run = run_of(f"--cluster-grows --eviction-delay {delay}", node(), *pods)
+    assert starts(run)["high"] == 90 + delay_s
+
+
 def test_the_run_of_an_evicted_pod_is_destroyed_work():
     high = an_object("scheduling.k8s.io/v1", "PriorityClass", "high", value=10)
     low = pod("low", 4, runs="5h", terminationGracePeriodSeconds=0)

@@ -66,7 +66,7 @@ class Batch:
         self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
         self._over_quota = OverQuota(parts, self._budget.remove)
         self._reasons = ReasonChoice(parts, self._budget, self._over_quota)
-        self._delay = EvictionDelay(parts, self._reasons)
+        self.eviction_delay = EvictionDelay(parts, self._reasons)
         life_cycle = LifeCycle(parts, self.held_room, budgets)
         self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
         self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.first_refusals)
@@ -244,7 +244,7 @@ class Batch:
             return
         self._room_holding.forget(entry)
         self._quota_holding.forget(entry)
-        self._delay.forget(entry)
+        self.eviction_delay.forget(entry)
         self._model_cycles.forget(entry)
         for pod in entry.members:
             self._budget.remove(pod.uid)
@@ -257,7 +257,7 @@ class Batch:
 
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
         if self._is_on:
-            failure = self._room_holding.pod_failed(entry, self._delay.of_pod(entry, failure))
+            failure = self._room_holding.pod_failed(entry, self.eviction_delay.of_pod(entry, failure))
             if remark := self._add_to_backlog(entry, size_of_pod(self._parts, entry, failure)):
                 failure = failure.with_remark(remark)
         if entry.pod.spec.node_name or not failure.status.rejected:
@@ -269,7 +269,7 @@ class Batch:
     def delay_evictions(
         self, entry: GroupEntry, decision: RootDecision, preemption: GroupPostFilterResult | None
     ) -> tuple[RootDecision, GroupPostFilterResult | None]:
-        decision, preemption = self._delay.of_group(entry, decision, preemption)
+        decision, preemption = self.eviction_delay.of_group(entry, decision, preemption)
         if preemption is not None:
             self._late_rooms.evicts(entry, preemption.victims)
         return decision, preemption
@@ -284,7 +284,7 @@ class Batch:
 
     def _add_to_backlog(self, entry: QueueEntry, job: JobSize | None) -> str:
         """Put a failed entry into the backlog. Returns a remark if it sleeps there."""
-        has_timer = self.held_room.of(entry.key) is not None or self._delay.lasts(entry)
+        has_timer = self.held_room.of(entry.key) is not None or self.eviction_delay.lasts(entry)
         if (ahead := self._backlog.add(entry, job, may_sleep=not has_timer)) is None:
             return ""
         name = f"PodGroup {ahead.root.name}" if isinstance(ahead, GroupEntry) else f"pod {ahead.pod.metadata.name}"
@@ -294,7 +294,7 @@ class Batch:
         if self._is_on:
             self._room_holding.plan_attempt(entry)
             self._quota_holding.lacks_room(entry)
-            self._delay.plan_attempt(entry)
+            self.eviction_delay.plan_attempt(entry)
             self._queue.wake_at(entry, self.crowding.turn_at_s(entry.key))
             # In backoff, a pod would lose each freed place to a new one, and its sleepers would never get a hold.
             if not entry.is_group and self._backlog.has_sleepers(entry):

@@ -217,8 +217,9 @@ class Play:
             if (waiting := len(world.cluster.unscheduled)) != self.timeline[-1].waiting:
                 self.timeline.append(Moment(self.elapsed_s, waiting))
             if not world.step(end_s):
-                # A world at rest does not wait for the end of a minimum run time, or each repair would seem to help.
-                retry_s = world.cluster.preemptions.retry_at_s if waiting else math.inf
+                # A world at rest does not wait until it may evict, or each repair would seem to help.
+                delay_s = world.scheduler.questions().eviction_delay.next_end_s
+                retry_s = min(world.cluster.preemptions.retry_at_s, delay_s) if waiting else math.inf
                 next_s = min(end_s, retry_s)
                 if not world.now_s < next_s < math.inf:
                     return

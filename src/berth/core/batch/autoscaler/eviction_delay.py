@@ -70,6 +70,12 @@ class EvictionDelay:
     def lasts(self, entry: QueueEntry) -> bool:
         return entry in self._since_s and self._parts.tasks.now_s < self._since_s[entry] + self._delay_s
 
+    @property
+    def next_end_s(self) -> float:
+        """The time at which the next delay ends, or infinity."""
+        ends_s = (since_s + self._delay_s for entry, since_s in self._since_s.items() if self.lasts(entry))
+        return min(ends_s, default=math.inf)
+
     def plan_attempt(self, entry: QueueEntry) -> None:
         """Give an unschedulable entry an attempt when its delay ends."""
         if entry in self._since_s:
