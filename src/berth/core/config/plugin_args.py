@@ -75,7 +75,8 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """Count as scheduler-plugins does: cpu, memory and ephemeral storage that a list leaves out are 0, and all queues
     together get no more than the sum of their guarantees."""
     half_life: Duration = Duration.of_seconds(4 * 3600)
-    """Time after which past use counts half in the turn of queues and namespaces. 0s: only the present use counts."""
+    """Time after which past use counts half in the turn of queues and namespaces. 0s: only the queues' present use
+    counts, and namespaces take no turns."""
     group_priority_preempts: bool = True
     """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
     waiting groups."""
