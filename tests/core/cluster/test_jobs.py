@@ -1,6 +1,10 @@
 """The minimum of a PodGroup whose pods belong to a known operator."""
 
+import json
+import re
+
 import pytest
+from testkit.drivers.recordings import Tape
 from testkit.operators.orders import GROUP, Order, a_pod_group
 from testkit.operators.played_jobs import LWS, TASK
 from testkit.operators.scenes import SEGMENTS
@@ -8,6 +12,7 @@ from testkit.operators.stage import guide_config
 from testkit.operators.virtual_stage import VirtualStage
 
 from berth.api.json_objects import merge_patch
+from berth.tools.records.hidden_names import HiddenDump
 
 
 def a_stage(cpus=(8,), gpu_nodes=2):
@@ -120,6 +125,42 @@ def test_a_head_is_known_by_its_label_if_a_user_has_named_the_tasks():
     stage.create(a_pod_group("vision", "job", 2))
     add_member(stage, "worker", "workers", 8)
     add_member(stage, "head", "boss", labels={"ray.io/node-type": "head"})
+    assert bound(stage) == {"head", "worker"}
+
+
+def hidden_dump(stage):
+    tape = Tape(stage.core.scheduler)
+    return HiddenDump(tape.data()[-1].splitlines(keepends=True))
+
+
+@pytest.mark.parametrize("head_task", ["headgroup", "boss"])
+def test_a_dump_with_hidden_names_keeps_the_roles_of_rays_pods(head_task):
+    stage = a_stage(gpu_nodes=1)
+    stage.create(a_pod_group("vision", "job", 3))
+    add_member(stage, "h", head_task, labels={"ray.io/node-type": "head"})
+    for name, task, gpus in (("s", "submittergroup", 0), ("a", "gpu", 8), ("b", "gpu", 8)):
+        add_member(stage, name, task, gpus)
+    assert bound(stage) == set()
+    hidden = hidden_dump(stage)
+    assert b"boss" not in hidden.data
+    assert all(word in hidden.data for word in (b'"head"', b'"worker"', b'"submittergroup"'))
+
+
+def test_a_dump_with_hidden_names_does_not_name_a_remembered_replica():
+    stage = a_stage()
+    stage.create(a_pod_group("vision", "llm-0-rev", 1))
+    add_to_replica(stage, "leader", 0)
+    add_to_replica(stage, "worker", 1)
+    assert bound(stage) == {"leader", "worker"}
+    replicas = json.loads(hidden_dump(stage).data.splitlines()[-1])["replicas"]
+    assert [re.sub(r"n\d+", "n", key) for key in replicas] == ["n/n/2-n"]
+
+
+def test_rays_pods_in_a_dump_of_an_earlier_release_with_hidden_names_need_no_head():
+    stage = a_stage()
+    stage.create(a_pod_group("vision", "job", 2))
+    add_member(stage, "head", "n1", labels={"ray.io/node-type": "n2"})
+    add_member(stage, "worker", "n3", 8, labels={"ray.io/node-type": "n4"})
     assert bound(stage) == {"head", "worker"}
 
 

@@ -15,6 +15,7 @@ class JobKind(NamedTuple):
         label: marks the operator's pods.
         needed_task: the job cannot work without this member, and no other can make up for it.
         needed_value: the value of *label* on that member. Its task has another name if a user has written the pod.
+        worker_value: the value of *label* on the workers.
         late_task: a member that is created once the others are ready. Only `minResources` counts it.
         added_container: a container of the needed member that `minResources` leaves out.
         size_annotation: the number of all members. With a `minMember` of 1, the workers come once the leader is ready.
@@ -25,6 +26,7 @@ class JobKind(NamedTuple):
     label: str = ""
     needed_task: str = ""
     needed_value: str = ""
+    worker_value: str = ""
     late_task: str = ""
     added_container: str = ""
     size_annotation: str = ""
@@ -38,6 +40,7 @@ JOB_KINDS: Final = (
         "ray.io/node-type",
         needed_task="headgroup",
         needed_value="head",
+        worker_value="worker",
         late_task="submittergroup",
         added_container="autoscaler",
     ),

@@ -146,7 +146,7 @@ def _member_of(pod: Pod, group_name: str) -> _Member | None:
             role = {kind.needed_task: _Role.FIRST, kind.late_task: _Role.LATE}.get(task)
             if labels.get(kind.label) == kind.needed_value:
                 role = _Role.FIRST
-            if role or kind.label in labels:
+            if role or labels.get(kind.label) == kind.worker_value:
                 return _Member(kind, role or _Role.WORKER)
         elif kind.index_label and kind.label in labels:
             return _member_of_replica(kind, pod, group_name)

@@ -3,7 +3,7 @@
 Words are numbered in their order, because names break ties. Separators stay, because some names are made of others, as
 that of an ephemeral volume's claim.
 
-The names of the network's levels are not hidden.
+The names of the network's levels are not hidden. Nor are the words by which Berth knows the roles in an operator's job.
 """
 
 import re
@@ -18,6 +18,7 @@ from berth.api.owner_groups import NAME_PREFIX
 from berth.api.placeholders import FOR_POD, PLACEHOLDER
 from berth.api.storage import LEGACY_CLASS, SELECTED_NODE
 from berth.core.cluster.group_forms import CUSTOM_FORMS
+from berth.core.cluster.job_kinds import JOB_KINDS
 from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
 from berth.core.config.effective import EffectiveConfig
@@ -31,6 +32,13 @@ _Rename = Callable[[str], str]
 _OWNERS_GROUP: Final = rf"{NAME_PREFIX}[0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}"  # pods find it by a uid
 _WORD: Final = re.compile(rf"{_OWNERS_GROUP}|[^\W_]+")
 _KEPT_WORD: Final = re.compile(rf"{_OWNERS_GROUP}|\d{{1,4}}|latest")  # ordinals, and the tag that images may leave out
+_ROLE_WORDS: Final = frozenset(
+    word for kind in JOB_KINDS for word in (kind.needed_task, kind.late_task, kind.added_container)
+)
+# These values are also common parts of names, so they stay only in their label.
+_ROLE_LABELS: Final = frozenset(
+    (kind.label, value) for kind in JOB_KINDS for value in (kind.needed_value, kind.worker_value)
+)
 _MAX_CHECKED: Final = 500  # waiting pods; each costs two scheduling cycles
 _LABELS: Final = frozenset({"labels", "matchLabels", "nodeSelector", "selector"})
 _NAMES: Final = frozenset(
@@ -72,7 +80,7 @@ class HiddenDump:
 
         for line in lines:
             _renamed_line(line, collect, has_volcano=has_volcano)
-        hidden = sorted(word for word in words if not _KEPT_WORD.fullmatch(word))
+        hidden = sorted(word for word in words - _ROLE_WORDS if not _KEPT_WORD.fullmatch(word))
         width = len(str(len(words)))
         self._words = {word: f"n{number:0{width}}" for number, word in enumerate(hidden)}
         self.data = b"".join(_renamed_line(line, self.rename, has_volcano=has_volcano) for line in lines)
@@ -161,13 +169,15 @@ def _of_hardware(report: JsonObject) -> JsonObject:
 def _renamed(value: Any, path: _Path, rename: _Rename) -> Any:
     if isinstance(value, str):
         is_queue = path[-1] in _QUEUE_FIELDS
-        is_name = _is_name(path) and value != PLACEHOLDER  # with another gate, a placeholder would be a waiting pod
+        # With another gate, a placeholder would be a waiting pod.
+        is_name = _is_name(path) and value != PLACEHOLDER and (path[-1], value) not in _ROLE_LABELS
         return rename(value) if is_name or (is_queue and value not in _KEPT_QUEUES) else value
     if isinstance(value, list):
         return [_renamed(each, path, rename) for each in value]
     if not isinstance(value, dict):
         return value
-    if path[-1] in ("images", "disruptedPods", "minTaskMember") and path[-2:] != ("status", "images"):
+    has_names_as_keys = path[-1] in ("images", "disruptedPods", "minTaskMember") or path == ("", "replicas")
+    if has_names_as_keys and path[-2:] != ("status", "images"):
         return {rename(key): each for key, each in value.items()}
     if path == ("", "reached"):
         return {f"{key.partition(':')[0]}:{rename(key.partition(':')[2])}": each for key, each in value.items()}
