@@ -125,7 +125,8 @@ class ModelOptions:
         models = self._models
         whole = models.rest_for(pod, rest)
         group = self._cache.group_of(pod.pod)
-        if whole is rest or queue is None or self._gang_of(pod) or (group and group.job and group.job.size):
+        has_one_model = self._gang_of(pod) or (group and group.job and group.job.size)
+        if whole is rest or queue is None or has_one_model or not self._cache.groups.has_job_rules:
             return whole
         tried = models.tried[pod.uid]
 
