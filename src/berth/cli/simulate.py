@@ -3,7 +3,7 @@
 import shlex
 import shutil
 import sys
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import zip_longest
@@ -100,6 +100,7 @@ def simulate_parser() -> ArgumentParser:
     add(
         "--job-takes", type=_virtual_seconds, metavar="TIME", help="the run time of a Job's pod; default: it never ends"
     )
+    add("--job", dest="job_takes", type=_virtual_seconds, help=SUPPRESS)  # scripts may abbreviate the flag above
     add(
         "--ready-after", type=seconds, default=0.0, metavar="TIME", help="the time that a placed pod needs to get ready"
     )

@@ -11,7 +11,7 @@ def test_a_job_takes_turns_on_a_small_node() -> None:
     run = run_of("--job-takes 5m", *objects)
     assert [(each.at_s, each.waiting) for each in run.timeline] == [(0, 3), (0, 2), (300, 1), (600, 0)]
     assert (run.elapsed_s, free_cpu(run)) == (900, [1000])
-    cut = run_of("--job-takes 5m --until 7m", *objects)
+    cut = run_of("--job 5m --until 7m", *objects)
     assert (cut.elapsed_s, waits(cut)) == (420, {"work": 1})
 
 
