@@ -16,6 +16,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Iterator, Sequence
 from http.client import HTTPException
@@ -382,7 +383,8 @@ class ControlPlane:
 
 def free_ports(count: int) -> list[int]:
     """Return unused loopback ports. No port is returned twice, nor to two processes that run at the same time."""
-    found = list(itertools.islice(_UNUSED_PORTS, count))
+    with _PORTS_LOCK:
+        found = list(itertools.islice(_UNUSED_PORTS, count))
     if len(found) < count:
         raise ControlPlaneError(f"no {count} free ports in {PORTS}")
     return found
@@ -413,3 +415,4 @@ def _binds(probe: socket.socket, port: int) -> bool:
 
 
 _UNUSED_PORTS = _unused_ports()
+_PORTS_LOCK = threading.Lock()  # only one thread may run a generator

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -141,7 +142,8 @@ def test_a_killed_test_run_leaves_no_server_behind(envtest_assets: Path) -> None
 
 
 def test_no_port_is_given_twice_or_to_two_processes() -> None:
-    ours = free_ports(1000) + free_ports(1000)
+    with ThreadPoolExecutor() as threads:
+        ours = [port for ports in threads.map(free_ports, (1000, 1000)) for port in ports]
     script = "from testkit.servers.controlplane import free_ports; print(*free_ports(2000))"
     theirs = subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout.split()
     assert len({*ours, *map(int, theirs)}) == 4000
