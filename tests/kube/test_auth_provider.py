@@ -57,7 +57,8 @@ async def issuer(requests):
         }
     finally:
         for each in connections:  # the package leaves them open
-            each.abort()
+            if not each.is_closing():
+                each.abort()
         await server.close()
 
 

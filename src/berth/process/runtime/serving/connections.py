@@ -137,9 +137,9 @@ class Connections:
     def _end(self, connection: Connection) -> None:
         """Close *connection* at once, also during a request."""
         accepted = self._sockets.pop(connection)
-        if connection.transport is not None:
+        if connection.transport is not None and not connection.transport.is_closing():
             connection.transport.abort()
-        else:  # still in the handshake
+        else:  # in the opening or closing handshake; Debian 12's Python cannot abort the latter
             with contextlib.suppress(OSError):  # it may be closed already
                 accepted.shutdown(socket.SHUT_RDWR)
 
