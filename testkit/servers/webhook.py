@@ -6,6 +6,7 @@ import asyncio
 import base64
 import json
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, Self
 
 from aiohttp import web
@@ -85,7 +86,8 @@ class HoldingWebhook:
     async def _stop(self) -> None:
         self._released.set()
         for transport in self._open:
-            transport.abort()
+            with suppress(AttributeError):  # Debian 12's Python raises it if TLS has been closed twice
+                transport.abort()
         if self._runner is not None:
             await self._runner.cleanup()
         await asyncio.sleep(0)  # the loop closes sockets in its next iteration

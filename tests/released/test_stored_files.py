@@ -283,4 +283,6 @@ def test_todays_documents_have_all_stored_fields_with_their_types(folder, kind, 
     then = set().union(*(shape(json.loads((folder / name).read_text())) for name in names))
     now = set().union(*(shape(berth(*words)) for name in names for words in commands_for(folder, name)))
     assert then
-    assert sorted(then - now) == []
+    # A field that had fractions then, too, need not be whole in any of today's documents.
+    whole = {each.removesuffix("float") + "int" for each in then if each.endswith(": float")}
+    assert sorted(then - now - whole) == []

@@ -11,6 +11,7 @@ import json
 import ssl
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, Self
 
@@ -133,7 +134,8 @@ class ChaosProxy:
 
     async def _abort_all(self) -> None:
         for transport in tuple(self._open):
-            transport.abort()
+            with suppress(AttributeError):  # Debian 12's Python raises it if TLS has been closed twice
+                transport.abort()
         self._open.clear()
 
     # -- requests -----------------------------------------------------------------------------------------------
