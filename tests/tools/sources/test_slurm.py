@@ -145,6 +145,15 @@ def test_steps_with_a_cut_off_id_and_the_submit_time_of_their_job_are_no_jobs(re
     assert sum(each["kind"] == "Job" for each in snapshot.objects) == 2
 
 
+@pytest.mark.parametrize("steps", [(), ("batch", "extern")])
+@pytest.mark.parametrize("name", ["batch", "shell"])
+def test_jobs_that_start_together_are_told_from_steps_by_their_own_submit_time(read, steps, name):
+    minutes = [("first", 0), *((step, 0) for step in steps), (name, 1), ("last", 2)]
+    rows = (f"{job}|2026-05-04T07:0{minute}:00|2026-05-04T08:00:00|2026-05-04T09:00:00|8" for job, minute in minutes)
+    snapshot = read("\n".join(("JobName|Submit|Start|End|AllocCPUS", *rows)))
+    assert [obj["metadata"]["name"] for obj in snapshot.objects] == ["first", name, "last"]
+
+
 def test_the_tasks_of_an_array_are_jobs_also_without_their_steps(read):
     rows = (
         f"7123_10+|{name}|2026-05-04T07:00:00|2026-05-04T07:02:00|2026-05-04T09:02:00|8" for name in ("a", "batch", "a")

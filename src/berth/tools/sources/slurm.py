@@ -94,7 +94,8 @@ def _lines_of_jobs(rows: Mapping[int, Mapping[str, Cell]]) -> Iterator[int]:
         has_steps = _text(rows.get(next_line, {}), "name") in _FIRST_STEPS
         is_first = bool(job) and _text(row, "name") in _FIRST_STEPS
         # A step may show the arrival of its job. So does the next task of an array, but that has the job's name too.
-        starts_with_job = start == _text(job, "start") and _text(row, "name") != _text(job, "name")
+        has_times_of_job = start == _text(job, "start") and _text(row, "arrival") == _text(job, "arrival")
+        starts_with_job = has_times_of_job and _text(row, "name") != _text(job, "name")
         has_not_waited = _text(row, "arrival") in ("", start) or starts_with_job
         is_like_step = has_not_waited and (is_first or (is_step and is_within and not has_steps))
         if not (is_step := "." in row["id"].text if _CLEAR_ID.search(_text(row, "id")) else is_like_step):
