@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from argparse import SUPPRESS
 
 import pytest
 from hack.pages.parts.commands import PARSERS
@@ -18,9 +19,10 @@ def test_every_command_has_a_section():
     assert sorted(re.findall(r"^## berth (\S+)$", REFERENCE, re.MULTILINE)) == sorted(COMMANDS)
 
 
-def test_every_flag_is_named():
+def test_every_flag_of_the_help_is_named():
     flags = {f"--{name}" for name in FLAGS}
-    flags.update(word for make in PARSERS.values() for word in make()._option_string_actions if "=" not in word)
+    shown = (action for make in PARSERS.values() for action in make()._actions if action.help != SUPPRESS)
+    flags.update(word for action in shown for word in action.option_strings if "=" not in word)
     assert flags - set(re.findall(r"(?<=[`/])-[\w-]+", REFERENCE)) == {"-h"}
 
 

@@ -1,7 +1,7 @@
 """The commands and their flags, from the parsers. Flags that several commands share are listed once."""
 
 import re
-from argparse import Action, ArgumentParser, _SubParsersAction
+from argparse import SUPPRESS, Action, ArgumentParser, _SubParsersAction
 from collections.abc import Callable, Iterator
 
 from berth.cli import config, plugin, sandbox
@@ -54,7 +54,8 @@ NO_EFFECT = re.compile(r"no effect|without effect")
 
 def _flags(parser: ArgumentParser) -> dict[str, Action]:
     """By their lines in the manual, so that two flags of one name with different meanings stay apart."""
-    return {_line(each): each for each in parser._actions if each.option_strings and each.dest != "help"}
+    shown = (action for action in parser._actions if action.help != SUPPRESS)
+    return {_line(action): action for action in shown if action.option_strings and action.dest != "help"}
 
 
 def _added_by(add: Callable[[ArgumentParser], object]) -> dict[str, Action]:

@@ -100,7 +100,8 @@ def simulate_parser() -> ArgumentParser:
     add(
         "--job-takes", type=_virtual_seconds, metavar="TIME", help="the run time of a Job's pod; default: it never ends"
     )
-    add("--job", dest="job_takes", type=_virtual_seconds, help=SUPPRESS)  # scripts may abbreviate the flag above
+    # Scripts may abbreviate the flag above, although --job-rules begins alike.
+    add("--j", "--jo", "--job", "--job-", dest="job_takes", type=_virtual_seconds, help=SUPPRESS)
     add(
         "--ready-after", type=seconds, default=0.0, metavar="TIME", help="the time that a placed pod needs to get ready"
     )
