@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple
 
-from berth.api.json_objects import JsonObject
+from berth.api.json_objects import JsonObject, merge_patch
 
 GPU: Final = "nvidia.com/gpu"
 GROUP: Final = "scheduling.k8s.io/group-name"
@@ -70,3 +70,9 @@ def a_pod_group(team: str, name: str, min_member: int, cpus: float = 0, gpus: in
     resources = ({"cpu": f"{round(cpus * 1000)}m"} if cpus else {}) | ({GPU: str(gpus)} if gpus else {})
     spec = {"minMember": min_member} | ({"minResources": resources} if resources else {})
     return {"apiVersion": VOLCANO, "kind": "PodGroup", "metadata": {"name": name, "namespace": team}, "spec": spec}
+
+
+def of_kuberay(group: JsonObject, kind: str, name: str) -> JsonObject:
+    """Give a PodGroup the RayCluster or RayJob as its owner, as KubeRay does."""
+    owner = {"apiVersion": "ray.io/v1", "kind": kind, "name": name, "uid": f"{name}-{kind}", "controller": True}
+    return merge_patch(group, {"metadata": {"ownerReferences": [owner]}})

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from itertools import count
 from typing import Final
 
-from testkit.operators.orders import GROUP, Kind, Order, a_pod_group, pod_spec
+from testkit.operators.orders import GROUP, Kind, Order, a_pod_group, of_kuberay, pod_spec
 from testkit.operators.stage import Job, Stage, is_ready, is_terminating
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section
@@ -73,7 +73,8 @@ class PlayedRay(PlayedJob):
         self._was_ready = False
         workers = (order.workers if order.min_workers is None else order.min_workers) * order.hosts
         cpus = order.driver_cpus + workers * order.cpus + _HALF_CPU * (order.kind == "RayJob")
-        stage.create(a_pod_group(order.team, self._group, workers + 1, cpus, workers * order.gpus))
+        group = a_pod_group(order.team, self._group, workers + 1, cpus, workers * order.gpus)
+        stage.create(of_kuberay(group, order.kind, order.name))
 
     def suspend(self, *, is_suspended: bool) -> None:
         super().suspend(is_suspended=is_suspended)

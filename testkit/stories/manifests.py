@@ -6,6 +6,7 @@ from typing import Any, Final
 from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
 from testkit.live.pod_groups import BuiltInGroups, CustomGroups, VolcanoGroups
 from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, quantities
+from testkit.operators.orders import of_kuberay
 from testkit.stories.numa import ZONES
 from testkit.stories.rack_manifests import RackManifests
 from testkit.stories.shapes import Plan, Role
@@ -123,7 +124,10 @@ class Manifests:
             spec["minTaskMember"] = {role.name: role.needed for role in plan.roles}
         if self._features.gangs == "volcano" and self._names_queue(job):
             spec["queue"] = job.team
-        return self.racks.group(in_namespace(job.team, self._form.group(name, plan.min_member, **spec)), job, plan)
+        group = in_namespace(job.team, self._form.group(name, plan.min_member, **spec))
+        if plan.operator == "ray":
+            group = of_kuberay(group, "RayJob", job.name)
+        return self.racks.group(group, job, plan)
 
     def pod(self, job: Job, role: Role, name: str, group: str, now_s: float) -> JsonObject:
         spec: dict[str, Any] = {

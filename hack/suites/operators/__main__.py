@@ -59,7 +59,10 @@ def _facts_of(stage: Stage, order: Order) -> object:
         for pod in job.pods()
     )
     job.finish()
-    return group["spec"]["minMember"], [nano_value(str(resources.get(name, 0))) for name in ("cpu", GPU)], pods
+    amounts = [nano_value(str(resources.get(name, 0))) for name in ("cpu", GPU)]
+    owners = group["metadata"].get("ownerReferences", ())
+    ray_owners = [owner["kind"] for owner in owners if owner["apiVersion"] == "ray.io/v1"]
+    return group["spec"]["minMember"], amounts, ray_owners, pods
 
 
 def same_objects(real: Stage) -> None:

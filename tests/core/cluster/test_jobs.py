@@ -5,7 +5,7 @@ import re
 
 import pytest
 from testkit.drivers.recordings import Tape
-from testkit.operators.orders import GROUP, Order, a_pod_group
+from testkit.operators.orders import GROUP, Order, a_pod_group, of_kuberay
 from testkit.operators.played_jobs import LWS, TASK
 from testkit.operators.scenes import SEGMENTS
 from testkit.operators.stage import guide_config
@@ -75,9 +75,10 @@ def test_spare_cpu_workers_do_not_replace_a_gpu_worker():
 
 
 @pytest.mark.parametrize("is_gated", [False, True], ids=["it does not exist", "it is gated"])
-def test_no_worker_starts_before_the_head(is_gated):
+@pytest.mark.parametrize("owner", ["RayCluster", "RayJob"])
+def test_no_worker_starts_before_the_head(owner, is_gated):
     stage = a_stage()
-    stage.create(a_pod_group("vision", "job", 1))
+    stage.create(of_kuberay(a_pod_group("vision", "job", 1), owner, "job"))
     add_member(stage, "worker", "gpu", 8)
     if is_gated:
         add_member(stage, "head", "headgroup", schedulingGates=[{"name": "example.com/later"}])
@@ -164,11 +165,20 @@ def test_rays_pods_in_a_dump_of_an_earlier_release_with_hidden_names_need_no_hea
     assert bound(stage) == {"head", "worker"}
 
 
-def test_a_pod_group_that_a_user_has_written_for_rays_workers_needs_no_head():
+@pytest.mark.parametrize("task", ["", "gpu"])
+def test_a_pod_group_that_a_user_has_written_for_rays_workers_needs_no_head(task):
     stage = a_stage()
     stage.create(a_pod_group("vision", "job", 1))
-    add_member(stage, "worker", "", 8)
+    add_member(stage, "worker", task, 8)
     assert bound(stage) == {"worker"}
+
+
+def test_a_pod_group_that_a_user_has_written_needs_the_head_that_is_its_member():
+    stage = a_stage()
+    stage.create(a_pod_group("vision", "job", 1))
+    add_member(stage, "head", "headgroup", cpus=100)
+    add_member(stage, "worker", "gpu", 8)
+    assert bound(stage) == set()
 
 
 @pytest.mark.parametrize(

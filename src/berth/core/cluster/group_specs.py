@@ -52,6 +52,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
         disrupts_all: the members can only be preempted together.
         topology_key: the constraint of a built-in group. All others are in `topology`.
         task_minimums: the members that each task must have among the first `min_count`.
+        owner_kind: the kind of the owner of a Volcano PodGroup, or "".
         dropped: the fields of the object that are set, but have no effect.
         is_elastic: False if the annotation asks for upstream's rules for a group that runs.
         created_s: seconds since 1970.
@@ -71,6 +72,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     resource_claims: tuple[PodResourceClaim, ...] = ()
     min_resources: dict[str, str] = {}
     task_minimums: dict[str, int] = {}
+    owner_kind: str = ""
     dropped: tuple[str, ...] = ()
     timeout_s: int | None = None
     is_elastic: bool = True
@@ -150,6 +152,7 @@ def volcano_spec(obj: VolcanoPodGroup) -> GroupSpec:
         priority_class=spec.priority_class_name,
         topology=topology_of(obj.metadata.annotations, spec.network_topology, policies),
         task_minimums=tasks if sum(tasks.values()) <= spec.min_member else {},  # Volcano ignores them otherwise
+        owner_kind=next((owner.kind for owner in obj.metadata.owner_references), ""),
         dropped=tuple(field for field, value in dropped.items() if value),
         is_elastic=_is_elastic(obj.metadata),
         created_s=_created_s(obj.metadata),

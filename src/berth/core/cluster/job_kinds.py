@@ -16,6 +16,7 @@ class JobKind(NamedTuple):
         needed_task: the job cannot work without this member, and no other can make up for it.
         needed_value: the value of *label* on that member. Its task has another name if a user has written the pod.
         worker_value: the value of *label* on the workers.
+        group_owners: the kinds that own the operator's PodGroups. Another PodGroup may be for workers only.
         late_task: a member that is created once the others are ready. Only `minResources` counts it.
         added_container: a container of the needed member that `minResources` leaves out.
         size_annotation: the number of all members. With a `minMember` of 1, the workers come once the leader is ready.
@@ -27,6 +28,7 @@ class JobKind(NamedTuple):
     needed_task: str = ""
     needed_value: str = ""
     worker_value: str = ""
+    group_owners: tuple[str, ...] = ()
     late_task: str = ""
     added_container: str = ""
     size_annotation: str = ""
@@ -41,6 +43,7 @@ JOB_KINDS: Final = (
         needed_task="headgroup",
         needed_value="head",
         worker_value="worker",
+        group_owners=("RayCluster", "RayJob"),
         late_task="submittergroup",
         added_container="autoscaler",
     ),

@@ -91,7 +91,9 @@ class Job:
         self.is_outdated = False
         member = max(self._samples, key=lambda facts: (facts.size, facts.kind), default=_Member(NO_KIND, _Role.WORKER))
         pods = {facts.role: pod for facts, pod in self._samples.items() if facts.kind is member.kind}
-        self.kind = member.kind
+        has_only_workers = member.kind.needed_task and pods.keys() == {_Role.WORKER}
+        # A user may give Ray's workers a PodGroup of their own, which the head never joins.
+        self.kind = NO_KIND if has_only_workers and written.owner_kind not in member.kind.group_owners else member.kind
         self.size = member.size
         self.tasks = {}
         if self.kind.needed_task:
