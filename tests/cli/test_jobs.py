@@ -102,7 +102,9 @@ def test_a_borrower_is_not_marked_if(listed, queues):
 @pytest.mark.parametrize("seed", range(cases(16)))
 def test_reclaim_evicts_only_marked_pods(listed, seed):
     chance = random.Random(seed)
-    teams = queue("a", deserved=chance.randint(0, 3)), queue("b", deserved=5), queue("c", deserved=chance.randint(0, 2))
+    of_a = chance.randint(0, 3)
+    of_c = chance.randint(0, 3 - of_a)  # b can reclaim its 5 GPUs only if all guarantees fit the node's 8
+    teams = queue("a", deserved=of_a), queue("b", deserved=5), queue("c", deserved=of_c)
     others = [job(chance.choice("ac"), f"j{number}", chance.randint(1, 2), chance.randint(1, 2)) for number in range(7)]
     world = played(NODE, *teams, *others)
     rows = listed(world, "-A", "-ojson").values()
