@@ -23,4 +23,6 @@ def build_image(base: str, archive: Path) -> None:
     with tempfile.TemporaryDirectory() as folder:
         released.extract(COMMIT, Path(folder))
         shutil.copy2(image.ROOT / "requirements.lock", folder)
-        image.build(IMAGE, "", base, archive, ["--quiet"], Path(folder))
+        # Right after a release, the code is the same. The label still gives this image an ID of its own.
+        label = f"--label=org.opencontainers.image.revision={COMMIT}"
+        image.build(IMAGE, "", base, archive, ["--quiet", label], Path(folder))

@@ -53,6 +53,7 @@ WITH_NUMA = {"multiPoint": {"enabled": [{"name": "NodeResourceTopologyMatch"}]}}
 OLD_ELASTIC = {**EXPLAINERS, "quotas": {"from": "ElasticQuota"}, "podGroups": {"coscheduling": True, "kueue": True}}
 OLD_VOLCANO = {**EXPLAINERS, "quotas": {"from": "Volcano"}, "volcanoProfile": True, "packing": MOVES}
 ELASTIC = {**OLD_ELASTIC, "topology": {"levels": ["rack"]}, "packing": {"score": True, **MOVES}}
+FOR_OWNERS = {**ELASTIC, "podGroups": {**ELASTIC["podGroups"], "forOwners": True}}
 ALL_VOLCANO = {
     **OLD_VOLCANO,
     "podGroups": {"coscheduling": True, "kueue": True},
@@ -83,6 +84,8 @@ CASES = {
     "425a0f4 with Volcano": Case(HERE / "425a0f4" / "chart.tgz", ALL_VOLCANO),
     "245daa5 with ElasticQuotas and an autoscaler": Case(HERE / "245daa5" / "chart.tgz", {**ELASTIC, **AUTOSCALER}),
     "245daa5 with Volcano": Case(HERE / "245daa5" / "chart.tgz", ALL_VOLCANO),
+    "998333b with ElasticQuotas and groups for owners": Case(HERE / "998333b" / "chart.tgz", FOR_OWNERS),
+    "998333b with Volcano": Case(HERE / "998333b" / "chart.tgz", ALL_VOLCANO),
     "today with ElasticQuotas": Case(CHART, ELASTIC),
     "today with Volcano": Case(CHART, ALL_VOLCANO),
 }
@@ -279,6 +282,14 @@ def check_gang(release, values):
     release.api.wipe([PODS, form.path])
 
 
+def check_group_for_owner(release):
+    """The operator gives an annotated Job its PodGroup."""
+    job = a_workload("Job", "annotated")
+    job["metadata"]["annotations"] = {"scheduling.volcano.sh/group-min-member": "2"}
+    release.create(job)
+    release.until("the Job has a PodGroup", lambda: release.api.items(VOLCANO.path), DEADLINE_S)
+
+
 def check_explainer(release, capsys):
     """A developer, who may not list nodes, gets the leader's answer."""
     release.create(a_pod("huge", cpu="5", schedulerName=release.scheduler_name()))
@@ -361,6 +372,8 @@ def test_each_account_of_a_chart_does_its_work(case, release, capsys):
     assert bool(release.pods_of("batch/v1", "jobs")) == has_hooks
     check_hooks(release)
     check_gang(release, case.values)
+    if case.values is FOR_OWNERS:
+        check_group_for_owner(release)
     check_explainer(release, capsys)
     if "packing" in case.values:
         (pod,) = release.pods_of("batch/v1", "cronjobs")

@@ -22,6 +22,10 @@ has the objects that the release's `read_files` made of each.
 `245daa5` is 0.4.0. Its story has the Queues of `examples/gpus/models.yaml`. One team borrows the other's GPU model, and
 loses a pod to reclaim. A gang waits, and the leader changes as above. A pod ends, and the gang reclaims the rest.
 
+`998333b` is 0.5.0. Its story has the real KubeRay and LeaderWorkerSet. A replica starts with its leader, and a RayJob
+keeps room for its submitter. A pod waits for that room, and an annotated Job for GPUs. The leader changes as above. The
+submitter comes, the replica is deleted, and the Job starts.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -43,6 +47,7 @@ from berth.cli.simulate import simulate_parser
 from berth.cli.source_options import config_of_copy, read_sources
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.document import Explanation, Overview
+from berth.tools.explain.jobs import Jobs
 from berth.tools.explain.queues import Queues
 from berth.tools.mover.plan_run import works
 from berth.tools.records.segments import Segment
@@ -58,6 +63,8 @@ WITH_QUOTAS = Path(__file__).with_name("4c6d5ab")
 WITH_RACKS = Path(__file__).with_name("3f2e8f1")
 WITH_AUTOSCALER = Path(__file__).with_name("425a0f4")
 WITH_MODELS = Path(__file__).with_name("245daa5")
+WITH_OPERATORS = Path(__file__).with_name("998333b")
+SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS)
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -126,11 +133,11 @@ def test_each_value_of_a_dump_or_a_recording_is_read(file):
 
 
 @pytest.mark.parametrize(
-    "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "size.json"), ids=with_release
+    "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "jobs-*.json", "size.json"), ids=with_release
 )
 def test_each_value_of_a_document_is_read(file):
     written = json.loads(file.read_text())
-    kinds = {"simulate": Simulation, "queues": Queues, "size": Sizing}
+    kinds = {"simulate": Simulation, "queues": Queues, "jobs": Jobs, "size": Sizing}
     kind = kinds.get(file.stem.partition("-")[0], Overview if "causes" in written else Explanation)
     assert not lost(written, msgspec.convert(written, kind))
 
@@ -208,6 +215,13 @@ def test_the_recorded_decisions_about_gpu_models_are_repeated(berth):
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(9, 0), (3, 0)]
 
 
+def test_the_recorded_decisions_about_jobs_of_operators_are_repeated(berth):
+    found = berth("replay", str(WITH_OPERATORS / "operators"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 5, "wait": 11}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("operators/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(7, 0), (9, 0)]
+
+
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     monkeypatch.chdir(file.parent)
@@ -226,7 +240,8 @@ def test_each_value_of_the_config_map_of_past_use_is_read(file, tmp_path):
         install_quota_crd(cluster.api)
         for each in (a_quota("default"), config_map):
             cluster.api.create(each)
-        flags = f"--kubeconfig={cluster.kubeconfig}", "--no-leader", "--scheduler-name=berth", "-n", "default"
+        name = config_map["data"]["schedulerNames"].partition(",")[0]
+        flags = f"--kubeconfig={cluster.kubeconfig}", "--no-leader", f"--scheduler-name={name}", "-n", "default"
         snapshot = read_sources(simulate_parser().parse_args(["live", *flags]), ["live"])
     assert not lost(json.loads(config_map["data"]["pasts.json"]), snapshot.pasts)
 
@@ -268,10 +283,11 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(folder, kind) for folder in (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS) for kind in ("queues", "simulate")]
+    + [(WITH_OPERATORS, "jobs")]
+    + [(folder, kind) for folder in SINCE_RACKS for kind in ("queues", "simulate")]
     + [
         pytest.param(folder, kind, marks=pytest.mark.slow)
-        for folder in (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS)
+        for folder in SINCE_RACKS
         for kind in ("explain", "plan", "size")
     ],
     ids=lambda each: getattr(each, "name", each),
