@@ -21,6 +21,7 @@ has the objects that the release's `read_files` made of each.
 
 `245daa5` is 0.4.0. Its story has the Queues of `examples/gpus/models.yaml`. One team borrows the other's GPU model, and
 loses a pod to reclaim. A gang waits, and the leader changes as above. A pod ends, and the gang reclaims the rest.
+`bindings-of-scenes.json` is not of that story: `test_old_job_rules.py` has its scenes and its command.
 
 `998333b` is 0.5.0. Its story has the real KubeRay and LeaderWorkerSet. A replica starts with its leader, and a RayJob
 keeps room for its submitter. A pod waits for that room, and an annotated Job for GPUs. The leader changes as above. The
