@@ -26,8 +26,8 @@ PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/
 # Roles that were written for an earlier release lack these two.
 _UNSEEN_OWNERS: Final = "their pods do not wait for the PodGroup that they ask for"
 _UNSEEN_JOBS: Final = f"{_UNSEEN_OWNERS}, and their first pods may choose a rack that is too small"
-JOB: Final = Kind("Job", Job, "batch/v1", "jobs", if_forbidden=_UNSEEN_JOBS)
-DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets", if_forbidden=_UNSEEN_OWNERS)
+JOB: Final = Kind("Job", Job, "batch/v1", "jobs", "batch/Job", if_forbidden=_UNSEEN_JOBS)
+DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets", "apps/DaemonSet", if_forbidden=_UNSEEN_OWNERS)
 # The watch of unfinished pods reports a finished pod as deleted, in its last unfinished version.
 SUCCEEDED_POD: Final = Kind[Any]("SucceededPod", SucceededPod, "v1", "pods", field_selector="status.phase=Succeeded")
 OWNER_KINDS: Final[dict[tuple[str, str], Kind[Any]]] = {

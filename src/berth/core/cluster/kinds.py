@@ -28,8 +28,8 @@ NODE: Final = Kind("Node", Node, "v1", "nodes")
 NAMESPACE: Final = Kind("Namespace", Namespace, "v1", "namespaces")
 SERVICE: Final = Kind("Service", Service, "v1", "services")
 REPLICATION_CONTROLLER: Final = Kind("ReplicationController", ReplicationController, "v1", "replicationcontrollers")
-REPLICA_SET: Final = Kind("ReplicaSet", ReplicaSet, "apps/v1", "replicasets")
-STATEFUL_SET: Final = Kind("StatefulSet", StatefulSet, "apps/v1", "statefulsets")
+REPLICA_SET: Final = Kind("ReplicaSet", ReplicaSet, "apps/v1", "replicasets", "apps/ReplicaSet")
+STATEFUL_SET: Final = Kind("StatefulSet", StatefulSet, "apps/v1", "statefulsets", "apps/StatefulSet")
 
 POD_DISRUPTION_BUDGET: Final = Kind("PodDisruptionBudget", PodDisruptionBudget, "policy/v1", "poddisruptionbudgets")
 
@@ -62,4 +62,6 @@ RESOURCE_SLICE: Final = Kind(
 DEVICE_CLASS: Final = Kind(
     "DeviceClass", DeviceClass, "resource.k8s.io/v1", "deviceclasses", "resource.k8s.io/DeviceClass"
 )
-DEVICE_TAINT_RULE: Final = Kind("DeviceTaintRule", DeviceTaintRule, "resource.k8s.io/v1", "devicetaintrules")
+DEVICE_TAINT_RULE: Final = Kind(
+    "DeviceTaintRule", DeviceTaintRule, "resource.k8s.io/v1", "devicetaintrules", "resource.k8s.io/DeviceTaintRule"
+)

@@ -161,13 +161,13 @@ class Waking:
         changed = Registration(PluginChanged(link.name).cluster_event)
         if methods.events_to_register:
             return [changed, *map(self._declared, plugin.events_to_register())]
-        watched = [kind.event_resource for kind in link.watched]
+        of_devices = link.views.inventory.kinds() if link.views.inventory else ()
+        watched = [kind.event_resource for kind in (*link.watched, *of_devices)]
         # A hint can repeat PreFilter and Filter, but not these points.
         rejects_elsewhere = methods.pre_enqueue or methods.reserve or methods.permit or methods.generate_placements
         if plugin.looks_at == "anything" or rejects_elsewhere:
-            return [changed, *map(_any_change, (*DEFAULT_RESOURCES, *watched))]
+            return [changed, *map(_any_change, dict.fromkeys((*DEFAULT_RESOURCES, *watched)))]
         hint = _SharedHint(self._may_accept_now, link, self._guard)
-        resources = watched
         of_pods = []
         if link.views.with_pods:
             changed = hint.for_event(changed.event)
@@ -176,13 +176,11 @@ class Waking:
             ]
         by_node = _SharedHint(partial(self._may_accept_now, by_node=True), link, self._guard)
         hints = {kind.event_resource: by_node for kind in link.by_node if link.watched.count(kind) == 1}
-        if link.views.inventory:
-            resources = [*resources, *filter(None, (kind.event_resource for kind in link.views.inventory.kinds()))]
         return [
             changed,
             Registration(ClusterEvent(own_pod(link.handle.behaviours), Action.UPDATE), _was_edited, by_spec=True),
             hint.registration(Resource.NODE, Action.ADD | Action.UPDATE),
-            *(hints.get(resource, hint).registration(resource, Action.ALL) for resource in resources),
+            *(hints.get(resource, hint).registration(resource, Action.ALL) for resource in watched),
             *of_pods,
         ]
 

@@ -43,7 +43,7 @@ from berth.core.framework.status import SUCCESS, Code, Status, unresolvable, uns
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
 from berth.core.plugins.helpers.hints import before_and_after
-from berth.core.plugins.helpers.volcano_owners import awaited_group_status
+from berth.core.plugins.helpers.volcano_owners import awaited_group_status, owner_registrations
 
 _QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
 
@@ -68,7 +68,8 @@ class VolcanoGangs(CustomGangs):
         return (*super().kinds(), PRIORITY_CLASS, *OWNER_KINDS.values())
 
     def events_to_register(self) -> Sequence[Registration]:
-        return (*super().events_to_register(), Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True))
+        of_queues = Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True)
+        return (*super().events_to_register(), of_queues, *owner_registrations())
 
     def sign(self, pod: PodInfo) -> tuple[()]:
         """Return a constant, because no result of PreFilter is cached."""

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
-from berth.api.dra import ResourceClaim
+from berth.api.dra import DeviceTaintRule, ResourceClaim
 from berth.api.node import Node
 from berth.api.pod import Pod
+from berth.core.cluster.kinds import DEVICE_TAINT_RULE
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Resource, Topic
 from berth.core.framework.handle import Handle
@@ -58,7 +59,11 @@ class ClaimHints:
         return registrations
 
     def further_registrations(self) -> Sequence[Registration]:
-        return (for_all_pods(ClusterEvent(assigned_pod(self._behaviours), Action.DELETE), self._ends_promise),)
+        """Upstream needs none for DeviceTaintRules, because it turns their changes into changes of slices."""
+        return (
+            for_all_pods(ClusterEvent(assigned_pod(self._behaviours), Action.DELETE), self._ends_promise),
+            for_all_pods(ClusterEvent(DEVICE_TAINT_RULE.event_resource, Action.UPDATE | Action.DELETE), _may_untaint),
+        )
 
     def _ends_promise(self, old: Any, _new: Any) -> bool:
         """Return True if a nomination has ended that may have kept devices."""
@@ -102,6 +107,12 @@ def _own_claims(pod: PodInfo) -> Keys:
 
 
 _CLAIMS: Final = Topic(_changed_claim, _own_claims)
+
+
+def _may_untaint(old: Any, new: Any) -> bool:
+    """Return True if a rule is deleted, or has another spec."""
+    after = optional(DeviceTaintRule, new)
+    return after is None or after.spec != required(DeviceTaintRule, old).spec
 
 
 def _accepts_optional_operations(old: Any, new: Any) -> bool:

@@ -9,7 +9,8 @@ Source: volcano-sh/volcano pkg/controllers/podgroup/pg_controller_handler.go, fo
 """
 
 from datetime import datetime
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
 from berth.api.meta import ObjectMeta
 from berth.api.owner_groups import OWNER_VERSIONS, minimum_of
@@ -17,7 +18,10 @@ from berth.api.pod import Pod
 from berth.api.volcano import GROUP_ANNOTATIONS, MIN_MEMBER_ANNOTATION, SCHEDULER_NAME
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.group_kinds import OWNER_KINDS
+from berth.core.cluster.pods import PodInfo
+from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Topic
 from berth.core.framework.status import SUCCESS, Status, error, unresolvable
+from berth.core.plugins.helpers.hints import optional, queue_if, required
 
 _OWNER_LAG_S: Final = 5.0  # pods and owners come by different watches, so under load a pod may come first
 
@@ -77,3 +81,34 @@ def _is_new(pod: Pod, now_s: float) -> bool:
     created = pod.metadata.creation_timestamp
     # The two clocks may differ.
     return bool(created and abs(now_s - datetime.fromisoformat(created).timestamp()) < _OWNER_LAG_S)
+
+
+def owner_registrations() -> list[Registration]:
+    """Return the events that wake a pod whose owner stops asking for a gang."""
+    return [
+        Registration(
+            ClusterEvent(kind.event_resource, Action.UPDATE | Action.DELETE),
+            partial(_hint_for_owner, kind.type),
+            _BY_OWNER,
+            by_template=True,
+        )
+        for kind in OWNER_KINDS.values()
+    ]
+
+
+def _hint_for_owner(owner_type: type[Any], pod: PodInfo, old: Any, new: Any) -> Hint:
+    changed = _with_other_minimum(required(owner_type, old), optional(owner_type, new))
+    return queue_if(any(uid in changed for uid in _owners(pod)))
+
+
+def _with_other_minimum(old: Any, new: Any) -> list[str]:
+    """Return the UID of an owner if its minimum has changed. A deleted owner asks for no gang."""
+    minimum = 1 if new is None else minimum_of(new.metadata)
+    return [] if minimum == minimum_of(old.metadata) else [old.metadata.uid]
+
+
+def _owners(pod: PodInfo) -> list[str]:
+    return [reference.uid for reference in pod.pod.metadata.owner_references]
+
+
+_BY_OWNER: Final = Topic(_with_other_minimum, _owners)
