@@ -4,6 +4,7 @@ import msgspec
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.drivers.recordings import Tape
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespace, quota_profile, team_pods
 
@@ -321,7 +322,7 @@ def test_a_queue_holds_room_once_for_each_model():
     assert held_models(teams) == {"first": {"h"}, "third": {"l"}}
 
 
-def test_a_model_of_a_device_class_is_reported_and_ignored():
+def test_a_guarantee_for_a_model_of_a_device_class_is_reported_and_ignored():
     teams = cluster(a_quota("a", {"gpu.example.com.deviceclass.resource.k8s.io/devices.model.H100": 1})).settle(1)
     assert "names a model of a DeviceClass" in str(queues(teams).faults)
     assert not quotas_of(teams.cluster).models
@@ -339,3 +340,34 @@ def test_a_gang_at_its_limit_has_no_turn():
     teams = cluster(a_quota("a", None, {GPU: 4}), a_quota("b")).arrive(*team_pods("a", 4), *team_pods("b", 4))
     teams.arrive(*teams.gang("a", "gang", 2, 2), a_team_pod("b", "next"))
     assert [turn.queue for turn in teams.scheduler.questions().turns()] == ["b"]
+
+
+OF_CLASS = "gpu.deviceclass.resource.k8s.io/devices"
+MODELS_OF_CLASS = {
+    "one model": ({f"{OF_CLASS}.model.H100": 1}, 1),
+    "a limit of 0": ({f"{OF_CLASS}.model.H100": 0}, 0),
+    "the lowest of two": ({f"{OF_CLASS}.model.H100": 1, f"{OF_CLASS}.model.L4": 3}, 1),
+    "a lower limit of the class": ({f"{OF_CLASS}.model.H100": 3, OF_CLASS: 2}, 2),
+    "a higher limit of the class": ({f"{OF_CLASS}.model.H100": 1, OF_CLASS: 2}, 1),
+}
+
+
+@pytest.mark.parametrize(("limit", "started"), MODELS_OF_CLASS.values(), ids=MODELS_OF_CLASS)
+def test_a_limit_for_a_model_of_a_device_class_limits_the_class_and_stops_no_other_team(limit, started):
+    def with_claims(team, count):
+        names = [f"{team}-{number}" for number in range(count)]
+        pods = [a_pod_with(name, name, **on("H100")) for name in names]
+        return [in_namespace(team, each) for each in (*map(a_device_claim, names), *pods)]
+
+    teams = cluster(a_quota("a", None, limit), a_quota("b"))
+    teams.arrive(a_device_class(), a_slice("h0", *(f"gpu-{number}" for number in range(8))), *with_claims("a", 4))
+    group = VolcanoGroups()
+    gang = [group.join(each, "g") if each["kind"] == "Pod" else each for each in with_claims("b", 2)]
+    teams.arrive(in_namespace("b", group.group("g", 2)), *gang).settle(1)
+    assert (models_of(teams, "a-").count("h"), models_of(teams, "b-")) == (started, "hh")
+    assert "it limits all devices of that class" in str(queues(teams).faults)
+
+
+def test_a_limit_for_a_model_of_a_device_class_cuts_no_guarantee():
+    teams = cluster(a_quota("a", {OF_CLASS: 4}, {f"{OF_CLASS}.model.H100": 1})).settle(1)
+    assert quotas_of(teams.cluster).get("a").guarantee == {OF_CLASS: 4}

@@ -115,16 +115,12 @@ class Fields:
             self.faults += (Fault(self.source, field, str(value), problem),)
 
     def amounts(self, field: str, raw: Quantities | None, if_bad: int | None = None) -> dict[str, int]:
-        """Parse a list of resources. A bad amount is replaced by *if_bad*, or left out."""
-        found = {}
+        """Parse a list of resources. In a limit, a bad amount is replaced by *if_bad*; elsewhere it is left out."""
+        found: dict[str, int] = {}
         outcome = "it is ignored" if if_bad is None else f"it counts as {if_bad}"
         for name, value in sorted((raw or {}).items()):
-            resource = quota_resource(name)
-            if not _is_known(resource):
-                self.fault(field, name, "is no resource that a pod can request; it is ignored")
-                continue
-            if model_in(resource) and plain_resource(resource).endswith(CLASS_RESOURCE_SUFFIX):
-                self.fault(field, name, "names a model of a DeviceClass; it is ignored, so make a class for the model")
+            resource = self._resource(field, name, is_limit=if_bad is not None)
+            if not resource:
                 continue
             try:
                 nano = nano_value(str(value))
@@ -132,19 +128,36 @@ class Fields:
             except QuantityError:
                 nano = 0
                 problem = "must be a quantity such as 500m, 2 or 4Gi"
-            if not problem:
-                found[resource] = amount(resource, nano, saturates=True)
+            if problem:
+                self.fault(f"{field}[{name}]", value, f"{problem}; {outcome}")
+            number = if_bad if problem else amount(resource, nano, saturates=True)
+            if number is None:
                 continue
-            self.fault(f"{field}[{name}]", value, f"{problem}; {outcome}")
-            if if_bad is not None:
-                found[resource] = if_bad
+            if problem:
                 self._replaced.add(resource)
+            found[resource] = min(number, found.get(resource, number)) if resource in self._replaced else number
         return found
+
+    def _resource(self, field: str, name: str, *, is_limit: bool) -> str:
+        """Return the resource for which a name counts, or an empty string if it is ignored."""
+        resource = quota_resource(name)
+        if not _is_known(resource):
+            self.fault(field, name, "is no resource that a pod can request; it is ignored")
+            return ""
+        of_class = plain_resource(resource)
+        if not (model_in(resource) and of_class.endswith(CLASS_RESOURCE_SUFFIX)):
+            return resource
+        outcome = "it limits all devices of that class" if is_limit else "it is ignored"
+        self.fault(field, name, f"names a model of a DeviceClass; {outcome}, so make a class for the model")
+        if not is_limit:
+            return ""
+        self._replaced.add(of_class)
+        return of_class
 
     def capped(self, field: str, guarantee: Demand, limit: Demand) -> dict[str, int]:
         """Return the guarantee in *field*, with each amount cut to its limit.
 
-        A limit that replaces a bad amount cuts nothing. Otherwise a typing error would get running pods evicted.
+        A limit that replaces a bad name or amount cuts nothing, or a typing error would get running pods evicted.
         """
         limit = {name: amount for name, amount in limit.items() if name not in self._replaced}
         for name, wanted in guarantee.items():
