@@ -1,4 +1,4 @@
-"""The commands that people run on their own computers need nothing of Linux."""
+"""The commands that people run on their own computers need no call that macOS or Windows lacks."""
 
 import subprocess
 import sys
@@ -8,17 +8,19 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 WITHOUT_LINUX = """
-import os, select, socket, sys, time
+import os, select, signal, socket, sys, time
 
 for module, names in {
     os: "memfd_create eventfd pidfd_open pipe2 sched_getaffinity O_TMPFILE",
     select: "epoll",
+    signal: "SIGALRM SIGHUP SIGQUIT SIGUSR1 SIGUSR2 setitimer pthread_sigmask",
     socket: "TCP_KEEPIDLE TCP_USER_TIMEOUT",
     time: "pthread_getcpuclockid CLOCK_BOOTTIME",
 }.items():
     for name in names.split():
         vars(module).pop(name, None)
 sys.modules.pop("selectors", None)  # if it is loaded, it has chosen epoll
+sys.modules["resource"] = None
 
 def refuse(event, arguments):
     if event in ("open", "os.listdir", "os.scandir") and str(arguments[0]).startswith(("/proc", "/sys")):
@@ -35,6 +37,8 @@ sys.exit(main())
     ("line", "shown"),
     [
         ("explain indexer example", "What helps"),
+        ("explain indexer example --plugin-dir examples/plugins/batch_on_spot", "What helps"),
+        ("jobs example", "indexer"),
         ("simulate example", "1 pod waits"),
         ("simulate example --plugin-dir examples/plugins/batch_on_spot", "1 pod waits"),
         ("size example --node cpu=8,memory=32Gi", "2 nodes hold"),

@@ -78,7 +78,8 @@ def _end_on_signals() -> None:
     """
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda caught, _: os._exit(_KILLED + caught))
-    signal.signal(signal.SIGUSR2, lambda *_: None)  # kube-scheduler survives it, even while it starts
+    if hasattr(signal, "SIGUSR2"):  # Windows lacks it
+        signal.signal(signal.SIGUSR2, lambda *_: None)  # kube-scheduler survives it, even while it starts
 
 
 def _run(words: list[str]) -> int:

@@ -10,6 +10,7 @@ import ssl
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 
 def load_pair(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
@@ -20,22 +21,22 @@ def load_pair(context: ssl.SSLContext, certificate: bytes, key: bytes) -> None:
         ValueError: the key is encrypted.
         OSError: there are no files in memory, and no temporary file can be written.
     """
-    with _private_file() as (descriptor, path):
-        with os.fdopen(os.dup(descriptor), "wb") as writer:
-            writer.write(certificate.rstrip(b"\n") + b"\n" + key)
+    with _private_file() as path:
+        path.write_bytes(certificate.rstrip(b"\n") + b"\n" + key)
         context.load_cert_chain(path, password=_no_password)
 
 
 @contextmanager
-def _private_file() -> Iterator[tuple[int, str]]:
-    """Yield the descriptor and the path of a private file. If possible it is in memory, to keep the key off disk."""
+def _private_file() -> Iterator[Path]:
+    """Yield the path of a private file. If possible it is in memory, to keep the key off disk."""
     descriptor = _file_in_memory()
     if descriptor is None:
-        with tempfile.NamedTemporaryFile(prefix="berth-", suffix=".pem") as temporary:  # readable by our user only
-            yield temporary.fileno(), temporary.name
+        # Only our user can read the folder. Windows could not open a temporary file for a second time.
+        with tempfile.TemporaryDirectory(prefix="berth-") as folder:
+            yield Path(folder) / "pair.pem"
         return
     try:
-        yield descriptor, f"/proc/self/fd/{descriptor}"
+        yield Path(f"/proc/self/fd/{descriptor}")
     finally:
         os.close(descriptor)
 

@@ -3,6 +3,7 @@
 import importlib
 import linecache
 import logging
+import signal
 import sys
 import threading
 from collections import defaultdict
@@ -22,9 +23,9 @@ from berth.core.config.options import RunOptions
 from berth.core.config.versions import ROWS
 from berth.core.extending.guard import fault_message
 from berth.core.extending.plugin_class import PluginClass, describe, has_extension_point, is_plugin
+from berth.core.framework.user_calls import Limits
 from berth.core.registry import IN_TREE
 from berth.process.runtime.config_files import plugin_files
-from berth.process.runtime.plugin_limits import ProcessLimits
 
 _LOG = logging.getLogger(__name__)
 
@@ -78,7 +79,11 @@ def installed() -> dict[str, list[EntryPoint]]:
 
 
 @cache
-def _limits(_plugin: str, timeout_s: float, memory_bytes: int) -> ProcessLimits:
+def _limits(_plugin: str, timeout_s: float, memory_bytes: int) -> Limits:
+    if not hasattr(signal, "SIGALRM"):  # as on Windows, where no scheduler runs, and the user can end a command
+        return Limits()
+    from berth.process.runtime.plugin_limits import ProcessLimits  # noqa: PLC0415 - Windows lacks the module `resource`
+
     return ProcessLimits(timeout_s, memory_bytes)
 
 
