@@ -4,7 +4,11 @@ on:
   push: {tags: ["v*"]}
 permissions: {}
 jobs:
+  checks:
+    uses: ./.github/workflows/checks.yaml
+    permissions: {contents: read}
   release:
+    needs: checks
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     permissions:
@@ -28,12 +32,15 @@ jobs:
           password: ${{ github.token }}
       - id: published
         run: make --silent publish >>"$GITHUB_OUTPUT"
+      # GitHub attests for a private repository only with Enterprise Cloud.
       - uses: actions/attest-build-provenance@00014ed6ed5efc5b1ab7f7f34a39eb55d41aa4f8 # v3.1.0
+        if: ${{ !github.event.repository.private }}
         with:
           subject-name: ${{ steps.published.outputs.image }}
           subject-digest: ${{ steps.published.outputs.digest }}
           push-to-registry: true
       - uses: actions/attest-build-provenance@00014ed6ed5efc5b1ab7f7f34a39eb55d41aa4f8 # v3.1.0
+        if: ${{ !github.event.repository.private }}
         with: {subject-path: dist/*}
       - run: gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --notes-file dist/notes.md
         env: {GH_TOKEN: "${{ github.token }}"}

@@ -64,5 +64,17 @@ def test_workflows_pin_actions_by_commit_and_give_no_rights_by_default() -> None
     assert workflows
     for path in workflows:
         text = path.read_text("utf-8")
-        assert [each for each in re.findall(r"uses: (\S+)", text) if not re.search(r"@[0-9a-f]{40}$", each)] == []
+        assert [each for each in re.findall(r"uses: ([^.]\S+)", text) if not re.search(r"@[0-9a-f]{40}$", each)] == []
         assert yaml.safe_load(text)["permissions"] == {}, path
+
+
+def test_a_tag_publishes_only_after_all_checks() -> None:
+    jobs = yaml.safe_load((ROOT / ".github/workflows/release.yaml").read_text("utf-8"))["jobs"]
+    assert jobs["checks"]["uses"] == "./.github/workflows/checks.yaml"
+    assert {name: job.get("needs") for name, job in jobs.items()} == {
+        "checks": None,
+        "release": "checks",
+        "package-index": "release",
+    }
+    commands = [step["run"].split()[:3] for step in jobs["release"]["steps"] if step.get("run", "").startswith("make")]
+    assert [commands[0][1], commands[1][2]] == ["release-check", "publish"]
