@@ -15,7 +15,7 @@ from testkit.builders.kube import in_chunks
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError
-from berth.kube.transport import JSON
+from berth.kube.transport import JSON, MaySend
 
 PODS = "/api/v1/pods"
 NODES = "/api/v1/nodes"
@@ -86,8 +86,9 @@ class ClusterApi:
         content_type: str = JSON,
         accept: str = "",
         timeout_s: float | None = None,
+        may_send: MaySend = None,
     ) -> bytes:
-        del content_type, accept, timeout_s
+        del content_type, accept, timeout_s, may_send
         path = path.partition("?")[0]
         content = None if body is None else json.loads(body)
         self.asked.append((method, path))

@@ -9,7 +9,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
 
-from berth.kube.transport import JSON
+from berth.kube.transport import DROPPED, JSON, MaySend, no_answer
 
 
 @dataclass(frozen=True)
@@ -44,9 +44,12 @@ class ScriptedApi:
         content_type: str = JSON,
         accept: str = "",
         timeout_s: float | None = None,
+        may_send: MaySend = None,
     ) -> bytes:
         assert accept == ""
         del timeout_s
+        if may_send is not None and not may_send():
+            raise no_answer(method, path, DROPPED, may_be_applied=False)
         at_s = asyncio.get_running_loop().time()
         sent = Sent(method, path, None if body is None else json.loads(body), content_type, at_s)
         self.sent.append(sent)

@@ -147,12 +147,22 @@ async def test_a_binding_that_waited_for_its_turn_is_sent_only_if_it_still_may_b
     server = FakeServer()
     time = SkippedTime()
     server.on("POST", BINDING, SLOWLY, OK)
-    answers = iter([False, True, False, False, True])  # asked before the first POST, and again before the second
+    answers = iter([False, True, True, False, False, True, True])  # each POST asks again when it has its connection
     async with server.running(), ApiSession(keeper_for(server.url)) as session:
         dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
         outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", lambda: next(answers))
     assert outcome == BindOutcome(BindResult.BOUND, posts=2)
     assert time.slept_s == [0.1, 3.0, 0.1, 0.1]
+
+
+async def test_a_binding_that_is_dropped_at_its_connection_waits_without_a_read() -> None:
+    server = FakeServer()
+    server.on("POST", BINDING, OK)
+    answers = iter([True, False, False, True, True])
+    async with server.running(), ApiSession(keeper_for(server.url)) as session:
+        dispatcher = Dispatcher(session, qps=-1, burst=0, clock=SkippedTime().clock)
+        outcome = await dispatcher.bind_pod("ns", "web", "u1", "n1", lambda: next(answers))
+    assert (outcome.result, len(server.asked("POST")), server.asked("GET")) == (BindResult.BOUND, 1, [])
 
 
 async def test_a_hung_post_is_settled_by_a_read() -> None:

@@ -304,7 +304,6 @@ async def test_a_server_that_starts_slowly_is_asked_until_it_lists() -> None:
     async with scene(
         status_answer(503, "ServiceUnavailable"),
         Answer(drop=True),
-        Answer(drop=True),  # a GET on a dropped connection is repeated once by the HTTP library
         Answer(body="<html>"),
         Answer(body=a_list()),
         STAY,

@@ -93,7 +93,19 @@ async def test_a_frozen_watch_is_reported_and_resumed_at_its_version_within_20_s
 async def test_a_quiet_server_is_no_problem_and_its_version_is_checked_about_every_75_s(is_urgent):
     async with watched(is_urgent=is_urgent) as server:
         await asyncio.sleep(810)
-        assert (server.problems, server.requests.count("list"), server.requests.count("check")) == ([], 1, 10)
+        assert (server.problems, server.requests.count("list")) == ([], 1)
+        assert 8 <= server.requests.count("check") <= 10
+
+
+@pytest.mark.parametrize("is_frozen", [False, True], ids=["a quiet connection", "a frozen one"])
+@in_virtual_time
+async def test_a_watch_of_any_kind_is_renewed_within_35_s(is_frozen):
+    async with watched(is_urgent=False) as server:
+        server.is_frozen = is_frozen
+        await asyncio.sleep(0.005)
+        server.requests.clear()
+        await asyncio.sleep(36)
+        assert server.requests
 
 
 @in_virtual_time

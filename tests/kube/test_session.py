@@ -418,7 +418,6 @@ class Rotation:
 async def test_a_client_certificate_speaks_for_us_and_a_rotated_one_takes_over(
     authority: trustme.CA, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(session_module, "_STREAMS_RETIRE_AFTER_S", 0.01)
     monkeypatch.setattr(session_module, "_RETIRE_AFTER_S", 0.01)
     server = FakeServer()
     server.on("GET", "/x", OK)

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import logging
 import sys
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
@@ -17,7 +18,7 @@ from testkit.servers.tcp_proxy import TcpProxy
 
 from berth.kube import curl_transport
 from berth.kube import session as session_module
-from berth.kube.errors import TooManyRequestsError, TransportError
+from berth.kube.errors import ServerError, TooManyRequestsError, TransportError
 from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import ApiSession
 from berth.process.runtime.asyncio_tasks import end
@@ -156,7 +157,7 @@ async def test_a_write_does_not_use_a_kept_connection_that_a_proxy_has_cut() -> 
 
 @pytest.mark.usefixtures("transport")
 async def test_a_watch_that_a_proxy_cuts_opens_again_at_once_without_a_warning(caplog) -> None:
-    time = SkippedTime()
+    skipped = SkippedTime()
     server = FakeServer()
     server.newest = "1"
     server.on("GET", "/x", Answer(body=a_list()), Answer(chunks=[b"{\n"], stay=True))
@@ -166,16 +167,90 @@ async def test_a_watch_that_a_proxy_cuts_opens_again_at_once_without_a_warning(c
             async with ApiSession(keeper_for(proxy.url)) as session:
                 things = ListWatch(path="/x", kind=Thing)
                 reflector = Reflector(
-                    session, things, RecordingHandler(), clock=time.clock, on_left_out=lambda *_: opened.release()
+                    session, things, RecordingHandler(), clock=skipped.clock, on_left_out=lambda *_: opened.release()
                 )
                 task = asyncio.create_task(reflector.run())
                 await opened.acquire()
                 for _ in range(3):
-                    time.now_s += 35.0
+                    skipped.now_s += 35.0
                     proxy.cut_idle(0.0)
                     await opened.acquire()
                 await end(task)
-                assert (time.slept_s, caplog.messages, reflector.is_behind) == ([], [], False)
+                assert (skipped.slept_s, caplog.messages, reflector.is_behind) == ([], [], False)
+
+
+@pytest.mark.usefixtures("transport")
+async def test_each_stream_has_a_new_connection() -> None:
+    server = RawServer()
+    async with server.session() as session:
+        await post(session)
+        for _ in range(2):
+            async with session.stream("/x", idle_timeout_s=60) as chunks:
+                assert [chunk async for chunk in chunks] == [b"fine"]
+        await post(session)
+    assert server.seen == [(1, "POST"), (2, "GET"), (3, "GET"), (1, "POST")]
+
+
+@pytest.mark.usefixtures("transport")
+async def test_after_a_5xx_requests_get_a_new_connection_but_not_after_each() -> None:
+    broken = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n"
+    server = RawServer(broken, broken)
+    async with server.session() as session:
+        for _ in range(2):
+            with pytest.raises(ServerError):
+                await post(session)
+        await post(session)
+    assert [number for number, _ in server.seen] == [1, 2, 2]
+
+
+@pytest.mark.usefixtures("transport")
+@pytest.mark.parametrize("has_connection", [False, True], ids=["on a new connection", "on a kept one"])
+async def test_a_write_that_may_not_be_sent_any_more_is_dropped(has_connection: bool) -> None:
+    server = RawServer()
+    async with server.session() as session:
+        if has_connection:
+            await post(session, b"before")
+        with pytest.raises(TransportError, match="dropped before it was sent") as caught:
+            await session.request("POST", "/x", b"dropped", may_send=lambda: False)
+        assert not caught.value.may_be_applied
+        assert await session.request("POST", "/x", b"after", may_send=lambda: True) == b"fine"
+    assert server.bodies == [b"before"] * has_connection + [b"after"]
+
+
+async def test_a_write_that_waits_for_a_connection_is_checked_when_it_gets_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(curl_transport, "_MAX_CONNECTIONS", 1)
+    server = RawServer(b"")
+    leads = True
+    async with server.session() as session:
+        first = asyncio.create_task(post(session, b"first"))
+        await until(lambda: len(server.seen) == 1)
+        second = asyncio.create_task(session.request("POST", "/x", b"second", may_send=lambda: leads))
+        await asyncio.sleep(0.01)
+        leads = False
+        server._ending.set()
+        _, error = await asyncio.gather(first, second, return_exceptions=True)
+    assert ("dropped" in str(error), server.bodies) == (True, [b"first"])
+
+
+@pytest.mark.usefixtures("transport")
+async def test_data_that_came_during_a_stall_is_no_timeout() -> None:
+    writers = []
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n")
+        writers.append(writer)
+
+    def stall() -> None:
+        writers[0].write(b"fine")
+        time.sleep(0.6)
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        async with ApiSession(keeper_for(url)) as session, session.stream("/x", idle_timeout_s=0.5) as chunks:
+            asyncio.get_running_loop().call_soon(stall)
+            assert await anext(chunks) == b"fine"
+        writers[0].close()
 
 
 CUT_SHORT: dict[str, bytes] = {

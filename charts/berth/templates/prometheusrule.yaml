@@ -40,6 +40,14 @@ spec:
           annotations:
             summary: Pods are ready to be scheduled, and Berth has tried none for five minutes.
             description: Save the log of the leader with "{{ $log }}", then delete its pod. Another replica takes over.
+        - alert: BerthWatchFailing
+          expr: max by (resource) (berth_watch_failing_seconds{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }}) > 60
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: The leader cannot watch nodes or pods, and schedules with an old view of them.
+            description: New pods may wait, or go to cordoned or deleted nodes. The log names the error - "{{ $log }}".
         - alert: BerthErrors
           expr: >-
             sum(rate(scheduler_schedule_attempts_total{ {{- $job }},result="error"}[5m]))

@@ -33,7 +33,17 @@ from pycurl import AsyncCurlMulti
 
 from berth.kube.credentials import Credentials
 from berth.kube.errors import TransportError
-from berth.kube.transport import CONNECT_TIMEOUT_S, FIRST_ERROR_STATUS, JSON, HttpResponse, base_headers, no_answer
+from berth.kube.transport import (
+    CONNECT_TIMEOUT_S,
+    DROPPED,
+    FIRST_ERROR_STATUS,
+    JSON,
+    HttpResponse,
+    MaySend,
+    base_headers,
+    idle_timeout,
+    no_answer,
+)
 
 _MAX_CONNECTIONS = 512  # HTTP/1.1 needs one per running request; an HTTP/2 connection carries a hundred
 _IDLE_S = 60  # API servers close idle connections after 90 s; we must be first
@@ -79,7 +89,15 @@ class CurlTransport:
         self._closed = False
 
     async def exchange(
-        self, method: str, path: str, body: bytes | None, *, content_type: str, accept: str, timeout_s: float
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        *,
+        content_type: str,
+        accept: str,
+        timeout_s: float,
+        may_send: MaySend = None,
     ) -> HttpResponse:
         kind = (method, content_type, accept, body is not None)
         idle = self._idle.get(kind)
@@ -92,7 +110,7 @@ class CurlTransport:
         curl.setopt(pycurl.TIMEOUT_MS, max(1, int(timeout_s * 1000)))
         if body is not None:
             curl.setopt(pycurl.POSTFIELDSIZE, len(body))
-            curl.setopt(pycurl.READFUNCTION, BytesIO(body).read)
+            curl.setopt(pycurl.READFUNCTION, _reader(body, may_send))
         self._waiting += 1
         try:
             await multi.add_handle(curl)
@@ -124,6 +142,7 @@ class CurlTransport:
         curl.setopt(pycurl.URL, self._address.base + path)
         curl.setopt(pycurl.HTTP_VERSION, pycurl.CURL_HTTP_VERSION_1_1)
         curl.setopt(pycurl.PIPEWAIT, 0)
+        curl.setopt(pycurl.FORBID_REUSE, 1)
         stream = _Stream(curl, path, idle_timeout_s, self._streams)
         try:
             await stream.begin(self._streaming)
@@ -174,6 +193,8 @@ class CurlTransport:
 
     def _failure(self, method: str, path: str, curl: Any, multi: Any, error: Any) -> TransportError:
         code, reason = error.args
+        if code == pycurl.E_ABORTED_BY_CALLBACK:
+            return no_answer(method, path, DROPPED, may_be_applied=False)
         sent = _was_sent(curl)
         if code == pycurl.E_OPERATION_TIMEDOUT and sent and multi is self._multi:
             self._replace_multi()
@@ -282,7 +303,7 @@ class _Stream:
             return False
         self._news.clear()
         try:
-            async with asyncio.timeout(timeout_s):
+            async with idle_timeout(timeout_s):
                 await self._news.wait()
         except TimeoutError as error:
             raise self._failure(f"nothing came for {timeout_s:g} s") from error
@@ -334,6 +355,14 @@ class _Address(msgspec.Struct, frozen=True):
         host = parts.netloc.removesuffix(f":{port}")
         name = f"[{name}]" if ":" in name else name
         return cls(f"https://{name}:{port}{parts.path}", f"{name}:{port}:{host}:{port}", parts.netloc)
+
+
+def _reader(body: bytes, may_send: MaySend) -> Callable[[int], bytes | int]:
+    """Return the function by which libcurl reads a body, once the request has its connection."""
+    read = BytesIO(body).read
+    if may_send is None:
+        return read
+    return lambda size: read(size) if may_send() else int(pycurl.READFUNC_ABORT)
 
 
 def _set_up_connection(curl: Any, address: _Address) -> None:

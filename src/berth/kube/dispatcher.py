@@ -27,7 +27,7 @@ from berth.kube.rate_limit import TokenBucket, Waited
 from berth.kube.session import Api
 from berth.kube.slow_calls import SLOW_AFTER_S, CallGate, GatedCall, do_nothing
 from berth.kube.status_patch import KnownStatus, StatusChange, apply_change, patch_body
-from berth.kube.transport import JSON, STRATEGIC_MERGE_PATCH
+from berth.kube.transport import JSON, STRATEGIC_MERGE_PATCH, MaySend
 
 _MAX_TRIES = 4  # enough for a short fault; after that, the caller decides
 _BACKOFF_FIRST_S = 0.01  # a conflict is usually over at once
@@ -142,8 +142,9 @@ class Dispatcher:
     ) -> BindOutcome:
         """Bind a pod. A running status patch of the pod ends first; a waiting one is dropped.
 
-        *may_bind* is checked right before each POST, which is held back while it returns False. *step_aside* is called
-        if the binding becomes slow. If an answer was lost and the server is unreachable, this retries until cancelled.
+        Each POST is held back while *may_bind* returns False, also if it has already waited for its connection.
+        *step_aside* is called if the binding becomes slow. If an answer was lost and the server is unreachable, this
+        retries until cancelled.
         """
         writes = self._by_pod.get(uid)
         if writes is None:
@@ -196,7 +197,7 @@ class Dispatcher:
             self._start(uid, writes)
         return done
 
-    async def delete_pod(self, namespace: str, name: str, uid: str) -> bool:
+    async def delete_pod(self, namespace: str, name: str, uid: str, may_send: MaySend = None) -> bool:
         """Delete the pod with this uid, with its own grace period. False if it is gone already.
 
         Raises:
@@ -206,7 +207,7 @@ class Dispatcher:
         body = msgspec.json.encode({"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": uid}})
         path = f"/api/v1/namespaces/{namespace}/pods/{name}"
         try:
-            await self.write("DELETE", path, body)
+            await self.write("DELETE", path, body, may_send=may_send)
         except NotFoundError:
             return False
         except ConflictError:  # another pod has the name by now, or the pod was changed at the same moment
@@ -231,6 +232,7 @@ class Dispatcher:
         content_type: str = JSON,
         step_aside: Callable[[], None] = do_nothing,
         can_wait: bool = False,
+        may_send: MaySend = None,
     ) -> bytes:
         """Send an idempotent write at the allowed rate, with up to four attempts, and return the response body.
 
@@ -241,13 +243,14 @@ class Dispatcher:
             content_type: of *body*.
             step_aside: called if this write becomes slow.
             can_wait: True if it queues with the status patches that only inform users.
+            may_send: see `MaySend`.
 
         Raises:
             ApiError: the server refused, or the last attempt failed too.
             TransportError: the last attempt did not reach the server either.
         """
         async with self._gate.call(path, self._patch_slots if can_wait else self._write_slots, step_aside) as call:
-            return await self._write(call, method, path, body, content_type, can_wait=can_wait)
+            return await self._write(call, method, path, body, content_type, can_wait=can_wait, may_send=may_send)
 
     async def _write(
         self,
@@ -259,6 +262,7 @@ class Dispatcher:
         *,
         retry_conflict: bool = False,
         can_wait: bool = False,
+        may_send: MaySend = None,
     ) -> bytes:
         """Send a write with retries, as `write` describes.
 
@@ -277,7 +281,7 @@ class Dispatcher:
             await self._pace.acquire(method, aside=call.is_aside or can_wait)
             call.sent()
             try:
-                return await self._session.request(method, path, body, content_type=content_type)
+                return await self._session.request(method, path, body, content_type=content_type, may_send=may_send)
             except (TransportError, ServerError, TooManyRequestsError, ConflictError) as error:
                 if tries >= _MAX_TRIES or (isinstance(error, ConflictError) and not retry_conflict):
                     raise

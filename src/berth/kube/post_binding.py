@@ -140,7 +140,7 @@ class PostBinding(msgspec.Struct):
         self.call.sent()
         self.posts += 1
         try:
-            await self.session.request("POST", self.pod_path + "/binding", body)
+            await self.session.request("POST", self.pod_path + "/binding", body, may_send=self.may_bind)
         except KubeError as error:
             return error
         return None

@@ -6,11 +6,14 @@ the server no longer has that version (410), it lists again and delivers only th
 Proxies cut idle connections. So a watch that breaks after it has been open for a while is no failure, and opens again
 at once. If the server is away, that attempt fails, and is reported.
 
+Watches are short, and each has a new connection. An API server that has lost its etcd sends no events and no error.
+The next watch leaves it behind, as soon as the balancer has noticed: within 10 s for an *urgent* kind, and else 30 s.
+
 A connection can also freeze: it stays open, and passes nothing. A quiet server is just as silent, but it ends a watch
-on time. So an *urgent* kind has watches of 10 s, and 15 s of silence mean a frozen connection. The session then
-replaces all its connections, and the watch resumes at the same version. The server may only be slow, so the allowed
-silence doubles until a watch ends on time again. A frozen watch of another kind is renewed after 75 s, without a
-warning. Meanwhile, a pod may be allocated a device that another scheduler has taken, but it is not bound.
+on time. So for an urgent kind, 15 s of silence mean a frozen connection. The session then replaces all its connections,
+and the watch resumes at the same version. The server may only be slow, so the allowed silence doubles until a watch
+ends on time again. A frozen watch of another kind is renewed after 35 s, without a warning. Meanwhile, a pod may be
+allocated a device that another scheduler has taken, but it is not bound.
 
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.
@@ -62,10 +65,13 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
-_WATCH_TIMEOUT_S = 300.0  # with jitter of up to 100 %, so that watches do not end together
-_SILENCE_S = 75.0  # a busy server sends a bookmark every minute; without one, the connection may be dead
-_URGENT_WATCH_TIMEOUT_S = 10  # six requests a minute, on one connection
-_URGENT_SILENCE_S = 15.0  # a loaded server gets five more seconds to end the watch
+_WATCH_TIMEOUT_S = 30  # kube-scheduler leaves a bad server about as fast, by losing its lease
+_WATCH_JITTER_S = 5  # a watch is shorter by up to this, so that watches do not end together
+_SILENCE_S = 35.0  # a loaded server gets five more seconds to end the watch
+_URGENT_WATCH_TIMEOUT_S = 10  # six requests a minute
+_URGENT_SILENCE_S = 15.0  # as for `_SILENCE_S`
+_LONGEST_SILENCE_S = 75.0  # for a slow server, which itself gives up a request after a minute
+_CONFIRM_EVERY_S = 75.0  # a busy server sends a bookmark every minute; without one, it is asked for its version
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
 _SHORT_WATCH_S = 1.0  # a server sends what we missed, or its refusal, within this time; a longer watch has worked
 _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
@@ -219,6 +225,12 @@ class Reflector(Generic[T]):
         self._interrupt: asyncio.Timeout | None = None
         self._pause: asyncio.Timeout | None = None  # ends the running backoff
         self._behind_until_s = math.inf
+        self._failing_since_s = math.inf
+
+    @property
+    def failing_for_s(self) -> float:
+        """The time for which each attempt to watch has failed. It is 0 once a watch has worked."""
+        return max(0.0, self._clock.monotonic() - self._failing_since_s)
 
     @property
     def is_behind(self) -> bool:
@@ -296,6 +308,7 @@ class Reflector(Generic[T]):
     def _watch_worked(self) -> None:
         self._backoff.reset()
         self._initializing_since_s = None
+        self._failing_since_s = math.inf
         self._report_recovery("watch")
 
     def _report_recovery(self, verb: str) -> None:
@@ -319,6 +332,7 @@ class Reflector(Generic[T]):
 
     async def _back_off(self, error: KubeError | None = None) -> None:
         """Wait before the next attempt, at most until `retry_now` is called."""
+        self._failing_since_s = min(self._failing_since_s, self._clock.monotonic())
         self._behind_until_s = -math.inf if isinstance(error, ForbiddenError | NotFoundError) else math.inf
         try:
             with contextlib.suppress(TimeoutError):
@@ -422,7 +436,7 @@ class Reflector(Generic[T]):
         now_s = self._clock.monotonic()
         lasted_s = now_s - started_s
         self._has_ended_on_time = lasted_s >= timeout_s - _SHORT_WATCH_S  # the server's clock may run a little faster
-        self._in_doubt = not self._has_ended_on_time or now_s >= self._confirmed_s + _SILENCE_S
+        self._in_doubt = not self._has_ended_on_time or now_s >= self._confirmed_s + _CONFIRM_EVERY_S
         if lasted_s < self._usual_silence_s:
             self._silence_s = self._usual_silence_s
         if lasted_s >= _SHORT_WATCH_S:
@@ -433,7 +447,7 @@ class Reflector(Generic[T]):
     def _next_timeout_s(self) -> int:
         if self._resource.is_urgent:
             return _URGENT_WATCH_TIMEOUT_S
-        return int(_WATCH_TIMEOUT_S * (1.0 + self._clock.chance()))
+        return _WATCH_TIMEOUT_S - round(_WATCH_JITTER_S * self._clock.chance())
 
     async def _take_stream(self, chunks: AsyncIterator[bytes]) -> None:
         started_from = self._resource_version
@@ -457,10 +471,10 @@ class Reflector(Generic[T]):
         fell_silent = isinstance(error.__cause__, TimeoutError)
         if fell_silent and self._resource.is_urgent:
             text = f"the connection is frozen, or the API server is very slow; opening new connections: {error}"
-            self._silence_s = min(2 * self._silence_s, _SILENCE_S)
+            self._silence_s = min(2 * self._silence_s, _LONGEST_SILENCE_S)
             self._session.reconnect()  # the other watches and the writes probably lead to the same server
             raise TransportError(text, may_be_applied=False) from error
-        if fell_silent and works_from_s < math.inf:  # in a long watch, that is usual
+        if fell_silent and works_from_s < math.inf:  # the watches of urgent kinds warn of frozen connections
             return
         if self._clock.monotonic() < works_from_s:
             raise error

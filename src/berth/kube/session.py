@@ -3,6 +3,8 @@
 An `ApiSession` uses the cheapest `Transport` that is available, because each pod costs two POSTs. After a 401 it renews
 the credentials and retries once, which is safe: a refused request changes nothing. It raises all other errors,
 unless it was told to retry reads.
+
+After a 5xx, it uses new connections. That server may have lost its etcd, and a balancer keeps old connections on it.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import logging
+import math
 import platform
 import time
 from collections.abc import AsyncIterator, Callable
@@ -35,6 +38,7 @@ from berth.kube.transport import (
     FIRST_ERROR_STATUS,
     JSON,
     HttpResponse,
+    MaySend,
     Stream,
     Transport,
 )
@@ -42,8 +46,8 @@ from berth.kube.urls import basic_authorization, login_of, server_url, without_l
 
 READ_TIMEOUT_S = 30.0  # a server that needs longer for one object is considered dead
 WRITE_TIMEOUT_S = 65.0  # webhooks may be slow; the API server itself gives up after 60 s and returns an error
-_STREAMS_RETIRE_AFTER_S = 30.0  # streams with replaced credentials end after this time
-_RETIRE_AFTER_S = WRITE_TIMEOUT_S  # old connections stay open this long; no request may take longer
+_RETIRE_AFTER_S = WRITE_TIMEOUT_S  # old connections stay open this long; no request or watch may take longer
+_LEAVE_EVERY_S = 10.0  # at most; a broken webhook also causes a 5xx, on each server and for each request
 
 _LOG = logging.getLogger(__name__)
 
@@ -94,6 +98,7 @@ class Api(Protocol):
         content_type: str = JSON,
         accept: str = "",
         timeout_s: float | None = None,
+        may_send: MaySend = None,
     ) -> bytes: ...
 
     def stream(self, path: str, *, idle_timeout_s: float) -> AbstractAsyncContextManager[AsyncIterator[bytes]]: ...
@@ -167,9 +172,10 @@ class ApiSession:
         self._used = _for_server(keeper.current, server)
         self._host = urlsplit(self._used.server).netloc
         self._transport = _connect(self._used, self._user_agent)
-        self._retiring: set[asyncio.Task[None]] = set()
+        self._retiring: dict[Transport, asyncio.Task[None]] = {}
         self._running = 0  # requests
         self._latest_s = 0.0
+        self._left_server_s = -math.inf
         keeper.subscribe(self._renewed)
 
     async def __aenter__(self) -> Self:
@@ -195,10 +201,13 @@ class ApiSession:
     async def close(self) -> None:
         """Close all connections; streams end with a `TransportError`."""
         self._keeper.unsubscribe(self._renewed)
-        for task in self._retiring:
+        self._left_server_s = math.inf  # so that a late answer opens nothing
+        for task in self._retiring.values():
             task.cancel()
-        await asyncio.gather(*self._retiring, return_exceptions=True)
-        await self._transport.close()
+        await asyncio.gather(*self._retiring.values(), return_exceptions=True)
+        for transport in (*self._retiring, self._transport):
+            await transport.close()
+        self._retiring.clear()
 
     async def request(
         self,
@@ -209,6 +218,7 @@ class ApiSession:
         content_type: str = JSON,
         accept: str = "",
         timeout_s: float | None = None,
+        may_send: MaySend = None,
     ) -> bytes:
         """Send one request and return the response body.
 
@@ -219,6 +229,7 @@ class ApiSession:
             content_type: of *body*.
             accept: the Accept header; empty for JSON.
             timeout_s: for the whole exchange; None for the session's default.
+            may_send: see `MaySend`. A dropped request raises a `TransportError`.
 
         Raises:
             ApiError: the server returned an error. A 401 was retried once with new credentials.
@@ -229,28 +240,51 @@ class ApiSession:
         limit_s = usual_s if timeout_s is None else timeout_s
         if self._retries_reads and method == "GET":
             return await retried(lambda left_s: self._send(method, path, body, content_type, accept, left_s), limit_s)
-        return await self._send(method, path, body, content_type, accept, limit_s)
+        return await self._send(method, path, body, content_type, accept, limit_s, may_send)
 
     async def _send(
-        self, method: str, path: str, body: bytes | None, content_type: str, accept: str, limit_s: float
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        content_type: str,
+        accept: str,
+        limit_s: float,
+        may_send: MaySend = None,
     ) -> bytes:
         generation = self._generation()
-        answer = await self._exchange(method, path, body, content_type, accept, limit_s)
+        answer = await self._exchange(method, path, body, content_type, accept, limit_s, may_send)
         if answer.status == HTTPStatus.UNAUTHORIZED and await self._keeper.renew(generation):
-            answer = await self._exchange(method, path, body, content_type, accept, limit_s)
+            answer = await self._exchange(method, path, body, content_type, accept, limit_s, may_send)
         if answer.status < FIRST_ERROR_STATUS:
             return answer.body
+        if answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            self._leave_server()
         raise error_from_response(answer.status, answer.body, answer.retry_after)
 
+    def _leave_server(self) -> None:
+        """Use new connections for further requests. Running requests and streams go on."""
+        now_s = time.monotonic()
+        if now_s >= self._left_server_s + _LEAVE_EVERY_S:
+            self._left_server_s = now_s
+            self._replace_transport(self._used)
+
     async def _exchange(
-        self, method: str, path: str, body: bytes | None, content_type: str, accept: str, limit_s: float
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        content_type: str,
+        accept: str,
+        limit_s: float,
+        may_send: MaySend,
     ) -> HttpResponse:
         began_s = time.monotonic()
         code = None
         self._running += 1
         try:
             answer = await self._transport.exchange(
-                method, path, body, content_type=content_type, accept=accept, timeout_s=limit_s
+                method, path, body, content_type=content_type, accept=accept, timeout_s=limit_s, may_send=may_send
             )
             code = answer.status
             if self._observer is not None:
@@ -339,15 +373,10 @@ class ApiSession:
         self._transport = fresh
         self._used = credentials
         self._host = urlsplit(credentials.server).netloc
-        task = asyncio.get_running_loop().create_task(self._retire(retired))
-        self._retiring.add(task)
-        task.add_done_callback(self._retiring.discard)
+        self._retiring[retired] = asyncio.get_running_loop().create_task(self._retire(retired))
 
     async def _retire(self, replaced: Transport) -> None:
-        """Wind down a replaced transport: end its watches, then close it once all requests have ended."""
-        try:
-            await asyncio.sleep(_STREAMS_RETIRE_AFTER_S)
-            replaced.end_streams()
-            await asyncio.sleep(_RETIRE_AFTER_S)
-        finally:
-            await replaced.close()
+        """Close a replaced transport once its requests and watches have ended."""
+        await asyncio.sleep(_RETIRE_AFTER_S)
+        await replaced.close()
+        del self._retiring[replaced]

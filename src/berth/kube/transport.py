@@ -3,12 +3,16 @@
 A transport owns its connections and uses one set of credentials. It returns every HTTP status as it came; only a
 missing response is an error. The session prefers `curl_transport`, which needs less CPU, to `aiohttp_transport`, which
 works everywhere.
+
+Each stream gets a new connection. If an API server loses its etcd, a balancer sends only new connections to another.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
-from typing import NamedTuple, Protocol
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import NamedTuple, Protocol, TypeAlias
 
 from berth.kube.errors import TransportError
 
@@ -19,6 +23,11 @@ STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
 
 CONNECT_TIMEOUT_S = 10.0  # enough for three lost SYN packets
 FIRST_ERROR_STATUS = 300  # redirects are not followed
+DROPPED = "the request was dropped before it was sent"
+_LAST_PART = 0.1  # of an idle timeout; for a watch that is over a second, which suffices for a TLS handshake
+
+MaySend: TypeAlias = Callable[[], bool] | None
+"""Is asked at the last moment before a request's body leaves. If it returns False, the request is dropped."""
 
 
 class HttpResponse(NamedTuple):
@@ -44,14 +53,22 @@ class Stream(Protocol):
         """
 
     def end(self) -> None:
-        """Close the connection, unless the body is complete. `chunks` then raises."""
+        """Close the connection. Unless the body is complete, `chunks` then raises."""
 
 
 class Transport(Protocol):
     """Carries requests and streams."""
 
     async def exchange(
-        self, method: str, path: str, body: bytes | None, *, content_type: str, accept: str, timeout_s: float
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        *,
+        content_type: str,
+        accept: str,
+        timeout_s: float,
+        may_send: MaySend = None,
     ) -> HttpResponse:
         """Send one request, once, and return its whole answer, whatever its status.
 
@@ -62,13 +79,14 @@ class Transport(Protocol):
             content_type: of *body*.
             accept: instead of JSON, where not empty.
             timeout_s: from the call to the last byte of the answer.
+            may_send: see `MaySend`.
 
         Raises:
             TransportError: no complete answer came; it says whether the request may have reached the server.
         """
 
     async def open(self, path: str, *, idle_timeout_s: float) -> Stream:
-        """Send a GET, and return the response once its headers have come, whatever the status.
+        """Send a GET on a new connection, and return the response once its headers have come, whatever the status.
 
         Args:
             path: path and query, percent-encoded.
@@ -100,3 +118,19 @@ def base_headers(user_agent: str, authorization: str, *, accepts_gzip: bool = Fa
 def no_answer(method: str, path: str, reason: str, *, may_be_applied: bool) -> TransportError:
     """The error for a request without a response. The query is left out, so that it does not reach the log."""
     return TransportError(f"{method} {path.partition('?')[0]}: {reason}", may_be_applied=may_be_applied)
+
+
+@asynccontextmanager
+async def idle_timeout(timeout_s: float) -> AsyncIterator[None]:
+    """Limit a wait for data, like `asyncio.timeout`. Data that has come during a stall of this process is still read.
+
+    After a stall, timers fire before the sockets are read. So a late timer only starts the last part of the wait.
+    """
+    loop = asyncio.get_running_loop()
+    last_part_s = _LAST_PART * timeout_s
+    async with asyncio.timeout(None) as limit:
+        timer = loop.call_later(timeout_s - last_part_s, lambda: limit.reschedule(loop.time() + last_part_s))
+        try:
+            yield
+        finally:
+            timer.cancel()

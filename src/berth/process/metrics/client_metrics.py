@@ -5,7 +5,7 @@ Source: k8s component-base metrics/prometheus/restclient/metrics.go and metrics/
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from berth.process.metrics import buckets
@@ -64,6 +64,11 @@ class ClientMetrics:
             "Objects that were ignored because they are invalid or caused an error, by resource.",
             ("resource",),
         )
+        self._failing = registry.gauge(
+            "berth_watch_failing_seconds",
+            "Time for which the watch of nodes or pods has failed without a break; 0 while it works.",
+            ("resource",),
+        )
 
     def left_out(self, resource: str) -> None:
         """Count an object of *resource* (such as ``pods``) that was left out."""
@@ -89,6 +94,15 @@ class ClientMetrics:
 
     def leading(self, yes: bool) -> None:
         self._leading[_LEASE,].set(int(yes))
+
+    def watch_informers(self, failing_for_s: Callable[[], Mapping[str, float]]) -> None:
+        """Start exporting the times for which watches have failed. *failing_for_s* is read at each scrape."""
+
+        def measure() -> None:
+            for resource, seconds in failing_for_s().items():
+                self._failing[resource,].set(seconds)
+
+        self._registry.on_scrape(measure)
 
     def watch_election(self, slow_renewals: Callable[[], int]) -> None:
         """Start exporting the metrics of leader election.

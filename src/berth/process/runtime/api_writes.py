@@ -62,7 +62,7 @@ class ApiWrites:
         """Send a request of a user's plugin. Raises `KubeError`."""
         if method != "GET" and not self._is_leader():
             raise KubeError("leadership is in doubt")
-        return await self._dispatcher.write(method, path, body, content_type=content_type)
+        return await self._dispatcher.write(method, path, body, content_type=content_type, may_send=self._is_leader)
 
     def is_leader(self) -> bool:
         return self._is_leader()
@@ -153,7 +153,7 @@ class ApiWrites:
                 "POST", _path(POD, meta.namespace, meta.name, "eviction"), msgspec.json.encode(eviction), JSON
             )
             return Answered(write_id)
-        is_deleted = await self._dispatcher.delete_pod(meta.namespace, meta.name, meta.uid)
+        is_deleted = await self._dispatcher.delete_pod(meta.namespace, meta.name, meta.uid, self._is_leader)
         return Answered(write_id, WriteResult.OK if is_deleted else WriteResult.GONE)
 
     async def _write_object(self, write_id: int, request: ObjectRequest, on_slow: Callable[[], None]) -> Answered:
@@ -179,7 +179,13 @@ class ApiWrites:
             body = {"kind": "DeleteOptions", "apiVersion": "v1", "preconditions": {"uid": request.metadata.uid}}
         can_wait = isinstance(request, PatchObject) and request.only_informs
         answer = await self._dispatcher.write(
-            method, path, msgspec.json.encode(body), content_type=content_type, step_aside=on_slow, can_wait=can_wait
+            method,
+            path,
+            msgspec.json.encode(body),
+            content_type=content_type,
+            step_aside=on_slow,
+            can_wait=can_wait,
+            may_send=self._is_leader,
         )
         return Answered(write_id, object=msgspec.json.decode(answer, type=kind.type) if is_read else None)
 

@@ -136,6 +136,10 @@ class Informers:
         """True if the core needs *kind*, and the API server does not serve it."""
         return kind in self._unserved
 
+    def failing_for_s(self) -> dict[str, float]:
+        """Return the times for which the watches of nodes and pods have failed, by resource."""
+        return {kind.plural: self._reflectors[kind].failing_for_s for kind in (NODE, POD)}
+
     async def sync(self) -> None:
         if self.synced:
             return

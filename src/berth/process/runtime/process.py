@@ -30,6 +30,7 @@ from berth.process.runtime.asyncio_tasks import end
 from berth.process.runtime.clock_steps import report_clock_steps
 from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.config_loading import registry_of
+from berth.process.runtime.failing_watches import report_failing_watches
 from berth.process.runtime.informers import Informers
 from berth.process.runtime.leadership import Leadership
 from berth.process.runtime.left_out import LeftOut
@@ -104,6 +105,7 @@ class Process:
         self._past_use = PastUse(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, left_out, clock)
+        client_metrics.watch_informers(self.informers.failing_for_s)
         self.pod_resources = PodResources(
             self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
         )
@@ -140,6 +142,7 @@ class Process:
         """
         works = [self._recorder.run(), self.informers.run(), report_clock_steps(self._clock)]
         works.append(report_unread_claims(self.scheduler, self.informers, self._writes, self._clock))
+        works.append(report_failing_watches(self.informers.failing_for_s, self.leadership.is_leader, self._clock))
         if period_s := self._options.self_audit_period.seconds:
             works.append(self.informers.audit(period_s))
         if self._files.can_change:
