@@ -2,6 +2,7 @@
 
 A test that uses one of these fixtures is marked ``real`` automatically, and one with ``browser`` likewise.
 If the binaries are not built, it is skipped. If ``CI`` is set, it fails instead. ``K8S`` selects the minor version.
+The same holds for a test that needs Helm on a machine without it.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from pathlib import Path
 
 import pytest
 from e2e.controlplane import build
+from e2e.helm import NoHelmError
 from hypothesis import HealthCheck, settings
 from testkit.effort import cases
 from testkit.live.pod_groups import BuiltInGroups
@@ -62,6 +64,16 @@ def pytest_runtest_protocol() -> Generator[None, object, object]:
     finally:
         gc.collect()
         gc.freeze()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Skip a test that lacks Helm. All get the same place and reason, so that the summary has one line for them."""
+    report = yield
+    if call.excinfo and call.excinfo.errisinstance(NoHelmError) and not os.environ.get("CI"):
+        report.outcome = "skipped"
+        report.longrepr = (__file__, 1, "Skipped: these tests need Helm; put helm on PATH to run them")
+    return report
 
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects

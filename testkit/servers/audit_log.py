@@ -97,7 +97,7 @@ class Audit:
         """The permissions that a user exercised after a mark, with the response codes. Object names are omitted."""
         done: dict[Permission, set[int]] = {}
         for line in self._lines(since):
-            if line["user"]["username"] == by and "objectRef" in line:
+            if line["user"].get("username") == by and "objectRef" in line:
                 what = line["objectRef"]
                 resource = "/".join(filter(None, (what["resource"], what.get("subresource"))))
                 permission = Permission(line["verb"], what.get("apiGroup", ""), resource)
@@ -122,7 +122,7 @@ class Audit:
                 line.get("requestObject", {}),
             )
             for line in self._lines()
-            if line["user"]["username"] == user and line["objectRef"]["resource"] == resource
+            if line["user"].get("username") == user and line["objectRef"]["resource"] == resource
         ]
         mine = [request for request in found if not name or name in (request.name, _name(request.body))]
         return sorted(mine, key=lambda request: request.received)

@@ -1,7 +1,6 @@
 """A small synchronous client of the Kubernetes API, for tests.
 
-It shares no code with the client under test. It opens a connection per request, so server restarts do not affect it. It
-supports HTTPS and HTTP, for kube-apiserver and the embedded server.
+It shares no code with the client under test. It supports HTTPS and HTTP, for kube-apiserver and the embedded server.
 """
 
 from __future__ import annotations
@@ -9,9 +8,12 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
+import selectors
 import ssl
 import time
-from collections.abc import Callable, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -81,6 +83,43 @@ class ApiError(Exception):
         super().__init__(f"{method} {path}: {status} {self.reason}: {self.message}")
 
 
+class KeptConnections:
+    """The idle connections to one server, since a TLS handshake costs more than most requests. Threads may share it."""
+
+    def __init__(self) -> None:
+        self._idle: list[http.client.HTTPConnection] = []
+        weakref.finalize(self, _close_all, self._idle)
+
+    @contextlib.contextmanager
+    def lent(self, connect: Callable[[], http.client.HTTPConnection]) -> Iterator[http.client.HTTPConnection]:
+        """Yield a connection for one request. It is kept unless the request fails."""
+        try:
+            connection = self._idle.pop()
+        except IndexError:
+            connection = connect()
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(connection.close)
+            if _was_ended(connection):
+                connection.close()  # the request opens it again
+            yield connection
+            on_failure.pop_all()
+        self._idle.append(connection)
+
+
+def _was_ended(connection: http.client.HTTPConnection) -> bool:
+    """An idle connection becomes readable only when the server closes it."""
+    if connection.sock is None:
+        return False
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection.sock, selectors.EVENT_READ)
+        return bool(selector.select(0))
+
+
+def _close_all(connections: list[http.client.HTTPConnection]) -> None:
+    for connection in connections:
+        connection.close()
+
+
 class ApiClient:
     """Requests with one user's token.
 
@@ -89,6 +128,7 @@ class ApiClient:
         token: a bearer token; without one the request is anonymous.
         ca_file: the authority that must have signed the server's certificate; without one it is not verified.
         timeout_s: how long one request may take.
+        kept: connections that clients of this server share. Without it, each request has its own.
     """
 
     def __init__(
@@ -98,12 +138,14 @@ class ApiClient:
         *,
         ca_file: Path | None = None,
         timeout_s: float = 30.0,
+        kept: KeptConnections | None = None,
     ) -> None:
+        self._kept = kept
         self.server = server.rstrip("/")
         self.token = token
         self.timeout_s = timeout_s
         self._url = urlsplit(self.server)
-        self._tls = _tls_context(ca_file) if self._url.scheme == "https" else None
+        self._ca_file = ca_file
 
     def request(
         self,
@@ -124,7 +166,7 @@ class ApiClient:
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
         data = None if body is None else json.dumps(body)
-        with contextlib.closing(self._connection()) as connection:
+        with self._kept.lent(self._connection) if self._kept else contextlib.closing(self._connection()) as connection:
             connection.request(method, f"{path}?{urlencode(params)}" if params else path, data, headers)
             answer = connection.getresponse()
             text = answer.read().decode()
@@ -213,10 +255,14 @@ class ApiClient:
             if error.status != HTTPStatus.NOT_FOUND:  # a controller may have been faster
                 raise
 
+    @cached_property
+    def _tls(self) -> ssl.SSLContext:
+        return _tls_context(self._ca_file)
+
     def _connection(self) -> http.client.HTTPConnection:
         host = self._url.hostname or ""
         port = self._url.port
-        if self._tls is not None:
+        if self._url.scheme == "https":
             return http.client.HTTPSConnection(host, port, timeout=self.timeout_s, context=self._tls)
         return http.client.HTTPConnection(host, port, timeout=self.timeout_s)
 

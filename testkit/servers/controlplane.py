@@ -26,7 +26,7 @@ from typing import Self
 import yaml
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from testkit.servers.client import ApiClient, ApiError
+from testkit.servers.client import ApiClient, ApiError, KeptConnections
 
 LOOPBACK = "127.0.0.1"
 PORTS = range(20_000, 30_000)  # below the ephemeral range, so a port stays free across a restart
@@ -143,6 +143,7 @@ class ControlPlane:
         self._admission_off = [name for name, keep in off.items() if not keep]
         self._apiserver_flags = tuple(apiserver_flags)
         self._users = dict(USERS)
+        self._kept = KeptConnections()
         self._servers: dict[str, ServerProcess] = {}
         self._temporary: tempfile.TemporaryDirectory[str] | None = None
         self._guard: Guard | None = None
@@ -199,7 +200,7 @@ class ControlPlane:
         return self._servers[name]
 
     def client(self, user: str = "admin") -> ApiClient:
-        return ApiClient(self.server, self.token_of(user), ca_file=self.ca_file)
+        return ApiClient(self.server, self.token_of(user), ca_file=self.ca_file, kept=self._kept)
 
     def token_of(self, user: str) -> str:
         if user not in self._users:
@@ -233,7 +234,7 @@ class ControlPlane:
         self._guard = Guard(self.folder)
         try:
             self._write_users_and_key()
-            self._spawn("etcd", self._etcd_flags())
+            self._start_etcd()
             self.start_apiserver()
             self.version = self.client().get("/version")["gitVersion"]
         except BaseException:
@@ -257,8 +258,8 @@ class ControlPlane:
 
     def start_apiserver(self) -> None:
         """Starts the API server, on the same port as before if it ran before, and waits until it is ready."""
-        self._spawn("kube-apiserver", self._kube_apiserver_flags())
-        self._wait_until_ready()
+        self._spawn("kube-apiserver", self._kube_apiserver_flags(self.etcd_url, self._port))
+        self._wait_until_ready("kube-apiserver", self.server)
 
     def kill_apiserver(self) -> None:
         """Ends the API server without a warning."""
@@ -305,16 +306,16 @@ class ControlPlane:
         etcd.post("/v3/kv/compaction", {"revision": str(revision), "physical": True})
         return revision
 
-    def _spawn(self, name: str, flags: Sequence[str]) -> None:
-        command = [str(self.assets / name), *flags]
+    def _spawn(self, name: str, flags: Sequence[str], program: str = "") -> None:
+        command = [str(self.assets / (program or name)), *flags]
         log = self.folder / f"{name}.log"
         self._servers[name] = ServerProcess(name, command, log, self.process_group)
 
-    def _wait_until_ready(self) -> None:
-        client = ApiClient(self.server, self.token_of("admin"), timeout_s=5)
-        self._wait_for("kube-apiserver", client, "/readyz")
+    def _wait_until_ready(self, name: str, server: str) -> None:
+        client = ApiClient(server, self.token_of("admin"), timeout_s=5)
+        self._wait_for(name, client, "/readyz")
         # The namespace is made by a loop that readiness does not wait for, and without it no pod can be created.
-        self._wait_for("kube-apiserver", client, "/api/v1/namespaces/default")
+        self._wait_for(name, client, "/api/v1/namespaces/default")
 
     def _wait_for(self, name: str, client: ApiClient, path: str) -> None:
         until = time.monotonic() + self.deadline_s
@@ -345,26 +346,29 @@ class ControlPlane:
         key = ec.generate_private_key(ec.SECP256R1())
         self._key.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()))
 
-    def _etcd_flags(self) -> list[str]:
+    def _start_etcd(self) -> None:
+        self._spawn("etcd", self._etcd_flags("etcd", self.etcd_url, self._etcd_peer_port))
+
+    def _etcd_flags(self, name: str, url: str, peer_port: int) -> list[str]:
         return [
-            f"--data-dir={self.folder / 'etcd'}",
-            f"--listen-client-urls={self.etcd_url}",
-            f"--advertise-client-urls={self.etcd_url}",
-            f"--listen-peer-urls=http://{LOOPBACK}:{self._etcd_peer_port}",
+            f"--data-dir={self.folder / name}",
+            f"--listen-client-urls={url}",
+            f"--advertise-client-urls={url}",
+            f"--listen-peer-urls=http://{LOOPBACK}:{peer_port}",
             "--unsafe-no-fsync",
             f"--quota-backend-bytes={8 << 30}",
             "--log-level=error",
         ]
 
-    def _kube_apiserver_flags(self) -> list[str]:
+    def _kube_apiserver_flags(self, etcd_url: str, port: int) -> list[str]:
         limits = [
             "--enable-priority-and-fairness=false",
             "--max-requests-inflight=0",
             "--max-mutating-requests-inflight=0",
         ]
         return [
-            f"--etcd-servers={self.etcd_url}",
-            f"--secure-port={self._port}",
+            f"--etcd-servers={etcd_url}",
+            f"--secure-port={port}",
             f"--bind-address={LOOPBACK}",
             f"--advertise-address={LOOPBACK}",  # so that the certificate names it
             "--endpoint-reconciler-type=none",  # nothing runs in this cluster that would look for its API server

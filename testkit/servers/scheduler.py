@@ -19,6 +19,8 @@ POLL_S = 0.02
 LOG_TAIL_LINES = 40
 SYNCED = "synced: "
 LEADING = "became leader"
+# The shortest lease for tests. A busy machine may stall for six seconds, and the leader must not give up then.
+SHORT_LEASE = {"leaseDuration": "12s", "renewDeadline": "10s", "retryPeriod": "500ms"}
 
 
 class SchedulerError(AssertionError):

@@ -30,6 +30,8 @@ class TcpProxy:
         self._used_at_s: dict[asyncio.StreamWriter, float] = {}  # by the connection to the client
         self._passed_bytes = Counter[asyncio.StreamWriter]()
         self._frozen: set[asyncio.StreamWriter] = set()
+        self._first_bytes: dict[asyncio.StreamWriter, bytes] = {}
+        self._blocked_mark: bytes | None = None
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -51,10 +53,27 @@ class TcpProxy:
 
     def freeze_busiest(self, cause_traffic: Callable[[], object]) -> None:
         """Freeze the connection that passes most bytes during a call. TLS hides what a connection is for."""
+        self._frozen.add(self._busiest(cause_traffic))
+
+    def move_busiest(self, cause_traffic: Callable[[], object], upstream: str) -> None:
+        """Cut that connection instead, and lead new ones to *upstream*."""
+        client = self._busiest(cause_traffic)
+        self.lead_to(upstream)
+        self._thread.loop.call_soon_threadsafe(client.transport.abort)
+
+    def lead_to(self, upstream: str) -> None:
+        """Lead new connections to another server. The open ones stay."""
+        self._upstream = urlsplit(upstream)
+
+    def block(self, mark: bytes) -> None:
+        """Let the open and the new connections pass nothing if their first bytes have *mark*. For plain HTTP."""
+        self._blocked_mark = mark
+
+    def _busiest(self, cause_traffic: Callable[[], object]) -> asyncio.StreamWriter:
         self._passed_bytes.clear()
         cause_traffic()
         ((client, _),) = self._passed_bytes.copy().most_common(1)
-        self._frozen.add(client)
+        return client
 
     async def _cut_unused_since(self, since_s: float) -> int:
         idle = [client for client, used_at_s in self._used_at_s.items() if used_at_s <= since_s]
@@ -66,6 +85,9 @@ class TcpProxy:
         async def relay(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
             with contextlib.closing(target), contextlib.suppress(ConnectionError):
                 while chunk := await source.read(_READ_BYTES):
+                    first_bytes = self._first_bytes.setdefault(client, chunk)
+                    if self._blocked_mark is not None and self._blocked_mark in first_bytes:
+                        self._frozen.add(client)
                     if client not in self._frozen:
                         self._used_at_s[client] = time.monotonic()
                         self._passed_bytes[client] += len(chunk)
@@ -79,3 +101,4 @@ class TcpProxy:
             from_server, server = await asyncio.open_connection(LOOPBACK, self._upstream.port)
             await asyncio.gather(relay(from_client, server), relay(from_server, client))
         self._used_at_s.pop(client, None)
+        self._first_bytes.pop(client, None)

@@ -80,6 +80,7 @@ def test_a_pod_of_the_same_owner_with_other_containers_is_no_bound(berth):
 LEFT_ALONE = {
     "the cut would leave no margin": [use("db-0", main="7Gi")],
     "a replica on another node is busy": [use("db-0", main="1Gi"), use("db-1", main="9Gi")],
+    "the first replica is busy, and the last is idle": [use("db-0", main="9Gi"), use("db-1", main="1Gi")],
 }
 
 

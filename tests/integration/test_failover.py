@@ -11,13 +11,12 @@ from testkit.live.pod_stream import Creation, names, varied_pods, zoned_nodes
 from testkit.live.scene import Scene
 from testkit.servers.audit_log import Audit
 from testkit.servers.clusters import REPLICAS, RealCluster
-from testkit.servers.scheduler import LEADING, SchedulerProcess
+from testkit.servers.scheduler import LEADING, SHORT_LEASE, SchedulerProcess
 
 from berth.api.json_objects import JsonObject
 
 pytestmark = [pytest.mark.any_version, pytest.mark.timeout(300)]
 
-QUICK = {"leaseDuration": "6s", "renewDeadline": "4s", "retryPeriod": "1s"}
 PATIENT = {"leaseDuration": "600s", "renewDeadline": "500s", "retryPeriod": "1s"}
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 IN_HAND = 2  # requests that may already be in flight when a process is frozen
@@ -64,7 +63,7 @@ def a_pair(scene: Scene, cluster: RealCluster, request: pytest.FixtureRequest, d
 @pytest.fixture
 def quick(scene: Scene, real_cluster: RealCluster, request: pytest.FixtureRequest) -> Pair:
     """A pair whose lease runs out within seconds."""
-    return a_pair(scene, real_cluster, request, QUICK)
+    return a_pair(scene, real_cluster, request, SHORT_LEASE)
 
 
 @pytest.fixture
@@ -150,10 +149,10 @@ def test_a_leader_whose_lease_is_taken_stops_and_fails(scene: Scene, quick: Pair
         thief = {"holderIdentity": "thief", "leaseDurationSeconds": 600}
         scene.api.patch(f"{LEASES}/{quick.lease}", {"spec": thief})
         assert leader.wait_ended() == 1
-    assert error_lines(leader) == [f"Error: lease kube-system/{quick.lease} could not be renewed within 4.0 s"]
+    assert error_lines(leader) == [f"Error: lease kube-system/{quick.lease} could not be renewed within 10.0 s"]
     renewed = [write for write in audit.leases(quick.lease, by=FIRST) if write.code in (200, 201)][-1]
     last = audit.bindings(by=FIRST)[-1]
-    assert moment(last.received) <= moment(renewed.answered) + timedelta(seconds=6)
+    assert moment(last.received) <= moment(renewed.answered) + timedelta(seconds=12)
     assert quick.record()["holderIdentity"] == "thief"
 
 

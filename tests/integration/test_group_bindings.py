@@ -18,6 +18,7 @@ from testkit.live.pod_groups import (
 )
 from testkit.live.scene import ALONE, Scene
 from testkit.servers.client import PODS, ApiError, object_path
+from testkit.servers.scheduler import SHORT_LEASE
 
 pytestmark = pytest.mark.real
 
@@ -96,8 +97,7 @@ def test_a_partly_bound_group_is_evicted_on_request(scene: Scene, custom: Custom
 
 def test_a_gang_is_completed_across_a_lost_lease_and_a_stop(scene: Scene, built_in: BuiltInGroups) -> None:
     """The second scheduler needs longer for the rest than a stop waits for single pods."""
-    durations = {"leaseDuration": "6s", "renewDeadline": "4s", "retryPeriod": "300ms"}
-    election = {"leaderElection": {"leaderElect": True, "resourceName": "groups", **durations}}
+    election = {"leaderElection": {"leaderElect": True, "resourceName": "groups", **SHORT_LEASE}}
     scene.create(a_node("n1", cpu="40"), built_in.group("g", 40), *members(built_in, "g", 40, cpu="1"))
     first = scene.start_scheduler(built_in.gates_flag(), config=election, connection={"qps": 1, "burst": 1})
     scene.until("a first binding", scene.placements)

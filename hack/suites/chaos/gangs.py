@@ -12,11 +12,11 @@ from typing import Any, Final
 
 from hack.suites.chaos.faults import ROUGH, Rates
 from hack.suites.chaos.gang_ledger import GangLedger, gang_of
-from hack.suites.chaos.stage import LEASE, Stage
+from hack.suites.chaos.stage import Stage
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups, CustomGroups, GroupForm, members
 from testkit.live.scene import ALONE, path_of
-from testkit.servers.scheduler import SchedulerProcess
+from testkit.servers.scheduler import SHORT_LEASE, SchedulerProcess
 
 NODES: Final = 4
 SLOTS: Final = 16
@@ -84,7 +84,7 @@ class Jobs:
 def gangs_lose_their_leader(stage: Stage) -> None:
     """The leader is killed between the bindings of a gang. The standby must complete that gang first."""
     jobs = Jobs(stage, 14)
-    config = {"leaderElection": {"leaderElect": True, "resourceName": f"gangs-{time.time_ns()}", **LEASE}}
+    config = {"leaderElection": {"leaderElect": True, "resourceName": f"gangs-{time.time_ns()}", **SHORT_LEASE}}
     stage.plan.special = SLOW_BINDINGS
     replicas = [jobs.start_scheduler(config) for _ in range(2)]
     for replica in replicas:

@@ -22,11 +22,13 @@ from hack.suites.chaos.oracle import Oracle
 from hack.suites.chaos.promptness import seconds_until
 from hack.suites.chaos.stage import GRACE_S, LIVE_WITHIN_S, Figures
 from testkit.live.deployed import Deployed
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.scene import POLL_S, Scene, condition_of
 from testkit.servers.client import NODES
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
+from testkit.servers.redundant_plane import RedundantPlane
 from testkit.servers.scheduler import LEADING, SchedulerProcess
 from testkit.servers.tcp_proxy import TcpProxy
 from testkit.servers.webhook import HoldingWebhook, names
@@ -49,6 +51,9 @@ BOUND_WITHIN_S = 1.0  # a few times what kube-scheduler takes
 BLIND_FOR_S = 20.0  # at most, if the watch of nodes freezes
 THAWED_WITHIN_S = 35.0  # if all connections freeze; kube-scheduler needs about so long, with its restart
 FROZEN_LIMIT_S = 150.0  # of the observation; twice the silence after which any watch is given up
+MOVED_WITHIN_S = 40.0  # if an API server loses its etcd; kube-scheduler needs 34 s, with its restart
+STALE_FOR_S = 35.0  # at most, for the view of nodes from such a server
+PROBES = 40  # pods; four for each node
 _FROZEN = "the connection is frozen"
 _WARNING = re.compile(r"^[WE]\d{4} .*", re.MULTILINE)
 
@@ -60,11 +65,12 @@ class Production(NamedTuple):
     scheduler: SchedulerProcess
     proxy: TcpProxy
     webhook: HoldingWebhook
+    plane: ControlPlane
 
 
 def webhook_hangs(production: Production) -> Figures:
     """A webhook holds each binding of a backlog. The leader has to renew its lease in time."""
-    scene, scheduler, _, webhook = production
+    scene, scheduler, _, webhook, _ = production
     scene.create(*(a_pod(name, schedulerName=NAME) for name in names("slow", BACKLOG)))
     scheduler.start().wait_log(LEADING)
     gaps_s = _renewal_gaps_s(scene)
@@ -83,7 +89,7 @@ def webhook_hangs(production: Production) -> Figures:
 
 def idle_connections_cut(production: Production) -> Figures:
     """A proxy keeps cutting the connections of a quiet cluster. A new pod has to be bound at once, with no warning."""
-    scene, scheduler, proxy, _ = production
+    scene, scheduler, proxy, *_ = production
     start_of_log = scheduler.start().wait_log(LEADING).log_text()
     cuts = 0
     waits_s = []
@@ -109,14 +115,9 @@ def idle_connections_cut(production: Production) -> Figures:
 
 def watch_of_nodes_freezes(production: Production) -> Figures:
     """Only the connection with the nodes freezes, and then a node is deleted. Pods must soon stop going there."""
-    scene, scheduler, proxy, _ = production
+    scene, scheduler, proxy, *_ = production
     scheduler.start().wait_log(LEADING)
-
-    def change_a_node() -> None:
-        scene.api.patch(f"{NODES}/node-1", {"metadata": {"annotations": {"filler": "x" * 200_000}}})
-        time.sleep(0.5)
-
-    proxy.freeze_busiest(change_a_node)
+    proxy.freeze_busiest(lambda: _change_a_node(scene))
     frozen_s = time.monotonic()
     scene.api.delete(f"{NODES}/node-0")
     count = 0
@@ -129,7 +130,7 @@ def watch_of_nodes_freezes(production: Production) -> Figures:
 
 def all_connections_freeze(production: Production) -> Figures:
     """The API server behind all connections hangs, and new connections reach another. A pod has to be bound soon."""
-    scene, scheduler, proxy, _ = production
+    scene, scheduler, proxy, *_ = production
     scheduler.start().wait_log(LEADING)
     _is_bound_to(scene, "before", "node-0")
     frozen = proxy.freeze_all()
@@ -137,6 +138,56 @@ def all_connections_freeze(production: Production) -> Figures:
     wait_s = seconds_until(lambda: not scene.pending(), FROZEN_LIMIT_S)
     what = "all connections freeze: time to the next binding"
     return _after_freeze(scheduler, what, wait_s, THAWED_WITHIN_S)._replace(pods=2, faults=frozen)
+
+
+def etcd_member_stops(production: Production) -> Figures:
+    """The API server behind all connections loses its etcd. New pods have to be bound soon, also with new devices."""
+    scene, scheduler, proxy, _, plane = production
+    assert isinstance(plane, RedundantPlane)
+    proxy.lead_to(plane.weak_server)
+    scheduler.start().wait_log(LEADING)
+    _is_bound_to(scene, "before", "node-0")
+    plane.kill_weak_member()
+    stopped_s = time.monotonic()
+    scene.create(a_pod("plain", schedulerName=NAME), a_pod_with("with-devices", "claim", schedulerName=NAME))
+    scene.create(a_device_class(), a_slice("node-0", "gpu-0"), a_device_claim("claim"))
+    plane.wait_until_weak_server_is_unready()
+    proxy.lead_to(plane.server)
+    took = {}
+    for what, waiting in (("the next binding", 1), ("the binding of a pod with new devices", 0)):
+        seconds_until(lambda waiting=waiting: len(scene.pending()) <= waiting, FROZEN_LIMIT_S)
+        took[f"a member of etcd stops: time to {what}"] = time.monotonic() - stopped_s
+    violations = [f"{what}: {took_s:.1f} s" for what, took_s in took.items() if took_s > MOVED_WITHIN_S]
+    took = {f"{what} (goal {MOVED_WITHIN_S:g} s)": took_s for what, took_s in took.items()}
+    return Figures(pods=3, bindings=0, faults=1, recovered_s=0.0, violations=violations, took=took)
+
+
+def etcd_member_cut_off(production: Production) -> Figures:
+    """Only the watch of nodes leads to an API server whose etcd is cut off. Pods must soon avoid the lost nodes."""
+    scene, scheduler, proxy, _, plane = production
+    assert isinstance(plane, RedundantPlane)
+    scheduler.start().wait_log(LEADING)
+    proxy.move_busiest(lambda: _change_a_node(scene), plane.weak_server)
+    time.sleep(2.0)  # for the watch to open again
+    plane.cut_weak_member_off()
+    cut_s = time.monotonic()
+    scene.api.delete(f"{NODES}/node-0")
+    scene.api.patch(f"{NODES}/node-1", {"spec": {"unschedulable": True}})
+    plane.wait_until_weak_server_is_unready()
+    proxy.lead_to(plane.server)
+    time.sleep(max(0.0, cut_s + STALE_FOR_S - time.monotonic()))
+    scene.create(*(a_pod(name, cpu="100m", schedulerName=NAME) for name in names("probe", PROBES)))
+    seconds_until(lambda: not scene.pending(), FROZEN_LIMIT_S)
+    lost = sum(node in ("node-0", "node-1") for node in scene.placements().values())
+    what = f"a member of etcd is cut off: pods on a cordoned or deleted node after {STALE_FOR_S:g} s"
+    violations = [f"{what}: {lost} of {PROBES}"] if lost else []
+    counted = {f"{what} (goal none)": lost}
+    return Figures(pods=PROBES, bindings=0, faults=1, recovered_s=0.0, violations=violations, counted=counted)
+
+
+def _change_a_node(scene: Scene) -> None:
+    scene.api.patch(f"{NODES}/node-1", {"metadata": {"annotations": {"filler": "x" * 200_000}}})
+    time.sleep(0.5)
 
 
 def _is_bound_to(scene: Scene, name: str, node: str) -> bool:
@@ -155,9 +206,16 @@ def _after_freeze(scheduler: SchedulerProcess, what: str, took_s: float, goal_s:
     return Figures(pods=0, bindings=0, faults=0, recovered_s=0.0, violations=violations, took=took)
 
 
+_WITH_TWO_SERVERS = (etcd_member_stops, etcd_member_cut_off)
 PRODUCTION_SUITES: Mapping[str, Callable[[Production], Figures]] = {
     suite.__name__: suite
-    for suite in (webhook_hangs, idle_connections_cut, watch_of_nodes_freezes, all_connections_freeze)
+    for suite in (
+        webhook_hangs,
+        idle_connections_cut,
+        watch_of_nodes_freezes,
+        all_connections_freeze,
+        *_WITH_TWO_SERVERS,
+    )
 }
 
 
@@ -166,8 +224,9 @@ def run_production_suite(name: str, kubernetes: str, folder: Path, release: Path
     assets = build.find(kubernetes)
     if assets is None:
         sys.exit(f"no control plane for Kubernetes {kubernetes}: run `make envtest K8S={kubernetes}` first")
+    suite = PRODUCTION_SUITES[name]
     with (
-        ControlPlane(assets, apiserver_flags=SEATS) as plane,
+        RedundantPlane(assets) if suite in _WITH_TWO_SERVERS else ControlPlane(assets, apiserver_flags=SEATS) as plane,
         TcpProxy(plane.server) as proxy,
         HoldingWebhook("CREATE", "pods/binding", HANGS_S) as webhook,
         Oracle(plane.client(), GRACE_S) as oracle,
@@ -183,7 +242,7 @@ def run_production_suite(name: str, kubernetes: str, folder: Path, release: Path
         program = str(release / ".venv" / "bin" / "berth")
         scheduler = SchedulerProcess(folder, "--secure-port=0", config=config, command=[program])
         try:
-            figures = PRODUCTION_SUITES[name](Production(scene, scheduler, proxy, webhook))
+            figures = suite(Production(scene, scheduler, proxy, webhook, plane))
             webhook.release()
             return _judged(figures, scene, scheduler, oracle)
         finally:

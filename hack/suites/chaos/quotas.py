@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from hack.suites.chaos.faults import ROUGH, Rates
 from hack.suites.chaos.quota_ledger import Quota, QuotaLedger
-from hack.suites.chaos.stage import LEASE, Stage
+from hack.suites.chaos.stage import Stage
 from testkit.live.quotas import (
     GPU,
     QUOTA_API_VERSION,
@@ -22,7 +22,7 @@ from testkit.live.quotas import (
 )
 from testkit.live.scene import ALONE
 from testkit.servers.client import object_path
-from testkit.servers.scheduler import SchedulerProcess
+from testkit.servers.scheduler import SHORT_LEASE, SchedulerProcess
 
 from berth.api.json_objects import JsonObject
 
@@ -104,7 +104,7 @@ class Teams:
 def quotas_lose_their_leader(stage: Stage) -> None:
     """The leader is killed between the evictions of a reclaim. The standby must finish it, and evict no more."""
     teams = Teams(stage)
-    config = {"leaderElection": {"leaderElect": True, "resourceName": f"quotas-{time.time_ns()}", **LEASE}}
+    config = {"leaderElection": {"leaderElect": True, "resourceName": f"quotas-{time.time_ns()}", **SHORT_LEASE}}
     stage.plan.special = SLOW_WRITES
     replicas = [teams.start_scheduler(config) for _ in range(2)]
     for replica in replicas:

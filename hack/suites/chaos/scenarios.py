@@ -17,11 +17,11 @@ from hack.suites.chaos.contended import devices_under_errors, evictions_fail
 from hack.suites.chaos.faults import CALM, ROUGH, FaultPlan, Rates
 from hack.suites.chaos.gangs import GANG_SUITES
 from hack.suites.chaos.quotas import QUOTA_SUITES
-from hack.suites.chaos.stage import LEASE, Stage, path_of_node
+from hack.suites.chaos.stage import Stage, path_of_node
 from hack.suites.chaos.workload import a_large_node, some_nodes, some_pods
 from testkit.live.scene import path_of
 from testkit.servers.clusters import REPLICAS, Cluster, RealCluster
-from testkit.servers.scheduler import LEADING, SchedulerProcess
+from testkit.servers.scheduler import LEADING, SHORT_LEASE, SchedulerProcess
 
 
 def rough_network(stage: Stage) -> None:
@@ -169,7 +169,7 @@ def set_clock(path: Path, wrong_by_s: float) -> None:
 def _deposed(stage: Stage, depose: Callable[[FaultPlan], None]) -> None:
     stage.create_nodes()
     others = FaultPlan(stage.seed + 1)
-    election = {"leaderElect": True, "resourceName": f"chaos-{stage.seed}-{time.time_ns()}", **LEASE}
+    election = {"leaderElect": True, "resourceName": f"chaos-{stage.seed}-{time.time_ns()}", **SHORT_LEASE}
     config: dict[str, Any] = {"leaderElection": election}
     first, second = _tokens(stage.cluster)
     leader = stage.start(config=config, token=first).wait_log(LEADING).wait_synced()

@@ -28,8 +28,6 @@ from berth.api.json_objects import JsonObject
 GRACE_S = 30.0  # the lag of a watch that was refused repeatedly
 LIVE_WITHIN_S = 25.0  # the longest backoff of a pod and of a watch, plus a margin
 START_S = 60.0
-# A busy machine may stall for six seconds. A leader that gave up then would leave the suite without a standby.
-LEASE = {"leaseDuration": "12s", "renewDeadline": "10s", "retryPeriod": "500ms"}
 _PAUSE_S = 0.05
 _UNEXPECTED = re.compile(r"Traceback \(most recent call last\)|likely a bug|never awaited|was destroyed")
 
