@@ -204,6 +204,20 @@ async def test_after_a_5xx_requests_get_a_new_connection_but_not_after_each() ->
 
 
 @pytest.mark.usefixtures("transport")
+async def test_a_timeout_of_one_session_moves_another_one() -> None:
+    server = RawServer(FINE, b"")
+    async with (
+        server.session() as writes,
+        ApiSession(keeper_for(server.url), on_leaving=writes.leave_server) as election,
+    ):
+        await post(writes)
+        with pytest.raises(TransportError):
+            await post(election, timeout_s=0.5)
+        await post(writes)
+    assert [number for number, _ in server.seen] == [1, 2, 3]
+
+
+@pytest.mark.usefixtures("transport")
 @pytest.mark.parametrize("has_connection", [False, True], ids=["on a new connection", "on a kept one"])
 async def test_a_write_that_may_not_be_sent_any_more_is_dropped(has_connection: bool) -> None:
     server = RawServer()

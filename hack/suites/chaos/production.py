@@ -154,8 +154,8 @@ def etcd_member_stops(production: Production) -> Figures:
     plane.wait_until_weak_server_is_unready()
     proxy.lead_to(plane.server)
     took = {}
-    for what, waiting in (("the next binding", 1), ("the binding of a pod with new devices", 0)):
-        seconds_until(lambda waiting=waiting: len(scene.pending()) <= waiting, FROZEN_LIMIT_S)
+    for what, name in (("the binding of a plain pod", "plain"), ("that of a pod with new devices", "with-devices")):
+        seconds_until(lambda name=name: name not in scene.pending(), FROZEN_LIMIT_S)
         took[f"a member of etcd stops: time to {what}"] = time.monotonic() - stopped_s
     violations = [f"{what}: {took_s:.1f} s" for what, took_s in took.items() if took_s > MOVED_WITHIN_S]
     took = {f"{what} (goal {MOVED_WITHIN_S:g} s)": took_s for what, took_s in took.items()}

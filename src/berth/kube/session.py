@@ -4,7 +4,8 @@ An `ApiSession` uses the cheapest `Transport` that is available, because each po
 the credentials and retries once, which is safe: a refused request changes nothing. It raises all other errors,
 unless it was told to retry reads.
 
-After a 5xx, it uses new connections. That server may have lost its etcd, and a balancer keeps old connections on it.
+After a 5xx or a lost answer, it uses new connections. That server may have lost its etcd, and a balancer keeps old
+connections on it.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from berth.kube import round_trippers
 from berth.kube.credentials import CredentialKeeper, Credentials
 from berth.kube.errors import (
     CredentialsPendingError,
+    TransportError,
     UnauthorizedError,
     error_from_response,
 )
@@ -148,6 +150,7 @@ class ApiSession:
         server: str = "",
         observer: RequestObserver | None = None,
         retries_reads: bool = False,
+        on_leaving: Callable[[], None] | None = None,
     ) -> None:
         """Open a session. Connects on the first request.
 
@@ -159,6 +162,7 @@ class ApiSession:
             observer: receives the result of each request, and of opening each stream.
             retries_reads: repeat a GET after a 429, a 5xx with Retry-After or a broken connection, within its time
                 limit. For callers without a backoff of their own.
+            on_leaving: called by `leave_server`, so that another session need not meet the fault itself.
 
         Raises:
             CredentialsError: the server's URL, the TLS material or the proxy cannot be used.
@@ -168,6 +172,7 @@ class ApiSession:
         self._timeout_s = timeout_s
         self._observer = observer
         self._retries_reads = retries_reads
+        self._on_leaving = on_leaving
         self._server_override = server
         self._used = _for_server(keeper.current, server)
         self._host = urlsplit(self._used.server).netloc
@@ -259,15 +264,17 @@ class ApiSession:
         if answer.status < FIRST_ERROR_STATUS:
             return answer.body
         if answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-            self._leave_server()
+            self.leave_server()
         raise error_from_response(answer.status, answer.body, answer.retry_after)
 
-    def _leave_server(self) -> None:
+    def leave_server(self) -> None:
         """Use new connections for further requests. Running requests and streams go on."""
         now_s = time.monotonic()
         if now_s >= self._left_server_s + _LEAVE_EVERY_S:
             self._left_server_s = now_s
             self._replace_transport(self._used)
+            if self._on_leaving is not None:
+                self._on_leaving()
 
     async def _exchange(
         self,
@@ -290,6 +297,10 @@ class ApiSession:
             if self._observer is not None:
                 self._observer.bodies_exchanged(method, self._host, len(body or b""), len(answer.body))
             return answer
+        except TransportError as error:
+            if error.may_be_applied:
+                self.leave_server()
+            raise
         finally:
             self._running -= 1
             self._record(method, path, code, began_s)

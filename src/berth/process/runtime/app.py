@@ -223,7 +223,10 @@ class _App:
         keeper = await CredentialKeeper.open(source)
         async with (
             ApiSession(keeper, server=master, observer=self._client_metrics) as session,
-            ApiSession(keeper, server=master, observer=self._client_metrics) as election_session,
+            # A renewal meets a bad server within seconds. A binding would wait for half a minute.
+            ApiSession(
+                keeper, server=master, observer=self._client_metrics, on_leaving=session.leave_server
+            ) as election_session,
         ):
             ask_anew = partial(_version_on_new_connection, keeper, master)
             return await self._serve_and_schedule(session, election_session, {source: keeper}, version, ask_anew)
