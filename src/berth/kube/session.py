@@ -293,14 +293,15 @@ class ApiSession:
             answer = await self._transport.exchange(
                 method, path, body, content_type=content_type, accept=accept, timeout_s=limit_s, may_send=may_send
             )
-            code = answer.status
-            if self._observer is not None:
-                self._observer.bodies_exchanged(method, self._host, len(body or b""), len(answer.body))
-            return answer
         except TransportError as error:
             if error.may_be_applied:
                 self.leave_server()
             raise
+        else:
+            code = answer.status
+            if self._observer is not None:
+                self._observer.bodies_exchanged(method, self._host, len(body or b""), len(answer.body))
+            return answer
         finally:
             self._running -= 1
             self._record(method, path, code, began_s)
