@@ -460,13 +460,16 @@ async def test_closing_a_session_ends_its_streams() -> None:
             await watch
 
 
-async def test_reconnecting_ends_the_streams_and_the_session_goes_on():
+@pytest.mark.parametrize("has_left_server", [False, True])
+async def test_reconnecting_ends_the_streams_and_the_session_goes_on(has_left_server):
     async with talking(Answer(chunks=[b"one\n"], stay=True), Answer(chunks=[b"two\n"])) as (server, session):
         async with session.stream("/x", idle_timeout_s=60) as chunks:
             await anext(chunks)
+            if has_left_server:
+                session.leave_server()
             session.reconnect()
             with pytest.raises(TransportError):
-                await anext(chunks)
+                await asyncio.wait_for(anext(chunks), 10)
         assert (await session.request("GET", "/x"), len(server.seen)) == (b"two\n", 2)
 
 

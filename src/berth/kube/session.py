@@ -335,7 +335,8 @@ class ApiSession:
 
     def reconnect(self) -> None:
         """End all streams, and use new connections from now on. Running requests go on, since they may be writes."""
-        self._transport.end_streams()
+        for transport in (*self._retiring, self._transport):
+            transport.end_streams()
         self._replace_transport(self._used)
 
     def _generation(self) -> int:

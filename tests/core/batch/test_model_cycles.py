@@ -368,6 +368,7 @@ def test_a_limit_for_a_model_of_a_device_class_limits_the_class_and_stops_no_oth
     assert "it limits all devices of that class" in str(queues(teams).faults)
 
 
-def test_a_limit_for_a_model_of_a_device_class_cuts_no_guarantee():
-    teams = cluster(a_quota("a", {OF_CLASS: 4}, {f"{OF_CLASS}.model.H100": 1})).settle(1)
-    assert quotas_of(teams.cluster).get("a").guarantee == {OF_CLASS: 4}
+@pytest.mark.parametrize(("valid", "guarantee"), [({}, 4), ({OF_CLASS: 2}, 2)])
+def test_only_the_valid_limit_of_a_device_class_cuts_its_guarantee(valid, guarantee):
+    teams = cluster(a_quota("a", {OF_CLASS: 4}, {f"{OF_CLASS}.model.H100": 1, **valid})).settle(1)
+    assert quotas_of(teams.cluster).get("a").guarantee == {OF_CLASS: guarantee}

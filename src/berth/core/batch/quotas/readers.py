@@ -32,8 +32,8 @@ class ElasticQuotaReader:
 
     def read(self, obj: ElasticQuota, *, strict: bool) -> QueueSpec:
         fields = Fields(self.kind, obj)
-        limit = fields.amounts("spec.max", obj.spec.max, if_bad=0)  # a typing error must not lift a limit
-        guarantee = fields.capped("spec.min", fields.amounts("spec.min", obj.spec.min), limit)
+        limit = fields.limits("spec.max", obj.spec.max)
+        guarantee = fields.capped("spec.min", fields.amounts("spec.min", obj.spec.min))
         if strict:
             guarantee = _as_upstream(guarantee)
             limit = limit if obj.spec.max is None else _as_upstream(limit)
@@ -77,7 +77,7 @@ class VolcanoReader:
             return None
         fields = Fields(self.kind, obj)
         spec = obj.spec
-        limit = fields.amounts("spec.capability", spec.capability, if_bad=0)  # a typing error must not lift a limit
+        limit = fields.limits("spec.capability", spec.capability)
         deserved = fields.amounts("spec.deserved", spec.deserved)
         reserved = fields.amounts("spec.guarantee.resource", spec.guarantee.resource)
         if spec.weight < 1:
@@ -87,9 +87,9 @@ class VolcanoReader:
             name=obj.metadata.name,
             source=fields.source,
             created=obj.metadata.creation_timestamp or "",
-            guarantee=fields.capped("spec.deserved", deserved, limit),
+            guarantee=fields.capped("spec.deserved", deserved),
             limit=limit,
-            reserved=fields.capped("spec.guarantee.resource", reserved, limit),
+            reserved=fields.capped("spec.guarantee.resource", reserved),
             weight=max(1, spec.weight),
             parent="" if spec.parent == volcano.ROOT_QUEUE else spec.parent,
             namespaces=_namespaces(fields, obj.metadata.annotations.get(volcano.NAMESPACES_ANNOTATION)),

@@ -108,35 +108,46 @@ class Fields:
             api_version=kind.group_version,
         )
         self.faults: tuple[Fault, ...] = ()
-        self._replaced: set[str] = set()
+        self._valid_limits: dict[str, int] = {}
 
     def fault(self, field: str, value: object, problem: str) -> None:
         if len(self.faults) < _MOST_FAULTS:
             self.faults += (Fault(self.source, field, str(value), problem),)
 
-    def amounts(self, field: str, raw: Quantities | None, if_bad: int | None = None) -> dict[str, int]:
-        """Parse a list of resources. In a limit, a bad amount is replaced by *if_bad*; elsewhere it is left out."""
-        found: dict[str, int] = {}
-        outcome = "it is ignored" if if_bad is None else f"it counts as {if_bad}"
+    def amounts(self, field: str, raw: Quantities | None) -> dict[str, int]:
+        """Parse a list of resources. A bad name or amount is left out."""
+        found = {}
         for name, value in sorted((raw or {}).items()):
-            resource = self._resource(field, name, is_limit=if_bad is not None)
-            if not resource:
-                continue
-            try:
-                nano = nano_value(str(value))
-                problem = "must not be negative" if nano < 0 else ""
-            except QuantityError:
-                nano = 0
-                problem = "must be a quantity such as 500m, 2 or 4Gi"
-            if problem:
-                self.fault(f"{field}[{name}]", value, f"{problem}; {outcome}")
-            number = if_bad if problem else amount(resource, nano, saturates=True)
-            if number is None:
-                continue
-            if problem:
-                self._replaced.add(resource)
-            found[resource] = min(number, found.get(resource, number)) if resource in self._replaced else number
+            resource = self._resource(field, name, is_limit=False)
+            if resource and (number := self._amount(field, name, value, resource, "it is ignored")) is not None:
+                found[resource] = number
         return found
+
+    def limits(self, field: str, raw: Quantities | None) -> dict[str, int]:
+        """Parse a list of limits. A typing error must not lift one, so a bad amount counts as 0."""
+        replaced: dict[str, int] = {}  # for bad names and amounts
+        for name, value in sorted((raw or {}).items()):
+            if not (resource := self._resource(field, name, is_limit=True)):
+                continue
+            number = self._amount(field, name, value, resource, "it counts as 0")
+            if number is not None and resource == quota_resource(name):
+                self._valid_limits[resource] = number
+            else:
+                replaced[resource] = min(number or 0, replaced.get(resource, number or 0))
+        lowest = {name: min(number, self._valid_limits.get(name, number)) for name, number in replaced.items()}
+        return dict(sorted((self._valid_limits | lowest).items()))
+
+    def _amount(self, field: str, name: str, value: object, resource: str, outcome: str) -> int | None:
+        """Return the amount that a value stands for, or None if it is bad."""
+        try:
+            nano = nano_value(str(value))
+            problem = "must not be negative" if nano < 0 else ""
+        except QuantityError:
+            problem = "must be a quantity such as 500m, 2 or 4Gi"
+        if problem:
+            self.fault(f"{field}[{name}]", value, f"{problem}; {outcome}")
+            return None
+        return amount(resource, nano, saturates=True)
 
     def _resource(self, field: str, name: str, *, is_limit: bool) -> str:
         """Return the resource for which a name counts, or an empty string if it is ignored."""
@@ -149,17 +160,14 @@ class Fields:
             return resource
         outcome = "it limits all devices of that class" if is_limit else "it is ignored"
         self.fault(field, name, f"names a model of a DeviceClass; {outcome}, so make a class for the model")
-        if not is_limit:
-            return ""
-        self._replaced.add(of_class)
-        return of_class
+        return of_class if is_limit else ""
 
-    def capped(self, field: str, guarantee: Demand, limit: Demand) -> dict[str, int]:
-        """Return the guarantee in *field*, with each amount cut to its limit.
+    def capped(self, field: str, guarantee: Demand) -> dict[str, int]:
+        """Return the guarantee in *field*, with each amount cut to its limit. Call `limits` first.
 
         A limit that replaces a bad name or amount cuts nothing, or a typing error would get running pods evicted.
         """
-        limit = {name: amount for name, amount in limit.items() if name not in self._replaced}
+        limit = self._valid_limits
         for name, wanted in guarantee.items():
             if wanted > limit.get(name, wanted):
                 problem = f"must not be above the limit; it counts as {quantity_text(name, limit[name])}"
