@@ -323,7 +323,7 @@ class Dispatcher:
         now = second_time(self._clock.wall_ns())
         after = apply_change(patch.known, patch.change, now)
         try:
-            outcome = _NO_EFFECT if after is None else await self._write_status(call, writes, patch.known, after)
+            outcome = _NO_EFFECT if after is None else await self._write_status(call, writes, patch, after)
         except BaseException:
             patch.done.cancel()
             raise
@@ -335,13 +335,18 @@ class Dispatcher:
             patch.done.set_result(outcome)
 
     async def _write_status(
-        self, call: GatedCall, writes: _PodWrites, before: KnownStatus, after: KnownStatus
+        self, call: GatedCall, writes: _PodWrites, patch: _Patch, after: KnownStatus
     ) -> PatchOutcome:
-        body = patch_body(before, after)
-        can_wait = not writes.urgent
         try:
             await self._write(
-                call, "PATCH", writes.path, body, STRATEGIC_MERGE_PATCH, retry_conflict=True, can_wait=can_wait
+                call,
+                "PATCH",
+                writes.path,
+                patch_body(patch.known, after),
+                STRATEGIC_MERGE_PATCH,
+                retry_conflict=True,
+                can_wait=not writes.urgent,
+                may_send=patch.change.may_send,
             )
         except NotFoundError as error:
             return PatchOutcome(PatchResult.GONE, error)

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from berth.api.meta import Condition
+from berth.kube.transport import MaySend
 
 _encode = msgspec.json.Encoder().encode
 _FIELDS = {  # JSON name of each field of a condition that a patch may carry, beside its type
@@ -35,20 +36,24 @@ class StatusChange(msgspec.Struct, frozen=True, kw_only=True):
         conditions: to set, at most one of each type; their times are worked out here.
         nominated_node_name: None leaves it as it is, an empty text clears it.
         follows_generation: a new observed generation alone is worth a patch.
+        may_send: see `MaySend`.
     """
 
     conditions: tuple[Condition, ...] = ()
     nominated_node_name: str | None = None
     follows_generation: bool = False
+    may_send: MaySend = None
 
     def over(self, earlier: StatusChange) -> StatusChange:
         """Merge this change into an *earlier* one. The newest condition of each type wins."""
         mine = {condition.type for condition in self.conditions}
         kept = tuple(condition for condition in earlier.conditions if condition.type not in mine)
         nominated = earlier.nominated_node_name if self.nominated_node_name is None else self.nominated_node_name
-        follows = self.follows_generation or earlier.follows_generation
         return StatusChange(
-            conditions=kept + self.conditions, nominated_node_name=nominated, follows_generation=follows
+            conditions=kept + self.conditions,
+            nominated_node_name=nominated,
+            follows_generation=self.follows_generation or earlier.follows_generation,
+            may_send=self.may_send or earlier.may_send,
         )
 
 

@@ -309,3 +309,16 @@ async def test_with_an_uncertain_lease_bindings_wait_for_its_renewal() -> None:
     assert api.sent == []
     world.is_leader = True
     assert await binding == SUCCESS
+
+
+@in_virtual_time
+async def test_the_mark_of_a_victim_is_dropped_if_the_lease_ends_before_it_is_sent():
+    api = ScriptedApi()
+    leads = True
+    dispatcher = Dispatcher(api, qps=-1, burst=1, clock=loop_clock())
+    writes = ApiWrites(dispatcher, None, lambda: leads)
+    mark = PatchPodStatus(POD, Condition(type="DisruptionTarget", status="True"), urgent=True, only_as_leader=True)
+    written = writes.queue_patch(mark)
+    leads = False
+    assert isinstance((await written).error, TransportError)
+    assert api.sent == []

@@ -107,6 +107,7 @@ class ApiWrites:
                 conditions=(condition,) if condition else (),
                 nominated_node_name=request.nominated_node_name,
                 follows_generation=request.follows_generation,
+                may_send=self._is_leader if request.only_as_leader else None,
             ),
             urgent=request.urgent,
         )

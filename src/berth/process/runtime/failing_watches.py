@@ -31,6 +31,6 @@ async def report_failing_watches(
             what = f"the leader's watch of {resource}"
             if seconds >= _TOLERATED_S and is_leader():
                 text = f"it has failed for {seconds:.0f} s; Berth goes on with an old view, so {_EFFECTS[resource]}"
-                warnings.failed(what, text)
+                warnings.failed(what, text, for_s=seconds)
             elif not seconds:
                 warnings.recovered(what)

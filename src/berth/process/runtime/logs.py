@@ -238,12 +238,12 @@ class RepeatedWarnings:
         self._interval_s = interval_s
         self._failures: dict[str, _Failure] = {}
 
-    def failed(self, what: str, error: object) -> None:
-        """Report that *what* failed. From verbosity 3 on, every failure is logged."""
+    def failed(self, what: str, error: object, *, for_s: float = 0.0) -> None:
+        """Report that *what* failed, and has done so *for_s*. From verbosity 3 on, every failure is logged."""
         now_s = self._monotonic()
         failure = self._failures.get(what)
         if failure is None:
-            self._failures[what] = _Failure(now_s, now_s)
+            self._failures[what] = _Failure(since_s=now_s - for_s, logged_s=now_s)
             self._logger.warning("%s: %s", what, error)
         elif now_s - failure.logged_s < self._interval_s:
             failure.omitted += 1
