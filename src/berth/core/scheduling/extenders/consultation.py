@@ -109,6 +109,11 @@ class Consultation:
         self._runs += 1
         self.world = events - self._runs, self._table.changes.mark()
 
+    @property
+    def has_answers(self) -> bool:
+        """True if an answer is kept. It is about the nodes that had room then, so later events must count."""
+        return bool(self.answers)
+
     def forget(self) -> None:
         """Drop all questions and answers."""
         self.answers = {}

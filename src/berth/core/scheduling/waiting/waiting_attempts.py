@@ -205,7 +205,7 @@ class WaitingAttempts:
         if calls or busy is None:
             self._parts.tasks.start(self._await(attempt, calls))
             return
-        if attempt.consultation is not None and not attempt.consultation.answers:
+        if attempt.consultation is not None and not attempt.consultation.has_answers:
             attempt.consultation.forget()  # thousands may wait, so they keep neither nodes nor events
             self._queue.pause(attempt.entry.uid)
         self._busy_extenders[busy] = None

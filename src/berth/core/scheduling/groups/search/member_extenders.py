@@ -68,6 +68,10 @@ class GroupConsultation(Consultation):
         self._accepted: dict[tuple[bytes, str], set[PodUid]] = {}  # victims, by the member's spec and node
 
     @property
+    def has_answers(self) -> bool:
+        return bool(self.answers or self.replies)
+
+    @property
     def has_begun(self) -> bool:
         return self._asking is not None or bool(self.replies or self._num_plans)
 
