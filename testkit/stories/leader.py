@@ -1,5 +1,6 @@
 """`Leader`: the scheduler of a story, with an API server that shows each of its writes to the judge."""
 
+import math
 from typing import Any, Final
 
 import msgspec
@@ -24,7 +25,7 @@ from berth.core.config.validation import validated
 from berth.core.extending.plugin_class import describe
 from berth.core.registry import IN_TREE
 from berth.core.scheduling.assembly import Parts, SchedulerSettings
-from berth.core.scheduling.core_events import Answered, CoreEvent, WriteResult
+from berth.core.scheduling.core_events import Answered, CoreEvent, Tick, WriteResult
 from berth.core.scheduling.extenders.extender_calls import FilterReply
 from berth.core.scheduling.instructions import (
     BindPod,
@@ -68,6 +69,7 @@ class Leader(GroupSimulation):
         objects: all API objects.
         kill: the coming death of the leader.
         back_at_s: the time at which the next leader starts. None while there is a leader.
+        busy_at_s: the time of the last event that was no tick.
     """
 
     registry = {**IN_TREE, **_USERS}  # noqa: RUF012 - it is never changed
@@ -77,6 +79,7 @@ class Leader(GroupSimulation):
         self.manifests = Manifests(features)
         self.kill: KillLeader | None = None
         self.back_at_s: float | None = None
+        self.busy_at_s = math.inf
         self._answers_s: dict[int, float] = {}  # by the id of the extender's call
         super().__init__("1.37", *self.manifests.racks.gates, config=self.manifests.configuration())
         self.put(*self.manifests.racks.hyper_nodes())
@@ -133,6 +136,8 @@ class Leader(GroupSimulation):
 
     def send(self, event: CoreEvent) -> None:
         super().send(event)
+        if not isinstance(event, Tick):
+            self.busy_at_s = self.now_s
         self.judge.event_handled()
         self.judge.note(Violation("void promise", text) for text in self.scheduler.void_promises())
         for instruction in self.instructions:

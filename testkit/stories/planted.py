@@ -206,6 +206,24 @@ FAULTS: Final = (
         "any(pod.uid in oldest for pod in hold.awaited)",
         "True",
     ),
+    Fault(
+        "freed room serves no job that passes a hold",
+        "scheduling/groups/room_shortage.py",
+        "opened = {stand_in.uid for room in passed for stand_in in room.stand_ins}",
+        "opened = set()",
+    ),
+    Fault(
+        "a job that may evict sleeps through freed room",
+        "scheduling/groups/room_shortage.py",
+        "        if self.may_evict():",
+        "        if False:",
+    ),
+    Fault(
+        "a woken job forgets the room that came free before its turn",
+        "queueing/freed_room.py",
+        "releases = self._log[index:]",
+        "releases = self._log[index : index + 1]",
+    ),
     Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),
     Fault(
         "a deleted job wakes no sleeper",

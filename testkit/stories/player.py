@@ -13,6 +13,7 @@ from testkit.stories.judge.judge import EndlessEvictionsError, Judge
 from testkit.stories.judge.parts import Chapter, judge_parts
 from testkit.stories.judge.violation import Violation
 from testkit.stories.leader import Leader
+from testkit.stories.missed_turns import missed_turns
 from testkit.stories.numa import Kubelets
 from testkit.stories.other_scheduler import schedule_foreign_pod
 from testkit.stories.story import (
@@ -39,6 +40,7 @@ from berth.core.scheduling.groups.search import greedy, large_groups
 # The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
 # five minutes after which Berth retries pods without an event.
 _QUIET_S: Final = (11.0, 70.0)
+_REVIEWED_S: Final = 1.5  # after an event, its review has run and woken the pods that may reclaim
 _KINDS: Final = {Wait: "wait", Rest: "rest"}
 _PART_SIZE: Final = 2  # so a gang of three has two parts
 _LEAST_STEP_S: Final = 1e-6  # time moves on even if a timer is overdue
@@ -146,7 +148,11 @@ class Player(Leader):
 
     def _advance(self, at_most_s: float) -> None:
         actors = self, self._kubelets, self._disruptions, *self.jobs.values()
-        self.now_s = max(self.now_s + _LEAST_STEP_S, min(at_most_s, *(each.wake_at_s for each in actors)))
+        next_s = max(self.now_s + _LEAST_STEP_S, min(at_most_s, *(each.wake_at_s for each in actors)))
+        if self.back_at_s is None and next_s > self.busy_at_s + _REVIEWED_S:
+            self.busy_at_s = math.inf  # once for each quiet time
+            self.judge.note(missed_turns(self.scheduler))
+        self.now_s = next_s
         self._act()
         if self.back_at_s is None:
             self.judge.time_passes()

@@ -13,7 +13,7 @@ Besides, no node is overfilled, and gangs and segments start and go whole. On ra
 means within the limits. A hold keeps its room or quota, and a guarantee goes first to the job for which its queue holds
 room. No victim could be put back, held room justifies none in another queue, and no budget is broken without need.
 No promise outlives its reason. `deadlines.py`, `shares.py`, `kept_room.py`, `late_members.py`, `models.py` and
-`rounds.py` have further rules of safety, each with its exceptions.
+`rounds.py` have further rules of safety, each with its exceptions. `../missed_turns.py` has one that asks the core.
 
 The rules of *quality* say that no better order or plan exists. They may fail at a low rate:
 

@@ -5,9 +5,9 @@ call ends in this module. They are never turned off again, because their state m
 """
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from berth.api.meta import PodUid
 from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
@@ -30,6 +30,7 @@ from berth.core.batch.waiting.backlog import Backlog, JobSize
 from berth.core.batch.waiting.crowding import Crowding
 from berth.core.batch.waiting.job_sizes import size_of_gang, size_of_pod
 from berth.core.batch.waiting.over_quota import OverQuota
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import GroupPostFilterResult
@@ -38,6 +39,7 @@ from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.queue_rules import Departure
 from berth.core.queueing.reports import Senders
 from berth.core.queueing.rooms.rooms import Room
+from berth.core.queueing.shortage import Access, Lack
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, Unfit
 from berth.core.scheduling.failures import Failure
@@ -46,6 +48,20 @@ from berth.core.scheduling.reasons import UNSCHEDULABLE, reason_by_pre_filter
 from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 
 T = TypeVar("T")
+
+
+class _TeamAccess(NamedTuple):
+    """Implements `Access`."""
+
+    entry: QueueEntry
+    holding: RoomHolding
+    models: ModelCycles
+
+    def passed(self, rooms: Sequence[Room], /) -> Collection[Room]:
+        return self.holding.passed(self.entry, rooms)
+
+    def areas(self, member: PodInfo, rows: Rows, /) -> Sequence[Rows]:
+        return self.models.areas(self.entry, member, rows)
 
 
 class Batch:
@@ -217,8 +233,11 @@ class Batch:
             self._late_rooms.group_changed(key)
             self._queue.activate(self.crowding.released_by(key, self._parts.tasks.now_s))
 
-    def may_get_room(self, entry: QueueEntry) -> bool:
-        return self._room_holding.would_search(entry)
+    def access_of(self, entry: QueueEntry) -> Access:
+        return _TeamAccess(entry, self._room_holding, self._model_cycles)
+
+    def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
+        return self._room_holding.needs_attempt(entry, cause)
 
     def left(self, uid: PodUid, departure: Departure) -> None:
         if not self._is_on:
@@ -249,7 +268,7 @@ class Batch:
         for pod in entry.members:
             self._budget.remove(pod.uid)
         self._backlog.leave(entry.uid)
-        self._over_quota.due_pods.note_start(entry.info)
+        self._over_quota.due_pods.note_start(entry.members)
 
     def binding_begins(self, pod: PodInfo) -> None:
         if self.quotas.is_on:

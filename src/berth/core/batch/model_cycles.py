@@ -14,7 +14,9 @@ from berth.core.batch.holds.held_quota import HeldQuotas
 from berth.core.batch.quotas.limits import QuotaChecks, refusal_of
 from berth.core.batch.quotas.quotas import Unit, quotas_of
 from berth.core.batch.reclaim.shortfall import may_preempt
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.tried_models import ModelsOfPods
 from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.attempt import Attempt, Unfit
@@ -32,6 +34,7 @@ class ModelCycles:
         self._held = parts.cluster.attached(HeldQuotas)
         self._checks = parts.cluster.attached(QuotaChecks)
         self._was_open = WeakKeyDictionary[QueueEntry, set[str]]()
+        self._tried = WeakKeyDictionary[QueueEntry, dict[str, ModelsOfPods]]()  # the options of the last attempt
         self._reviewed: object = None
 
     def run(self, attempt: Attempt, cycle: Callable[[], T], unfit: Callable[[T], Unfit | None]) -> T:
@@ -39,10 +42,13 @@ class ModelCycles:
         needed = self._parts.queue.needed_pods(entry) or entry.members
         units = self._quotas.units_by_model(needed, entry.members)
         if not any(unit.models for unit in units.values()):
+            if not self._cluster.in_question:
+                self.forget(entry)
             return cycle()
         opened = self._open(units)
         if not self._cluster.in_question:
             self._was_open[entry] = opened
+            self._tried[entry] = {option: unit.models for option, unit in units.items()}
         models = [model for model, unit in units.items() if model in opened or self._may_evict_for(unit)]
         models = models or list(units)[:1]
         failures = attempt.failures
@@ -89,6 +95,15 @@ class ModelCycles:
 
     def forget(self, entry: QueueEntry) -> None:
         self._was_open.pop(entry, None)
+        self._tried.pop(entry, None)
+
+    def areas(self, entry: QueueEntry, member: PodInfo, rows: Rows) -> Sequence[Rows]:
+        """Divide rows by the models that are open to a member of a sleeping entry."""
+        if not self._quotas.models or entry not in self._was_open or not self._quotas.model_options.asked(member):
+            return [rows]
+        tried = self._tried[entry]
+        usable = {tried[option].get(member.uid) for option in self._was_open[entry] if option in tried}
+        return [area for model, area in self._quotas.models.split(rows).items() if model in usable]
 
     def review(self) -> None:
         """Wake the entries for which a further model is open. Equal ones are judged once."""

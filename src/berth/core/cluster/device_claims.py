@@ -173,7 +173,7 @@ class DeviceClaims:
             name
             for claim in claims
             if all(each.uid in gone and each.resource == "pods" for each in claim.status.reserved_for)
-            for name in _node_names(claim)
+            for name in allocated_nodes(claim)
         }
 
     @contextlib.contextmanager
@@ -237,7 +237,7 @@ class DeviceClaims:
         return None if claim is None or claim.metadata.uid in self._pending else claim
 
 
-def _node_names(claim: ResourceClaim) -> list[str]:
+def allocated_nodes(claim: ResourceClaim) -> list[str]:
     """Return the nodes that the allocation of a claim names. Devices that many nodes can reach name none."""
     selector = claim.status.allocation.node_selector if claim.status.allocation else None
     fields = (each for term in selector.node_selector_terms for each in term.match_fields) if selector else ()

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/backend/cache/podgroupstate.go.
 """
 
 import enum
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from itertools import count
@@ -51,6 +51,8 @@ class QuotaView(Protocol):
 
     def together(self, members: Sequence[PodInfo]) -> AbstractContextManager[None]:
         """Return a block in which the waiting *members* of a gang pass nominations only if the whole gang is due."""
+
+    def queue_of(self, pod: Pod) -> Hashable: ...
 
     def unit_of(self, pods: Sequence[PodInfo]) -> object:
         """Return the queue and the demand of some pods, or None if they have no queue."""
@@ -231,6 +233,7 @@ class Groups:
         is_on: True once a form of groups has been switched on. Until then, the cache need not report its pods.
         kinds: from `built_in_kinds`. Empty if the built-in form is off.
         epoch: grows with each change of an object.
+        version: grows with each change of an object or a member.
         classes_preempt: False if the PriorityClass that a group names only orders the waiting groups.
         has_job_rules: False if the configuration asks for the rules of 0.4, which know no operators.
         follows_owners: True if the configuration lets pods join the PodGroup of their Job or StatefulSet.
@@ -251,6 +254,7 @@ class Groups:
         self._custom_forms: Mapping[str, tuple[Form, ...]] = {}  # by profile
         self._arrivals = count()
         self.epoch = 0
+        self.version = 0
         self.classes_preempt = True
         self.expects_restarts = True
         self.has_job_rules = True
@@ -676,6 +680,7 @@ class Groups:
             del self._replicas[group.job_key]
 
     def _touch(self, group: Group) -> None:
+        self.version += 1
         self.changed[group.key] = None
         if job := group.job:
             if job.name:

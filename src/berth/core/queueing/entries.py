@@ -22,6 +22,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Registration
+from berth.core.queueing.shortage import Shortage
 
 NO_BACKOFF: Final = -math.inf
 
@@ -42,6 +43,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
         unschedulable_plugins: the plugins that rejected its last attempt, or gate it.
         pending_plugins: the plugins that answered Pending. If one of them wakes it, it skips its backoff.
         full_nodes: the only nodes on which freed room can help it, by its last attempt. None if any node may.
+        shortage: while it lasts, freed room gives the entry no attempt.
         gating_plugin: the plugin whose PreEnqueue rejects it; empty if none does.
         was_flushed_from_unschedulable: True if only its long wait woke it.
         flushed_at_s: when a flush last found it still gated.
@@ -65,6 +67,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     unschedulable_plugins: set[str] = msgspec.field(default_factory=set)
     pending_plugins: set[str] = msgspec.field(default_factory=set)
     full_nodes: RowSet | None = None
+    shortage: Shortage | None = None
     gating_plugin: str = ""
     was_flushed_from_unschedulable: bool = False
     flushed_at_s: float | None = None
@@ -125,8 +128,9 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
 
     def update(self, new: PodInfo) -> None:
         """Replace the member of the same name."""
-        if self.full_nodes is not None and new.pod.spec != self.pod.spec:
+        if (self.full_nodes is not None or self.shortage) and new.pod.spec != self.pod.spec:
             self.full_nodes = None
+            self.shortage = None
         self.members = tuple(new if member.key == new.key else member for member in self.members)
         self.clear_hint_keys()
 

@@ -110,6 +110,8 @@ class Moves:
         return BACKOFF
 
     def to_unschedulable(self, entry: QueueEntry, label: str, *, as_wanted: bool = False) -> None:
+        if entry.gated:  # it may have lost its rejecting plugins, so it needs an attempt before it sleeps again
+            entry.shortage = None
         has_profile = entry.profile in self._profiles
         is_listed = (entry.profile, entry.gating_plugin) in self.listing_plugins
         self._places.to_unschedulable(entry, label, has_profile=has_profile, is_listed=is_listed, as_wanted=as_wanted)

@@ -7,6 +7,7 @@ ends. After a failure, it comes back and waits for an event or for a time. The q
 - `Order` is the policy that chooses the next active entry.
 - `Moves` chooses the part for an entry, and runs PreEnqueue on the way.
 - `Waking` asks the queueing hints which entries an event may help.
+- `FreedRoom` spares a job its attempt if its `Shortage` lasts.
 - `GroupAdmission` keeps the members of groups. A group enters the queue once it has enough of them.
 - `Rooms` has the room that is set aside on nodes, such as that of a gang's lost members.
 - `QueueRules` are further rules from outside, for teams that share a cluster.
@@ -37,6 +38,7 @@ from berth.core.framework.profile import Profile
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.changes import detect_pod_changes
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.freed_room import FreedRoom
 from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.groups.group_attempts import GroupAttempts
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
@@ -96,7 +98,8 @@ class SchedulingQueue:
         self.parked = self.places.unschedulable.parked
         self.groups = GroupAdmission(cluster, self.rooms, self.reports, clock, self.get)
         self.moves = Moves(self.places, self.groups, groups, self.reports, clock, observer)
-        self.waking = Waking(self.places, self.moves, self.groups, self.in_flight, behaviours)
+        self._freed_room = FreedRoom(cluster, self.places, self.rooms, clock)
+        self.waking = Waking(self.places, self.moves, self.groups, self._freed_room, self.in_flight, behaviours)
         self.group_attempts = GroupAttempts(self.places, self.moves, self.waking, self.groups, self.in_flight, clock)
         self._use(profiles, settings)
         self._cycle = 0
@@ -111,6 +114,7 @@ class SchedulingQueue:
         self._rules = rules
         self.places.use_rules(rules)
         self.groups.use_rules(rules)
+        self._freed_room.rules = rules
 
     # -- changes in the cluster -----------------------------------------------------------------------------------
 
@@ -194,7 +198,12 @@ class SchedulingQueue:
 
         The entry is in flight until `done`, `add_unschedulable_if_not_present` or `GroupAttempts.finish`.
         """
+        if self._freed_room.called:
+            self.waking.wake_served()
+            return None  # the caller may look at the next entry before it is taken
         while (entry := self.places.pop()) is not None:
+            if self.waking.sleeps_again(entry):
+                return None
             if not self._rules.may_pop(entry):
                 self.moves.to_unschedulable(entry, _BACKLOG_MOVED)
                 return None
@@ -213,6 +222,7 @@ class SchedulingQueue:
         if self.moves.is_gated_by_quota(entry) or (self._cluster_groups.is_on and self.moves.joins_group(entry)):
             return False
         entry.attempts += 1
+        entry.shortage = None
         self._cycle += 1
         self.places.count_rejected(entry, -1)
         self.in_flight.start(entry.uid)
@@ -354,7 +364,7 @@ class SchedulingQueue:
 
     def has_work(self) -> bool:
         """Return True if `pop` has an entry to look at."""
-        return self.places.can_pop()
+        return self.places.can_pop() or bool(self._freed_room.called)
 
     def is_in_flight(self, uid: PodUid) -> bool:
         return uid in self.in_flight

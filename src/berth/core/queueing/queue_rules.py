@@ -1,11 +1,16 @@
 """`QueueRules`: the half of the door to ``core/batch/`` that the queue uses. `BatchRules` adds that of the loop."""
 
 import enum
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from berth.api.meta import PodUid
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import GroupKey
+from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.rooms.rooms import Room
+from berth.core.queueing.shortage import Access, Lack
 
 
 class Departure(enum.Enum):
@@ -14,6 +19,16 @@ class Departure(enum.Enum):
     SET_ASIDE = enum.auto()  # it is gated, replaced, or waits with its group; its condition stays
     DONE = enum.auto()  # its attempt has ended without a failure, or it was told that no node can help
     DELETED = enum.auto()
+
+
+class _PlainAccess:
+    """An entry without a team passes no room, and may use all nodes."""
+
+    def passed(self, _rooms: Sequence[Room], /) -> Collection[Room]:
+        return ()
+
+    def areas(self, _member: PodInfo, rows: Rows, /) -> Sequence[Rows]:
+        return [rows]
 
 
 class QueueRules(Protocol):
@@ -27,8 +42,11 @@ class QueueRules(Protocol):
         """Open the rooms that an entry's attempt may use. Returns the nodes that are held for its pods."""
         return {}
 
-    def may_get_room(self, _entry: QueueEntry, /) -> bool:
-        """Say whether an attempt that is sure to fail would search for room to hold."""
+    def access_of(self, _entry: QueueEntry, /) -> Access:
+        return _PlainAccess()
+
+    def needs_attempt(self, _entry: QueueEntry, _cause: Lack, /) -> bool:
+        """Say whether an attempt that is sure to fail would search for room to hold, or correct the entry's message."""
         return False
 
     def group_changed(self, _key: GroupKey, /) -> None:

@@ -4,8 +4,9 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go, ``movePodsToActiveO
 """
 
 import logging
+import math
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Final
 
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
@@ -13,6 +14,7 @@ from berth.core.config.features import Behaviours
 from berth.core.framework.events import FORCE_ACTIVATE, UNSCHEDULABLE_TIMEOUT, ClusterEvent, Resource
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.freed_room import FreedRoom, release_in
 from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.moves import Moves
@@ -21,6 +23,8 @@ from berth.core.queueing.queue_observer import QueueObserver
 from berth.core.queueing.queueing_hints import EventHints, QueueingHints, Strategy
 
 _LOG = logging.getLogger(__name__)
+
+_ROOM_TAKEN: Final = "RoomTaken"  # the label of the move back to sleep
 
 
 class Waking:
@@ -31,6 +35,7 @@ class Waking:
         places: Places,
         moves: Moves,
         admission: GroupAdmission,
+        freed_room: FreedRoom,
         in_flight: InFlight,
         behaviours: Behaviours,
     ) -> None:
@@ -38,12 +43,14 @@ class Waking:
         self._unschedulable = places.unschedulable
         self._moves = moves
         self._admission = admission
+        self._freed_room = freed_room
         self._in_flight = in_flight
         self._behaviours = behaviours
         self._hints = QueueingHints({}, QueueObserver())
 
     def use(self, hints: QueueingHints) -> None:
         self._hints = hints
+        self._freed_room.woken.clear()
         self._unschedulable.use(hints.topics)
 
     def wake_for(self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None) -> None:
@@ -55,7 +62,38 @@ class Waking:
         candidates = self._candidates(hints, old, new)
         if pre_check is not None:
             candidates = [entry for entry in candidates if any(map(pre_check, entry.members))]
+        if self._freed_room.woken and release_in(old, new) is None:
+            self._confirm_woken(hints, old, new, pre_check)
         self._wake(candidates, event, old, new)
+
+    def _confirm_woken(
+        self, hints: EventHints, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None
+    ) -> None:
+        """Let the entries that freed room has woken have their attempt in any case, if another event may help them."""
+        woken = self._freed_room.woken
+        for entry in list(woken):
+            is_gone = self._places.get(entry.key) is not entry or entry.gated
+            if is_gone or (
+                self._hints.strategy(entry, hints, old, new) is not Strategy.SKIP
+                and (pre_check is None or any(map(pre_check, entry.members)))
+            ):
+                del woken[entry]
+
+    def wake_served(self) -> None:
+        """Wake the entries that the room could serve which has come free since the last pop."""
+        for entry, call in self._freed_room.served():
+            self._moves.remove(entry.key)
+            self._moves.requeue(entry, call.strategy, call.label)
+
+    def sleeps_again(self, entry: QueueEntry) -> bool:
+        """Put a popped entry back to sleep, if others have taken the room that has woken it."""
+        if not self._freed_room.woken or (timer_s := self._freed_room.sleeps_until_s(entry)) is None:
+            return False
+        self._places.order.note_rejection(entry)
+        self._moves.to_unschedulable(entry, _ROOM_TAKEN)
+        if timer_s < math.inf:
+            self._places.set_timer(entry, timer_s)
+        return True
 
     def activate(self, pod: Pod) -> None:
         """Make a pod or its group active, even during a backoff. An entry in flight is retried if it fails."""
@@ -64,6 +102,8 @@ class Waking:
             group.tried = None
             key = group.key
         place = self._places.place_of(key)
+        if queued := self._places.get(key):
+            self._freed_room.woken.pop(queued, None)
         entry = self._places.remove(key) if place == BACKOFF else self._unschedulable.get(key)
         is_active = entry and self._moves.to_active(entry, FORCE_ACTIVATE.label, from_backoff=place == BACKOFF)
         if not is_active and pod.uid in self._in_flight:
@@ -140,15 +180,22 @@ class Waking:
         return self._unschedulable.get(changed.key) if isinstance(changed, Pod) else None
 
     def _wake(self, entries: list[QueueEntry], event: ClusterEvent, old: Any, new: Any) -> None:
-        if entries:
+        freed_room = self._freed_room
+        if entries or freed_room.called or freed_room.woken:
             hints = self._hints.matching(event)
             subject = self._subject(old, new)
             entries = self._admission.wakeable(entries, old)
+            if release := release_in(old, new):
+                freed_room.note(release)
+                entries = [entry for entry in entries if entry not in freed_room.called]
             if self._unschedulable.gated_count:
                 entries = [entry for entry in entries if not entry.gating_plugin or self._may_ungate(entry, hints)]
             for entry, strategy in self._hints.helped(entries, hints, old, new, subject):
-                self._moves.remove(entry.key)
-                self._moves.requeue(entry, strategy, hints.label)
+                if release and entry.shortage:
+                    freed_room.call(entry, strategy, hints.label)
+                else:
+                    self._moves.remove(entry.key)
+                    self._moves.requeue(entry, strategy, hints.label)
         self._in_flight.record(event, old, new)
 
     def _may_ungate(self, entry: QueueEntry, hints: EventHints) -> bool:

@@ -151,6 +151,10 @@ class EventHandlers:
         if self._follows_resizes and is_resize_deferred(new):
             follow_resize(self._parts, new)
         wake_pods(self._parts, ASSIGNED_POD_ADD, None, new, spent_s=self._now() - start_s)
+        # Upstream relies on the next pod that ends, on any node. That does not wake the jobs of teams.
+        has_left_node = pending is not None and pending.status.nominated_node_name not in ("", new.spec.node_name)
+        if pending is not None and has_left_node and self._cluster.preemptions.policy.has_queues:
+            self._nomination_ended(pending)
 
     def _bound_pod_updated(self, old: Pod, new: Pod) -> None:
         start_s = self._now()

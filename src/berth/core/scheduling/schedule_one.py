@@ -32,6 +32,7 @@ from berth.core.scheduling.failures import Failure, failed_scheduling, handle_fa
 from berth.core.scheduling.groups.commit import GroupCommits
 from berth.core.scheduling.groups.group_cycle import GroupCycles
 from berth.core.scheduling.groups.search.cycle import GroupOutcome
+from berth.core.scheduling.groups.shortages import Shortages
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
 from berth.core.scheduling.reports.ignored_groups import warn_of_ignored_groups
@@ -67,7 +68,8 @@ class Attempts:
         self._group_evictions = GroupEvictions(parts, evictions)
         self.group_rounds = self._group_evictions.rounds
         self.group_commits = GroupCommits(parts, bindings, rules)
-        self._group_cycles = GroupCycles(parts, self.extenders, self.group_rounds)
+        self._shortages = Shortages(parts)
+        self._group_cycles = GroupCycles(parts, self.extenders, self.group_rounds, self._shortages)
         self.recorder: Recorder | None = None
 
     def has_work(self) -> bool:
@@ -188,6 +190,7 @@ class Attempts:
             self._bindings.start_resize(entry, outcome)
         else:
             _log_failure(entry, outcome)
+            self._shortages.note_pod(entry, outcome)
             failure = self._rules.pod_failed(entry, outcome)
             if not (failure.is_preempting or entry.pod.spec.node_name):
                 self._bindings.others.attempt_failed(entry)

@@ -89,6 +89,24 @@ def test_a_hold_moves_to_nodes_where_less_is_lacking():
     assert held(cluster) == {"large": ["n1", "n2"]}
 
 
+@pytest.mark.parametrize("is_gang", [True, False], ids=["gang", "pod"])
+def test_a_hold_stays_unless_another_plan_awaits_fewer_pods(is_gang):
+    def younger(name, node, cpu):
+        return merge_patch(running(name, node, cpu), {"status": {"startTime": "1970-01-01T00:17:00Z"}})
+
+    cluster = simulation(nodes=1, cpu="3", forPodsAfter="5s")
+    cluster.put(*(running(f"old{number}", "n0") for number in range(3)))
+    cluster.put(*(gang("large", 1, cpu="3") if is_gang else [a_pod("large", cpu="3")]))
+    cluster.run(6)
+    cluster.delete(running("old0", "n0"))
+    cluster.put(a_node("n1", cpu="3"), younger("one", "n1", "1"), younger("two", "n1", "2"))
+    cluster.run(100)
+    assert held(cluster) == {"large": ["n0"]}
+    cluster.delete(younger("one", "n1", "1"))
+    cluster.run(100)
+    assert held(cluster) == {"large": ["n1"]}
+
+
 @pytest.fixture
 def times_s(monkeypatch):
     """The times of the searches for held room."""
@@ -110,7 +128,8 @@ def test_a_hold_does_not_search_while_nothing_changes(times_s):
 
 
 def test_a_hold_searches_ever_less_often(times_s):
-    cluster = half_empty(giveUpAfter="10h")
+    cluster = simulation(giveUpAfter="10h")
+    cluster.put(running("one", "n0"), running("two", "n0"), *gang("large", 2, cpu="2"))
     for beat in range(240):
         cluster.put(merge_patch(cluster.listed("nodes")["n1"], {"metadata": {"annotations": {"beat": str(beat)}}}))
         cluster.run(30)

@@ -6,6 +6,9 @@ import pytest
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.quotas import a_gpu_node, a_team_pod, team_pods
 
+from berth.api.json_objects import merge_patch
+from berth.core.queueing.rooms.room_texts import time_text
+
 
 def held(teams):
     return {hold.owner_name: sorted(hold.node_names) for hold in teams.scheduler.questions().held_room}
@@ -87,3 +90,18 @@ def test_after_a_day_it_is_held_in_any_case():
     assert held(teams) == {}
     teams.run(1000)
     assert held(teams) == {"b/large": ["n0", "n1"]}
+
+
+@pytest.mark.parametrize("name", ["a-small", "z-small"], ids=["listed first", "listed last"])
+@pytest.mark.parametrize("team", ["b", "c"], ids=["own team", "a team that uses more"])
+def test_a_new_leader_keeps_half_gathered_room_from_younger_pods(team, name):
+    def created(obj):
+        return merge_patch(obj, {"metadata": {"creationTimestamp": time_text(teams.now_s)}})
+
+    teams = Teams(8, 8, b=0, c=0)
+    teams.arrive(*(a_team_pod("c", f"job{number}", 8, nodeName=f"n{number}") for number in range(2)))
+    teams.arrive(*map(created, teams.gang("b", "large", 2, 2, 8))).run(61)
+    teams.arrive(created(a_team_pod(team, name))).delete(teams.listed("pods")["job1"])
+    assert (held(teams.settle(5)), teams.bound(name)) == ({"b/large": ["n0", "n1"]}, {})
+    teams.restart()
+    assert (held(teams.settle(5)), teams.bound(name)) == ({"b/large": ["n0", "n1"]}, {})

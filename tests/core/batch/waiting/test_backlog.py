@@ -2,7 +2,8 @@
 
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
-from testkit.live.quotas import a_gpu_node, a_team_pod, team_pods
+from testkit.live.pod_groups import VolcanoGroups
+from testkit.live.quotas import a_gpu_node, a_team_pod, in_namespace, quota_profile, team_pods
 
 from berth.api.json_objects import merge_patch
 
@@ -97,3 +98,15 @@ def test_no_job_sleeps_behind_one_that_is_being_deleted(is_gang):
     deleted = {"metadata": {"finalizers": ["example.com/keep"], "deletionTimestamp": "1970-01-01T00:20:00Z"}}
     teams.arrive(*(merge_patch(pod, deleted) for name, pod in teams.listed("pods").items() if name.startswith("j0")))
     assert started(end(teams, "busy")) == ["j1"]
+
+
+def test_gangs_sleep_with_racks_too_but_only_behind_one_with_the_same_limit():
+    profile = quota_profile("VolcanoGangs", "NetworkTopology")
+    profile["pluginConfig"] = [{"name": "NetworkTopology", "args": {"levels": ["rack"]}}]
+    teams = Teams(profile=profile, a=0, b=0).arrive(a_gpu_node("n0", labels={"rack": "r"}), *team_pods("b", 8))
+    groups = VolcanoGroups()
+    in_rack = {"networkTopology": {"mode": "hard", "highestTierAllowed": 1}}
+    for name, spec in {"j0": in_rack, "j1": {}, "j2": in_rack, "j3": {}}.items():
+        pods = (groups.join(pod, name) for pod in team_pods("a", 2, prefix=name))
+        teams.arrive(in_namespace("a", groups.group(name, 2, **spec)), *pods)
+    assert sleepers(teams) == {"j2": "j0", "j3": "j1"}

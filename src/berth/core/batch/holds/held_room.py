@@ -14,7 +14,7 @@ that: the driver alone could block the hold for as long.
 
 import math
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Self
 from weakref import WeakKeyDictionary
 
@@ -49,6 +49,8 @@ class HoldWait(msgspec.Struct):
         is_searching: its search pauses for other pods.
         has_paused: its search has paused, and goes on at the next step.
         model: the GPU model of its last hold. The next search begins there, so that gathered room is kept.
+        places: those for which it has competed at its last step; see `HoldKind.place_for`.
+        named: the hold that its last message names.
     """
 
     since_s: float
@@ -59,6 +61,8 @@ class HoldWait(msgspec.Struct):
     is_searching: bool = False
     has_paused: bool = False
     model: str | None = None
+    places: Sequence[Hashable] = ()
+    named: Room | None = None
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:
@@ -158,29 +162,28 @@ class HeldRoom:
     def in_queue(self, quota_queue: str) -> list[Hold]:
         return [hold for hold in self if hold.quota_queue == quota_queue]
 
-    def open_for(self, entry: QueueEntry, wait: HoldWait | None, *, in_question: bool = False) -> None:
-        """Open an entry's own hold, and the holds of its priority that it goes before and that no guarantee covers.
+    def passed_by(
+        self, entry: QueueEntry, wait: HoldWait | None, holds: Iterable[Hold], *, in_question: bool = False
+    ) -> Iterator[Hold]:
+        """Yield those of some *holds* that an entry may use.
 
-        The teams' standings decide that. Where they do not, a group goes before later holds. Otherwise, the small
-        holds of other queues would never leave a large gang all the nodes that it needs.
+        These are its own, and the holds of its priority that it goes before and that no guarantee covers. The teams'
+        standings decide that. Where they do not, a group goes before later holds. Otherwise, the small holds of other
+        queues would never leave a large gang all the nodes that it needs.
         """
-        if own := self._by_owner.get(entry.key):
-            self._rooms.open(own)
+        own = self._by_owner.get(entry.key)
+        overtaking = own.overtaking if own else None
+        oldest: set[PodUid] = set()
         if isinstance(entry, GroupEntry) and has_late_members(entry.root, entry.members):
             oldest = _oldest_members(entry.root)
-            for hold in self:
-                if any(pod.uid in oldest for pod in hold.awaited):
-                    self._rooms.open(hold)
-        if wait is None:
-            return
-        pods = entry.members or (entry.info,)  # a group has members only during its attempt
-        own_overtaking = own.overtaking if own else None
-        for hold in self:
-            if hold.is_due or hold.entry.info.priority != entry.info.priority:
-                continue
-            passes = hold.overtaking.lets_pass(pods, wait.since_s, own_overtaking, in_question=in_question)
-            if passes or (passes is None and entry.is_group and hold.precedence > wait.precedence):
-                self._rooms.open(hold)
+        pods = entry.members or (entry.info,)  # a group has members only from its first attempt on
+        for hold in holds:
+            passes = hold is own or (bool(oldest) and any(pod.uid in oldest for pod in hold.awaited))
+            if wait is not None and not hold.is_due and hold.entry.info.priority == entry.info.priority:
+                by_team = hold.overtaking.lets_pass(pods, wait.since_s, overtaking, in_question=in_question)
+                passes |= entry.is_group and hold.precedence > wait.precedence if by_team is None else by_team
+            if passes:
+                yield hold
 
     def put(self, hold: Hold, members: Sequence[PodInfo], lent_until_s: float | None, *, is_due: bool) -> None:
         """Hold room for *members* on the nodes that they name. An earlier hold at the same place ends."""
@@ -194,12 +197,19 @@ class HeldRoom:
         if is_as_open and [(member.uid, _place(member)) for member in members] == before:
             return
         lends_longer = lent_until_s is not None and (hold.lent_until_s is None or lent_until_s > hold.lent_until_s)
-        if lends_longer or is_due < hold.is_due or Counter(map(_place, hold.members)) - Counter(map(_place, members)):
-            self._rooms.shrink(hold, 0)  # wakes the pods that were kept out
+        self._free_all_but(hold, () if lends_longer or is_due < hold.is_due else members)
         hold.members = members
         hold.is_due = is_due
         hold.lent_until_s = lent_until_s
         self._nominate(hold)
+
+    def _free_all_but(self, hold: Hold, members: Sequence[PodInfo]) -> None:
+        """Free the places of a hold that none of its new *members* takes. That wakes the pods that were kept out."""
+        staying = Counter(map(_place, members))
+        for index, member in reversed(list(enumerate(hold.members))):
+            staying[_place(member)] -= 1
+            if staying[_place(member)] < 0:
+                self._rooms.free(hold, index)
 
     def release(self, key: str) -> None:
         if (hold := self._by_owner.pop(key, None)) is not None:

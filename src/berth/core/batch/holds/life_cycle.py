@@ -5,7 +5,8 @@
    priority, then to the team with the lower standing (see `Overtaking`), then to the longest wait.
 2. *Searching.* A search finds the running pods that must end first, on the model where these are fewest. In a large
    cluster, it pauses for other pods.
-3. *Holding.* The search is repeated, ever less often. The hold makes progress if it awaits fewer pods than ever.
+3. *Holding.* The search is repeated, ever less often. Room moves only to a plan that awaits fewer pods. The hold
+   makes progress if it awaits fewer than ever.
 4. *Given up.* Without progress, the hold ends, and no hold awaits these pods again. The entry's next hold has more
    patience. So a pod that never ends blocks the room once, and long jobs cannot starve the entry.
 """
@@ -133,13 +134,27 @@ class LifeCycle:
         """Yield the hold that a job may have on each GPU model. Without models, there is one at most."""
         quotas = quotas_of(self._parts.cluster)
         units = quotas.units_by_model(job.pods) if quotas.models else {}
+        places = []
         for model in sorted(units, key=lambda name: name != job.wait.model) or [""]:
             models = units[model].models if units else {}
             with quotas.models.trying(models):
                 place = kind.place_for(job)
-            rival = None if place is None else kind.hold_at(place)
-            if place is not None and (not rival or rival.entry is job.entry or self._goes_before(job, rival)):
-                yield model, _Place(place, models)
+            if place is not None:
+                places.append(place)
+                if self._is_open(kind, place, job):
+                    yield model, _Place(place, models)
+        job.wait.places = places
+
+    def would_search(self, kind: HoldKind, job: WaitingJob) -> bool:
+        """Say whether the next step of a job may be a search, judged by the places of its last step."""
+        wait = job.wait
+        if self._tasks.now_s < max(wait.wake_at_s, wait.search_at_s):
+            return False
+        return not wait.places or any(self._is_open(kind, place, job) for place in wait.places)
+
+    def _is_open(self, kind: HoldKind, place: Hashable, job: WaitingJob) -> bool:
+        rival = kind.hold_at(place)
+        return rival is None or rival.entry is job.entry or self._goes_before(job, rival)
 
     def _goes_before(self, job: WaitingJob, rival: Hold) -> bool:
         quotas = quotas_of(self._parts.cluster)

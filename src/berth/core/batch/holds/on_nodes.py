@@ -11,16 +11,18 @@ Such a gang starts when there is room for it anyway. So that it cannot starve, i
 """
 
 from collections import Counter
-from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from functools import partial, reduce
 from operator import or_
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from berth.api.meta import PodUid
 from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
+from berth.core.batch.holds.planned_nodes import PlannedNodes
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
@@ -31,6 +33,8 @@ from berth.core.framework.status import Code
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.rooms.kept_out import suits
+from berth.core.queueing.rooms.rooms import Room
+from berth.core.queueing.shortage import Lack
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.search.decision import RootDecision
@@ -49,6 +53,7 @@ class RoomHolding:
         self._life_cycle = life_cycle
         self._search = RoomSearch(parts, life_cycle.ranking)
         self._searched_in_vain: dict[Hashable, float] = {}  # the time of the next search, by spec
+        self._planned = WeakKeyDictionary[QueueEntry, dict[Hashable, PlannedNodes]]()  # the last plan at each place
         self._nodes_key: object = None  # at the last review
 
     def review(self) -> None:
@@ -77,13 +82,42 @@ class RoomHolding:
 
     def open_for(self, entry: QueueEntry, *, in_question: bool) -> dict[PodUid, str]:
         queued = self._queue.groups.get(entry.key) if entry.is_group else None  # a question has a copy of it
-        self._held.open_for(entry, self._held.waits.get(queued or entry), in_question=in_question)
+        wait = self._held.waits.get(queued or entry)
+        self._open(
+            entry, wait, self._held if in_question or wait is None else self._in_reach(entry), in_question=in_question
+        )
         freed = self._freed_nodes(entry)
         for other in self._held if freed else ():
             if not freed.isdisjoint(other.node_names):
                 self._queue.rooms.open(other)
         hold = self._held.of(entry.key)
         return {member.uid: member.pod.spec.node_name for member in hold.members} if hold else {}
+
+    def _open(self, entry: QueueEntry, wait: HoldWait | None, holds: Iterable[Hold], *, in_question: bool) -> None:
+        for hold in self._held.passed_by(entry, wait, holds, in_question=in_question):
+            self._queue.rooms.open(hold)
+
+    def _in_reach(self, entry: QueueEntry) -> Iterator[Hold]:
+        """Yield the holds that matter to an attempt. Those of its own queue come first, as they change its rights.
+
+        A team's job that may not evict needs only the others whose nodes have free room for it.
+        """
+        quotas = quotas_of(self._cluster)
+        queue = quotas.queue_of(entry.pod)
+        name = queue.name if queue else ""
+        yield from self._held.in_queue(name)
+        others = [hold for hold in self._held if hold.quota_queue != name]
+        unit = quotas.unit_of(self._queue.needed_pods(entry)) if others else None
+        is_whole = unit is not None and len(unit.pods) == len(entry.members)  # a further member may have other rights
+        if unit is not None and is_whole and not quotas.may_evict(unit):
+            with_room = self._queue.groups.kept_out.with_room_for(self._cluster.table, entry.members)
+            others = [hold for hold in others if hold in with_room]
+        yield from others
+
+    def passed(self, entry: QueueEntry, rooms: Sequence[Room]) -> list[Hold]:
+        """Return the holds among some rooms that a sleeping entry would open. Each judges its team as in an attempt."""
+        holds = (room for room in rooms if isinstance(room, Hold))
+        return list(self._held.passed_by(entry, self._held.waits.get(entry), holds))
 
     def _freed_nodes(self, entry: QueueEntry) -> set[str]:
         """Return the nominated nodes of an entry whose victims are gone.
@@ -96,18 +130,24 @@ class RoomHolding:
         names = set[str](filter(None, map(cluster.nominations.node_of, uids)))
         return set() if any(preempted_on(cluster, name) for name in names) else names
 
-    def would_search(self, entry: QueueEntry) -> bool:
-        if hold := self._held.of(entry.key):
-            return self._has_room_elsewhere(hold)
+    def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
         wait = self._held.waits.get(entry)
-        if wait is None or self._parts.tasks.now_s < max(wait.wake_at_s, wait.search_at_s):
+        if wait is None:
             return False
-        queue = quotas_of(self._cluster).queue_of(entry.pod)
-        is_by_model = quotas_of(self._cluster).models and self._cluster.groups.has_job_rules
-        return bool(is_by_model) or not self._held.in_queue(queue.name if queue else "")
+        if hold := self._held.of(entry.key):
+            has_news = not entry.is_group and not all(self._cluster.placed(pod.uid) for pod in hold.awaited)
+            return has_news or self._has_room_elsewhere(hold)
+        if wait.named is not None and self._held.of(wait.named.owner) is not wait.named:
+            return True
+        if wait.named is None and isinstance(cause.room, Hold) and not _lacks_more(entry):
+            return True
+        if entry.is_group and not self._cluster.groups.has_job_rules and any(map(self.hold_at, wait.places)):
+            return False  # by the rules of 0.4, a gang takes over the hold of another only at its own attempt
+        return self._life_cycle.would_search(self, WaitingJob(entry, entry.members, wait, entry.is_group))
 
     def forget(self, entry: QueueEntry) -> None:
         self._held.waits.pop(entry, None)
+        self._planned.pop(entry, None)
         self.release(entry)
 
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
@@ -145,13 +185,21 @@ class RoomHolding:
                 own.hurried_awaited = own.fewest_awaited
                 job.wait.search_at_s = 0.0
             self._life_cycle.advance(self, job, partial(self._queue.activate, [entry.pod]))
-        if not self._held:
+        named = self._held.of(entry.key) or self._in_the_way(entry)
+        if wait := self._held.waits.get(entry):
+            wait.named = named
+        if named is None:
             return ""
-        if hold := self._held.of(entry.key):
-            hold.awaited = [pod for pod in hold.awaited if self._cluster.placed(pod.uid)]
-            return hold.held_for_it_text()
+        if named.entry is not entry:
+            return named.kept_out_remark(entry.pod.metadata.namespace)
+        named.awaited = [pod for pod in named.awaited if self._cluster.placed(pod.uid)]
+        return named.held_for_it_text()
+
+    def _in_the_way(self, entry: QueueEntry) -> Hold | None:
+        if not self._held or _lacks_more(entry):
+            return None
         room = self._queue.groups.kept_out.in_the_way(self._cluster, entry.members)
-        return room.kept_out_remark(entry.pod.metadata.namespace) if isinstance(room, Hold) else ""
+        return room if isinstance(room, Hold) else None
 
     def _has_room_elsewhere(self, hold: Hold) -> bool:
         """Say whether a gang should search at once, before small pods take room that has come free outside its hold.
@@ -223,14 +271,27 @@ class RoomHolding:
     def _plan(self, entry: QueueEntry, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
         """Search in the state that the entry's hold would meet: without the hold that it would replace."""
         rooms = self._queue.rooms
-        own = self._held.of(entry.key)
-        self._held.open_for(entry, self._held.waits.get(entry))
+        self._open(entry, self._held.waits.get(entry), self._held, in_question=False)
         if (rival := self.hold_at(place)) is not None:
             rooms.open(rival)
         try:
-            return self._search.search(entry, stuck, own.node_names if own else ())
+            return self._best_plan(entry, place, stuck)
         finally:
             rooms.close()
+
+    def _best_plan(self, entry: QueueEntry, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
+        """Keep the nodes of the entry's hold, unless a search finds a plan that awaits fewer pods."""
+        own = self._held.of(entry.key)
+        planned = self._planned.setdefault(entry, {})
+        kept = planned[place].renewed(entry, stuck) if own and own.place == place else None
+        if kept and len(kept.awaited) == 1:
+            return kept
+        found = self._search.search(entry, stuck, own.node_names if own else ())
+        if kept and found and len(kept.awaited) <= len(found.awaited):
+            return kept
+        if found:
+            planned[place] = PlannedNodes(self._cluster, entry, found)
+        return found
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place
@@ -243,3 +304,8 @@ class RoomHolding:
 
     def release(self, entry: QueueEntry) -> None:
         self._held.release(entry.key)
+
+
+def _lacks_more(entry: QueueEntry) -> bool:
+    """Say whether an entry would not fit even without held room. Its message then blames no hold."""
+    return entry.shortage is not None and entry.shortage.lasts_without_rooms()

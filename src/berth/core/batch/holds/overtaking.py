@@ -39,6 +39,7 @@ class Overtaking:
         self._first_passed_s = math.inf
         self._passed: set[PodUid] = set()  # since the last search; those that run are in the way by now
         self._standings: dict[Team, float] = {}
+        self._ending_queues: set[str] = set()  # those with a running pod in `_ending`
         self._standings_key: object = None
         self.stopped: set[Team] = set()
         self.has_rivals = False
@@ -90,14 +91,20 @@ class Overtaking:
         if key != self._standings_key:
             self._standings_key = key
             self._standings = {}
+            charges = filter(None, map(self._quotas.charge_of, self._ending()))
+            self._ending_queues = {level.name for charge in charges for level in charge.queue.path}
             self._has_gathered = self._has_gathered or not all(
                 self._quotas.is_running(pod.uid) for pod in self._awaited
             )
 
     def _cached_standing(self, team: Team) -> float:
         if team not in self._standings:
-            self._standings[team] = self._standing(team)
+            is_concerned = team[0] in self._ending_queues
+            self._standings[team] = self._standing(team) if is_concerned else self._quotas.standing(team)
         return self._standings[team]
 
     def _standing(self, team: Team) -> float:
-        return self._quotas.standing(team, without=[*(pod.uid for pod in self._awaited), *self._passed])
+        return self._quotas.standing(team, without=self._ending())
+
+    def _ending(self) -> list[PodUid]:
+        return [*(pod.uid for pod in self._awaited), *self._passed]

@@ -50,6 +50,7 @@ from berth.core.scheduling.verdicts import QuestionFinders
 # Other pods wait, so a search has a time limit. It is three times that of an attempt, because searches are rare, and
 # one for a gang of the cluster's size takes all pods off their nodes.
 _LONGEST_SEARCH_S: Final = 3.0
+_COMPARED_DOMAINS: Final = 2  # the rack of the present hold, and the most promising other one; each costs a whole plan
 
 
 class _Lack(enum.Enum):
@@ -195,7 +196,7 @@ class RoomSearch:
             if not len(units.ranked.pods):
                 return _Lack.VICTIMS
             victims = VictimSearch(cluster, what_if, units, _NoBudgets(), rows)
-            plan = victims.search(like_upstream=False)
+            plan = victims.search(like_upstream=False, most_domains=_COMPARED_DOMAINS)
             if not isinstance(plan, VictimPlan):
                 return _Lack.TIME if victims.must_stop() else _Lack.ROOM
         awaited = [pod for unit in plan.units for pod in unit.pods]

@@ -16,7 +16,7 @@ driver's own nodes.
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from berth.api.pod import Pod
 from berth.api.requests import quantity_text
@@ -29,6 +29,7 @@ from berth.core.batch.reclaim.loans import reclaimable_now
 from berth.core.batch.waiting.crowding import Crowding
 from berth.core.cluster.group_kinds import OWNER_KINDS, PRIORITY_CLASS
 from berth.core.cluster.groups import Form, Group
+from berth.core.cluster.kinds import DEVICE_CLASS
 from berth.core.cluster.min_resources import runs_with_min_resources, unused_by
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
@@ -51,6 +52,14 @@ _Unused = Mapping[QuotaQueue | None, Counter[str]]
 """The amounts that running groups have yet to use, by queue. The key None has those of the whole cluster."""
 
 
+class _Short(NamedTuple):
+    """A running group that does not use all its `minResources`."""
+
+    group: Group
+    wanted: Mapping[str, int]
+    unused: Counter[str]
+
+
 class VolcanoGangs(CustomGangs):
     """Enforces the minimum of Volcano's PodGroups."""
 
@@ -62,6 +71,8 @@ class VolcanoGangs(CustomGangs):
         self._checks = handle.cluster.attached(QuotaChecks)
         self._crowding = handle.cluster.attached(Crowding)
         self._clock = handle.clock or float
+        self._short: list[_Short] = []
+        self._short_version: object = None
         self.traits = Traits(implied_points=("preFilter", "placementFeasible"), gang_forms=(Form.VOLCANO,))
 
     def kinds(self) -> Sequence[Kind[Any]]:
@@ -88,7 +99,7 @@ class VolcanoGangs(CustomGangs):
         queue = self._quotas.queue_of(members[0].pod)
         if gaps := self._gaps_on_nodes(members, wanted, queue, {}):  # most fail here, without the slow sum below
             return unschedulable(gap_message(gaps))
-        rivals = {other: unused_by(other, amounts) for other, amounts in self._running(members[0].pod)}
+        rivals = dict(self._rivals(members[0].pod))
         unused = self._unused(rivals)
         if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
             return unresolvable(gap_message(gaps))
@@ -108,7 +119,7 @@ class VolcanoGangs(CustomGangs):
             return []
         if self._is_guaranteed(member, wanted, queue, unused):
             unused = dict.fromkeys(queue.path, unused.get(queue, Counter()))
-        for level in queue.path:
+        for level in (level for level in queue.path if level.spec.limit):
             taken = Counter(level.booked.amounts) - self._late_room(level) + unused.get(level, Counter())
             left = {name: limit - taken[name] for name, limit in level.spec.limit.items()}
             if gaps := _described(wanted, left, f"left in queue {level.name}", unused.get(level)):
@@ -150,33 +161,45 @@ class VolcanoGangs(CustomGangs):
 
     def _late_room(self, level: QuotaQueue) -> Counter[str]:
         """Return the quota that is kept for late members. It is a part of the unused amounts, so it must count once."""
-        stand_ins = (pod for pod in self._cluster.nominations.pods() if is_for_late_members(pod.pod))
+        quotas = self._quotas
         kept = Counter[str]()
-        for pod in stand_ins:
-            if (queue := self._quotas.queue_of(pod.pod)) and level in queue.path:
-                kept.update(self._quotas.models.demand_on(self._quotas.models.by_node(pod), pod.asked))
+        for pod in quotas.nominated.pods(level):
+            if is_for_late_members(pod.pod):
+                kept.update(quotas.models.demand_on(quotas.models.by_node(pod), pod.asked))
+        for child in level.children.values():
+            kept.update(self._late_room(child))
         return kept
 
-    def _running(self, against: Pod) -> Iterator[tuple[Group, dict[str, int]]]:
-        """Yield the running groups whose `minResources` count against a pod, each with these amounts."""
-        for group in self._cluster.groups:
-            if group.form is not Form.VOLCANO or not runs_with_min_resources(group):
-                continue
-            try:
-                wanted = self.min_resources(group)
-            except ValueError:
-                continue  # it was changed after the start, and Volcano's CRD and ours refuse such a value
+    def _rivals(self, against: Pod) -> Iterator[tuple[Group, Counter[str]]]:
+        """Yield the running groups whose unused `minResources` count against a pod, each with these amounts."""
+        groups = self._cluster.groups
+        if self._short_version != (
+            version := (groups.version, groups.epoch, self._cluster.objects.version(DEVICE_CLASS))
+        ):
+            self._short_version = version
+            self._short = list(self._find_short())
+        for group, wanted, unused in self._short:
             if not self._cluster_grows() and any(amount > self._quotas.total(name) for name, amount in wanted.items()):
                 continue  # it could not have started with these
             members = group.scheduled_members()
             if any(self._is_on_its_node(member) and not self._outranks(against, member.pod) for member in members):
-                yield group, wanted
+                yield group, unused
+
+    def _find_short(self) -> Iterator[_Short]:
+        for group in self._cluster.groups:
+            if group.scheduled and group.form is Form.VOLCANO and runs_with_min_resources(group):
+                try:
+                    wanted = self.min_resources(group)
+                except ValueError:
+                    continue  # it was changed after the start, and Volcano's CRD and ours refuse such a value
+                if unused := unused_by(group, wanted):
+                    yield _Short(group, wanted, unused)
 
     def _unused(self, rivals: Mapping[Group, Counter[str]]) -> _Unused:
         found: dict[QuotaQueue | None, Counter[str]] = {}
         late_room = cache(self._late_room)
         for group, amounts in rivals.items():
-            if not amounts or self._is_stuck(group):
+            if self._is_stuck(group):
                 continue
             unused = amounts.copy()
             queue = self._quotas.queue_of(next(group.scheduled_members()).pod)

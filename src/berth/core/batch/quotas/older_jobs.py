@@ -13,7 +13,7 @@ from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.batch.quotas.demand import Loads
 from berth.core.batch.quotas.models import Models
-from berth.core.batch.quotas.routes import Routes
+from berth.core.batch.quotas.nominated_by_queue import NominatedByQueue
 from berth.core.batch.quotas.tally import Load
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.cluster.cache import Cluster
@@ -32,10 +32,10 @@ class _Job(NamedTuple):
 class OlderJobs:
     """Finds each queue's jobs again after the nominations have changed."""
 
-    def __init__(self, cache: Cluster, routes: Routes, loads: Loads, models: Models) -> None:
+    def __init__(self, cache: Cluster, nominated: NominatedByQueue, loads: Loads, models: Models) -> None:
         self._models = models
         self._cache = cache
-        self._routes = routes
+        self._nominated = nominated
         self._loads = loads
         self._version = 0
         self._jobs: dict[QuotaQueue, list[_Job]] = {}
@@ -73,8 +73,8 @@ class OlderJobs:
             self._jobs.clear()
         if queue not in self._jobs:
             held: dict[str, list[PodInfo]] = {}
-            for pod in nominations.pods():
-                if is_held(pod.pod) and self._routes.queue_of(pod.pod) is queue:
+            for pod in self._nominated.pods(queue):
+                if is_held(pod.pod):
                     held.setdefault(self._job_key(pod) if self._models else "", []).append(pod)
             self._jobs[queue] = list(map(self._job, held.values()))
         return self._jobs[queue]
@@ -84,7 +84,7 @@ class OlderJobs:
         return self._cache.groups.root(group).key if group else stand_in.key
 
     def _job(self, stand_ins: Sequence[PodInfo]) -> _Job:
-        newest = max((pod.pod for pod in stand_ins), key=_created)
+        newest = max((pod.pod for pod in stand_ins), key=lambda pod: (_created(pod), pod.uid))
         loads = [self._models.load_on(self._models.by_node(pod), self._loads.of(pod)) for pod in stand_ins]
         return _Job(newest, frozenset(pod.key for pod in stand_ins), loads)
 

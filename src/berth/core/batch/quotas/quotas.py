@@ -29,6 +29,7 @@ from berth.core.batch.quotas.demand import Choice, Option, is_device
 from berth.core.batch.quotas.gang_minimum import GangMinimum
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.model_options import ModelOptions
+from berth.core.batch.quotas.nominated_by_queue import NominatedByQueue
 from berth.core.batch.quotas.older_jobs import OlderJobs
 from berth.core.batch.quotas.ownership import PlacedUnit, fits, is_covered
 from berth.core.batch.quotas.tally import Demand, Load, Stage, Tally, add, demand_of
@@ -109,7 +110,8 @@ class Quotas(Accounts):
         self.root = self._tree.root
         self._allocatable: dict[str, int] = {}
         self._nodes_version = -1  # of that sum
-        self._older_jobs = OlderJobs(cache, self._routes, self._loads, self.models)
+        self.nominated = NominatedByQueue(cache, self._tree, self._routes, self.priority_of)
+        self._older_jobs = OlderJobs(cache, self.nominated, self._loads, self.models)
         self.model_options = ModelOptions(cache, self.models, self._loads)
         self.has_limits = True
         self.gang: GangMinimum | None = None
@@ -393,8 +395,10 @@ class Quotas(Accounts):
         """Return the levels of the tree at which a unit is due, beside the older job for which its queue holds room."""
         if unit is None:
             return ()
-        older = self._older_jobs.ahead_of(unit.queue, unit.pods)
-        return tuple(level for level in unit.queue.path if self.is_due(unit, level, without, older))
+        levels = tuple(level for level in unit.queue.path if self.is_due(unit, level, without))
+        if levels and (older := self._older_jobs.ahead_of(unit.queue, unit.pods)):
+            return tuple(level for level in levels if self.is_due(unit, level, without, older))
+        return levels
 
     def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
         """Return the levels at which a unit is due, or would be once it has evicted the less important pods."""

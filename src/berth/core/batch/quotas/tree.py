@@ -70,6 +70,7 @@ class QueueTree:
     Attributes:
         root: it has no name and no limit. Its guarantee names all resources that some queue guarantees.
         mark: the end of the log.
+        all_changed_at: the mark of the last change that may concern any queue, such as that of a spec.
     """
 
     def __init__(self, read_guarantee: Callable[[Demand], Demand] = dict) -> None:
@@ -81,7 +82,7 @@ class QueueTree:
         self._by_number: dict[int, QuotaQueue] = {}
         self._naming: dict[str, dict[str, None]] = {}  # the queues that name a parent, by its name
         self._log = ChangeLog()
-        self.mark = self._all_changed_at = self._log.mark()
+        self.mark = self.all_changed_at = self._log.mark()
 
     def below(self, queue: QuotaQueue) -> Iterator[QuotaQueue]:
         """Yield all queues below one, each before its children, and siblings by name."""
@@ -127,10 +128,10 @@ class QueueTree:
 
     def touch_all(self) -> None:
         self.touch(self.root)
-        self._all_changed_at = self.mark
+        self.all_changed_at = self.mark
 
     def changed_since(self, mark: Mark | None) -> list[QuotaQueue] | None:
-        numbers = None if mark is None or mark < self._all_changed_at else self._log.since(mark)
+        numbers = None if mark is None or mark < self.all_changed_at else self._log.since(mark)
         if not numbers:
             return None if numbers is None else []
         return [*{level: None for number in numbers for level in self._by_number[number].path}, self.root]

@@ -336,9 +336,16 @@ class QuotaPolicy(PriorityPolicy):
         if quotas.goes_by_priority(pod):
             return pod.priority
         rights = self._rights(pod)
+        queue = quotas.queue_of(pod)
+        in_queue = quotas.priority_of(pod)
+        outranks = (
+            pod.priority > other.own or in_queue > other.in_queue for other in quotas.nominated.priorities(queue)
+        )
+        if not (rights.may_reclaim or any(outranks)):  # its queue makes no difference, so all teams share the key
+            return pod.priority, self._tree_version
         groups = self._cluster.groups
         versions = self._tree_version, self._exceeded_version, groups.has_classes and groups.epoch
-        return pod.priority, quotas.priority_of(pod), quotas.queue_of(pod), rights, versions
+        return pod.priority, in_queue, queue, rights, versions
 
     def _rights(self, pod: Pod) -> Rights:
         """Return the rights of a waiting pod, or of the gang that needs it."""

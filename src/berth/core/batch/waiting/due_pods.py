@@ -6,10 +6,12 @@ A changed quota wakes all pods.
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Hashable, Sequence
 from functools import partial
+from itertools import product
 
 from berth.core.batch.quotas.quotas import Demand, QuotaQueue, quotas_of
+from berth.core.batch.quotas.tally import demand_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
@@ -23,13 +25,15 @@ class DuePods:
         self._mark: Mark | None = None
         self._used: dict[QuotaQueue, Demand] = {}
         self._have_specs_changed = False
-        self._starting: set[QuotaQueue] = set()  # since the last look
+        self._starting: set[tuple[QuotaQueue, str]] = set()  # the resources that pods have got since the last look
         quotas_of(cluster).spec_changes.follow(self._spec_changed)
 
-    def note_start(self, pod: PodInfo) -> None:
-        """Note a placed pod. The use of its queue may not show it: it may replace another, or have been promised."""
-        if self._cluster.preemptions.unserved and (queue := quotas_of(self._cluster).queue_of(pod.pod)):
-            self._starting.update(queue.path)
+    def note_start(self, pods: Sequence[PodInfo]) -> None:
+        """Note placed pods. Their queue's use may not show them: they may replace others, or have been promised."""
+        quotas = quotas_of(self._cluster)
+        for pod in pods if self._cluster.preemptions.unserved else ():
+            if charge := quotas.charge_of(pod.uid):
+                self._starting.update(product(charge.queue.path, demand_of([charge.load])))
 
     def test_for_waking(self, now_s: float) -> Callable[[PodInfo], bool] | None:
         """Return a function that says whether a pod is worth an attempt, or None if no pod is."""
@@ -44,7 +48,7 @@ class DuePods:
             self._have_specs_changed = False
             return lambda _pod: True
         if preemptions.unserved and (owed or is_more_on_offer):
-            return partial(self._is_due, among=None if is_more_on_offer else owed)
+            return partial(self._is_due, among=None if is_more_on_offer else owed, known={})
         return None
 
     def _spec_changed(self, _old: object, _new: object) -> None:
@@ -68,18 +72,24 @@ class DuePods:
             for name in quotas.root.guarantee.keys() & {*before, *used} | queue.guarantee.keys():
                 amount = used.get(name, 0)
                 guarantee = queue.guarantee.get(name, 0)
-                borrows_more |= amount > guarantee and (amount > before.get(name, 0) or queue in self._starting)
+                borrows_more |= amount > guarantee and (amount > before.get(name, 0) or (queue, name) in self._starting)
                 if amount < min(before.get(name, 0), guarantee):
                     owed.add(queue)
         self._starting.clear()
         return owed, borrows_more
 
-    def _is_due(self, pod: PodInfo, among: set[QuotaQueue] | None) -> bool:
-        """Say whether a pod without a nomination is due at one of these queues, or at any if *among* is None."""
+    def _is_due(self, pod: PodInfo, among: set[QuotaQueue] | None, known: dict[Hashable, bool]) -> bool:
+        """Say whether a pod without a nomination is due at one of these queues, or at any if *among* is None.
+
+        The equal members of a group share a *known* answer.
+        """
         quotas = quotas_of(self._cluster)
         queue = quotas.queue_of(pod.pod) if pod.uid in self._cluster.preemptions.unserved else None
         levels = [level for level in queue.path if among is None or level in among] if queue else []
         if not levels or self._cluster.nominations.node_of(pod.uid):
             return False
-        units = quotas.units_by_model([pod]).values()
-        return any(level in levels for unit in units for level in quotas.reclaim_levels(unit))
+        key = self._cluster.group_of(pod.pod) or pod.uid, pod.spec_template, pod.pod.metadata.creation_timestamp
+        if key not in known:
+            units = quotas.units_by_model([pod]).values()
+            known[key] = any(level in levels for unit in units for level in quotas.reclaim_levels(unit))
+        return known[key]

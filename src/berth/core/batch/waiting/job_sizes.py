@@ -14,6 +14,7 @@ import msgspec
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.waiting.backlog import JobSize
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.segments import segments_of
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import Code
 from berth.core.framework.traits import SPEC_CHECKS, Checks
@@ -49,12 +50,16 @@ def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> Job
     needed = parts.queue.needed_pods(entry)
     if len(needed) < len(entry.members) and len(by_spec(entry.members)) > 1:
         return None
-    gang_plugin = parts.queue.groups.gang_plugin(group, entry.profile)
-    rejecting = decision.rejecting_plugins - {gang_plugin.name if gang_plugin else ""}
+    profile = parts.profiles.by_name[entry.profile]
+    rejecting = decision.rejecting_plugins - {plugin.name for plugin in profile.gang_plugins.values()}
     spec = group.spec
+    topology = profile.topology_plugin
+    level = topology.required_level(group, entry.members) if topology else None
+    if topology and not segments_of(group, entry.members):  # a domain that takes a larger gang takes this one too
+        rejecting -= {topology.name}
     job = _size(parts, entry, needed, rejecting)
     rules = group.form, spec.priority, spec.order_priority, spec.preemption_policy, spec.topology_key, spec.topology
-    return job and job._replace(line=(job.line, msgspec.json.encode(rules)))
+    return job and job._replace(line=(job.line, msgspec.json.encode(rules), level.name if level else None))
 
 
 def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: AbstractSet[str]) -> JobSize | None:

@@ -91,8 +91,12 @@ class VictimSearch:
         self._best: VictimPlan | None = None
         self._failure = unschedulable("no set of victims was found within the limits of the search")
 
-    def search(self, *, like_upstream: bool = True) -> VictimPlan | Status:
-        """Return the best plan. Without *like_upstream*, upstream's plan is tried only if there is no other."""
+    def search(self, *, like_upstream: bool = True, most_domains: int = _MOST_DOMAINS) -> VictimPlan | Status:
+        """Return the best plan.
+
+        Without *like_upstream*, upstream's plan is tried only if there is no other. So are the topology domains after
+        the *most_domains* best ones.
+        """
         everywhere = np.arange(len(self._rows))
         needed = self._group.needed
         most = self._most(self._slots, everywhere)
@@ -107,7 +111,7 @@ class VictimSearch:
                 self._order_nodes()
                 if plan := self._plan_of_dry_run():
                     return plan
-                self._try_areas(everywhere, most)
+                self._try_areas(everywhere, most, most_domains)
                 if self._best and self._group.is_placed_close:
                     self._try_fewer_racks(self._best)
             if is_small and not (self._best and (self.must_stop() or not like_upstream)):
@@ -184,14 +188,14 @@ class VictimSearch:
         is_as_expected = plan and sum(len(unit.pods) for unit in plan.units) <= self._likely_sizes[best]
         return plan if is_as_expected or not self._choice else None
 
-    def _try_areas(self, everywhere: Indices, most: int) -> None:
+    def _try_areas(self, everywhere: Indices, most: int, most_domains: int) -> None:
         if limit := self._group.domains:
             domains = self._domains(limit)
             if not domains:
                 lack = f"no {limit.name} takes {limit.size} members without the pods of lower priority"
                 self._failure = unschedulable(lack)
-            for domain in domains[:_MOST_DOMAINS]:
-                if not self.must_stop():
+            for number, domain in enumerate(domains[:_MOST_DOMAINS]):
+                if not (self.must_stop() or (self._best and number >= most_domains)):
                     self._try_area(self._best_nodes(domain), self._rows[domain])
             if self._best or not domains:
                 return

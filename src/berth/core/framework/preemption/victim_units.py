@@ -89,8 +89,8 @@ def members_of(groups: Groups, whole: Group) -> list[PodInfo]:
 def group_priorities(cluster: Cluster) -> Callable[[PodInfo], int] | None:
     """Return a function for the priority that a pod has as a victim, or None if each pod has its own."""
     groups = cluster.groups
-    if not any(group.placed for group in groups):
-        return None
+    if not (groups.kinds and any(group.placed and not group.form.is_custom for group in groups)):
+        return None  # the members of custom groups keep their own
     of_group = cache(partial(_membership, groups))
 
     def priority_of(pod: PodInfo) -> int:

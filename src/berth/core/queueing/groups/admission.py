@@ -227,8 +227,7 @@ class GroupAdmission:
     def wakeable(self, entries: list[QueueEntry], old: Any) -> list[QueueEntry]:
         """Return *entries* without the groups that an event about the object *old* cannot help.
 
-        These are invalid groups, groups that may not use the room that is now kept for a lost member, and groups
-        for which the change of a pod leaves too little room.
+        These are invalid groups, and groups that may not use the room that is now kept for a lost member.
         """
         groups = [each for each in entries if isinstance(each, GroupEntry)] if self._entries else []
         if not groups:
@@ -236,11 +235,8 @@ class GroupAdmission:
         asleep = {each for each in groups if each.retry is Retry.ON_CHANGE}
         if self._keep_room() and isinstance(old, Pod):
             for entry in groups:
-                self.kept_out.note(entry)
+                self.kept_out.note(entry, has_failed=False)
             asleep.update(it for it in groups if not it.incumbent_age and self._rooms.counts(old, against=it.pod))
-        if isinstance(old, Pod):
-            short = [group for group in groups if group not in asleep and group.shortage and group.shortage.lasts()]
-            asleep.update(group for group in short if not self._rules.may_get_room(group))
         return [each for each in entries if each not in asleep]
 
     def follow_changes(self) -> None:

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/types.go, ``QueuedPodGroupInfo``.
 import enum
 import math
 from collections.abc import Sequence
-from typing import ClassVar, Protocol
+from typing import ClassVar
 
 import msgspec
 from msgspec.structs import replace
@@ -31,13 +31,6 @@ class Retry(enum.Enum):
     AFTER_ERROR = enum.auto()  # the end of a backoff
 
 
-class Shortage(Protocol):
-    """The lack of room that has made a group fail."""
-
-    def lasts(self) -> bool:
-        """Return True if another attempt is sure to achieve nothing."""
-
-
 class GroupEntry(QueueEntry, eq=False, kw_only=True):
     """The queue's entry for a tree of groups.
 
@@ -60,7 +53,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         has_yielded: since its last attempt, it has let a group of a better rank go first; see `Pace`.
         has_sleeping_report: the task that reports its wait must be told when no member is left.
         retry: what its last attempt has left it waiting for.
-        shortage: while it lasts, the change of a pod does not wake the group.
         paced_until_s: each attempt that places no new member moves this time on; see `Pace`.
         patient_until_s: until then, a group that has run waits for further members.
         report_at_s: when it is reported if it is still not admitted.
@@ -86,7 +78,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     has_yielded: bool = False
     has_sleeping_report: bool = False
     retry: Retry = Retry.AT_ONCE
-    shortage: Shortage | None = None
     paced_until_s: float = -math.inf
     patient_until_s: float = math.inf
     report_at_s: float = math.inf

@@ -37,39 +37,58 @@ class KeptOut:
         self._clock = clock
         self._index = _Index(None, np.zeros(0, dtype=np.intp), ())
         self._noted: dict[str, QueueEntry] = {}
+        self._sleeping: dict[str, QueueEntry] = {}
         self.report_at_s = math.inf
 
-    def note(self, entry: QueueEntry) -> None:
+    def note(self, entry: QueueEntry, *, has_failed: bool = True) -> None:
+        """Note an entry that has failed, or else one that sleeps while room is kept for a lost member."""
         if self._kept:
-            self._noted[entry.key] = entry
+            (self._noted if has_failed else self._sleeping)[entry.key] = entry
             self.report_at_s = min(self.report_at_s, self._clock() + _TELL_AFTER_S)
 
     def fire_timer(self) -> None:
         if self.report_at_s <= self._clock():
+            if not all(room.members for room in self._kept):
+                self._noted |= self._sleeping
             for key, entry in self._noted.items() if self._kept else ():
                 self._reports.add(ReportKind.KEPT_OUT, key, entry)
             self._noted = {}
+            self._sleeping = {}
             self.report_at_s = math.inf
 
-    def in_the_way(self, cluster: Cluster, pods: Sequence[PodInfo]) -> Room | None:
+    def in_the_way(self, cluster: Cluster, pods: Sequence[PodInfo], *, blames_holds: bool = True) -> Room | None:
         """Return a room of others that one of *pods* could use, judged by requests, node affinity and taints.
 
         Of several, the one that ends first is returned.
         """
-        table = cluster.table
+        self._catch_up(cluster.table)
+        with cluster.groups.together(pods):
+            return self._first_in_the_way(cluster.table, _samples(pods), blames_holds=blames_holds)
+
+    def with_room_for(self, table: NodeTable, pods: Sequence[PodInfo]) -> set[Room]:
+        """Return the rooms that have a node on which the requests of one of *pods* are free."""
+        self._catch_up(table)
+        index = self._index
+        return {index.stand_ins[at][0] for pod in _samples(pods) for at in _with_room(table, index.rows, pod).tolist()}
+
+    def _catch_up(self, table: NodeTable) -> None:
         if self._index.key != (key := (self._kept.version, table.membership)):
             self._index = _index_of(key, self._kept, table)
-        with cluster.groups.together(pods):
-            return self._first_in_the_way(table, {pod.spec_template: pod for pod in pods}.values())
 
-    def _first_in_the_way(self, table: NodeTable, pods: Iterable[PodInfo]) -> Room | None:
+    def _first_in_the_way(self, table: NodeTable, pods: Iterable[PodInfo], *, blames_holds: bool) -> Room | None:
         for pod in pods:
             for index in map(int, _with_room(table, self._index.rows, pod)):
                 room, stand_in = self._index.stand_ins[index]
-                is_kept_out = not room.is_for(pod) and self._kept.counts(stand_in.pod, against=pod.pod)
+                if room.is_for(pod) or (room.members and not blames_holds):
+                    continue
+                is_kept_out = self._kept.counts(stand_in.pod, against=pod.pod)
                 if is_kept_out and suits(table, self._index.rows.item(index), pod):
                     return room
         return None
+
+
+def _samples(pods: Sequence[PodInfo]) -> Iterable[PodInfo]:
+    return {pod.spec_template: pod for pod in pods}.values()
 
 
 def _index_of(key: object, rooms: Rooms, table: NodeTable) -> _Index:

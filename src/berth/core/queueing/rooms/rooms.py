@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import msgspec
 
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.nominations import Nominations
 from berth.core.cluster.pods import PodInfo
@@ -76,6 +77,7 @@ class Rooms:
         self._nominations = nominations
         self._preemptions = preemptions
         self._rooms: dict[Room, None] = {}
+        self._by_stand_in: dict[PodUid, Room] = {}
         self._yielded: list[PodInfo] = []
         self.version = 0
         self.opened: list[Room] = []
@@ -87,6 +89,11 @@ class Rooms:
     def __iter__(self) -> Iterator[Room]:
         return iter(self._rooms)
 
+    def on(self, node_names: Iterable[str]) -> list[Room]:
+        """Return the rooms that have a stand-in on these nodes, and are not open."""
+        uids = (pod.uid for name in node_names for pod in self._nominations.pods_on(name))
+        return list(dict.fromkeys(self._by_stand_in[uid] for uid in uids if uid in self._by_stand_in))
+
     def counts(self, stand_in: Pod, *, against: Pod) -> bool:
         """Return True if the pod *against* must leave the room of a stand-in free."""
         return self._preemptions.policy.nomination_counts(stand_in, against) and not lends_to(stand_in, against)
@@ -94,24 +101,30 @@ class Rooms:
     def add(self, room: Room, stand_in: PodInfo) -> None:
         self.version += 1
         self._rooms[room] = None
+        self._by_stand_in[stand_in.uid] = room
         room.stand_ins.append(stand_in)
         self._nominations.add(stand_in)
 
     def replace(self, room: Room, stand_ins: Sequence[PodInfo]) -> None:
         """Give a room other stand-ins, without waking any pod."""
         while room.stand_ins:
-            self._nominations.delete(room.stand_ins.pop().uid)
+            self._remove(room, -1)
         for each in stand_ins:
             self.add(room, each)
 
     def free(self, room: Room, index: int = -1) -> None:
         """Remove one stand-in."""
         self.version += 1
-        stand_in = room.stand_ins.pop(index)
-        self._nominations.delete(stand_in.uid)
+        stand_in = self._remove(room, index)
         self.freed.append(stand_in.on(stand_in.pod.status.nominated_node_name).pod)
         if not room.stand_ins:
             del self._rooms[room]
+
+    def _remove(self, room: Room, index: int) -> PodInfo:
+        stand_in = room.stand_ins.pop(index)
+        self._by_stand_in.pop(stand_in.uid, None)
+        self._nominations.delete(stand_in.uid)
+        return stand_in
 
     def shrink(self, room: Room, count: int) -> None:
         while len(room.stand_ins) > count:

@@ -39,11 +39,13 @@ _LOG = logging.getLogger(__name__)
 class GroupCycles:
     """Runs the cycles of the groups that have left the queue. *rounds* are the groups' preemptions under way."""
 
-    def __init__(self, parts: Parts, extenders: Extenders, rounds: Mapping[GroupKey, PreemptionRound]) -> None:
+    def __init__(
+        self, parts: Parts, extenders: Extenders, rounds: Mapping[GroupKey, PreemptionRound], shortages: Shortages
+    ) -> None:
         self._parts = parts
         self._extenders = extenders
         self._rounds = rounds
-        self._shortages = Shortages(parts)
+        self._shortages = shortages
         self._warned_profiles = set[str]()
 
     def run(self, attempt: Attempt, entry: GroupEntry, recorder: Recorder | None) -> GroupOutcome:
@@ -61,7 +63,7 @@ class GroupCycles:
             if repeated := self._shortages.repeated(entry, leaves):
                 return repeated, None
             decision, preemption = self._search(attempt, entry, _beside_hold(self._parts, entry, leaves), recorder)
-            return decision if attempt.has_parts else self._shortages.note(entry, decision), preemption
+            return decision if attempt.has_parts else self._shortages.note_group(entry, decision), preemption
         except SuspendedError as fault:
             message = str(fault)
         except (CycleError, QuantityError) as fault:

@@ -1,22 +1,27 @@
-"""`Shortages`: spares a waiting group the attempts that are sure to fail, because it has too few slots.
+"""`Shortages`: notes the `RoomShortage` of each failed job, and spares a gang a search that would only confirm it.
 
-For example, a gang needs eight whole nodes, and five are free. A pod ends on a node that stays in use: the gang sleeps
-on. Three more nodes become free, but are held for another gang: it is woken, and gets its last decision again without
-a search.
+For example, a gang needs eight whole nodes, and five are free. Its hold is to be renewed, so it gets an attempt. The
+five nodes are still free, so it gets its last decision again.
 
-The slots include the room of all less important pods. So the proof fails only for a group that may take other victims:
-one that a guarantee covers, that outranks pods of its queue, or whose profile has a user's plugin for preemption.
+A single pod has a shortage only while teams have queues. Otherwise it is woken as by kube-scheduler.
 """
 
 from collections.abc import Sequence
+from collections.abc import Set as AbstractSet
 from typing import Final
 
 from msgspec.structs import replace
 
+from berth.core.cluster.min_resources import needs_min_resources
 from berth.core.cluster.pods import PodInfo
+from berth.core.framework.profile import Profile
 from berth.core.framework.status import Code
+from berth.core.framework.traits import ROOM_CHECKS, Checks
+from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.room_shortage import Need, RoomShortage, Shape
 from berth.core.scheduling.groups.search.bounds import MAX_SHAPES, by_spec
 from berth.core.scheduling.groups.search.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.search.slot_counts import SlotCounts
@@ -24,98 +29,142 @@ from berth.core.scheduling.groups.search.slot_counts import SlotCounts
 _REPEATED_S: Final = 900.0  # the details in the message, such as the reasons of each node, are at most so old
 
 
-class _Shortage:
-    """The slots of one PodGroup after its *decision*. Implements `Shortage`."""
+class _GroupShortage(RoomShortage):
+    """The shortage of one PodGroup, with the *decision* that has found it."""
 
-    def __init__(self, parts: Parts, counts: SlotCounts, entry: GroupEntry, decision: RootDecision) -> None:
-        leaf = decision.leaves[0].leaf
-        finder = parts.profiles.finders[entry.profile]
-        priority = max(leaf.group.spec.priority or 0, *(each.priority for each in leaf.members))
-        self._parts = parts
+    def __init__(self, parts: Parts, need: Need, unit: object, entry: GroupEntry, decision: RootDecision) -> None:
+        obstacles = decision.obstacles.union(*(shape.counter.plugins() for shape in need.shapes))
+        self.decision = replace(decision, leaves=(replace(decision.leaves[0], states={}),), obstacles=obstacles)
+        super().__init__(parts, need, unit, self.decision.rejecting_plugins)
         self._entry = entry
-        self._inputs = finder, entry.tried
+        self._inputs = self._finder, entry.tried
         self._until_s = parts.tasks.now_s + _REPEATED_S
-        self._needed = max(1, leaf.missing) if finder.profile.placement_feasible else 1
-        specs = by_spec(leaf.members)
-        self._shapes = [(counts.of(finder, each[0], priority), each[0], len(each)) for each in specs[:MAX_SHAPES]]
-        self._uncounted = sum(map(len, specs[MAX_SHAPES:]))
-        self._minimum = leaf.with_needed_members().members
-        self._unit = entry.root.quotas and entry.root.quotas.unit_of(self._minimum)
-        self._fitting = self._count_fitting()
-        self._plugins = decision.obstacles.union(*(slots.plugins for slots, _, _ in self._shapes))
-        self.decision = replace(decision, leaves=(replace(decision.leaves[0], states={}),), obstacles=self._plugins)
-
-    def lasts(self) -> bool:
-        most = self._uncounted + sum(min(slots.most(), size) for slots, _, size in self._shapes)
-        return most < self._needed and not (self._has_new_obstacle() or self._may_preempt())
+        self.fitting = self._count_fitting()
 
     def is_as_before(self) -> bool:
         """Say whether the attempt that has begun would fail like the last one, with as many members that fit."""
         parts = self._parts
         quotas = self._entry.root.quotas
-        if parts.tasks.now_s >= self._until_s or self._fitting is None:
+        if parts.tasks.now_s >= self._until_s or self.fitting is None:
             return False
         if self._inputs != (parts.profiles.finders[self._entry.profile], self._entry.tried):
             return False
-        self._unit = quotas and quotas.unit_of(self._minimum)
-        if self._may_preempt() or (quotas and self._unit and quotas.over_limit(self._unit)):
+        self.unit = quotas and quotas.unit_of(self.need.minimum)
+        if self.may_evict() or (quotas and self.unit and quotas.over_limit(self.unit)):
             return False
-        return self._count_fitting() == self._fitting and not self._has_new_obstacle()
+        return self._count_fitting() == self.fitting and not self.has_new_obstacle()
 
-    def _has_new_obstacle(self) -> bool:
-        """Say whether a further plugin rejects nodes. Its events wake the group only after a search has met it."""
-        return not all(slots.plugins <= self._plugins for slots, _, _ in self._shapes)
-
-    def _count_fitting(self) -> int | None:
-        """Return the most members that fit now, or None if evictions might make room for enough of them."""
-        free = most = self._uncounted
-        together = self._parts.cluster.groups.together(self._minimum)
-        for slots, member, size in self._shapes:
-            with together:
-                without_evictions, with_evictions = slots.beside_nominations(member)
-            free += min(without_evictions, size)
-            most += min(with_evictions, size)
-        return free if most < self._needed else None
-
-    def _may_preempt(self) -> bool:
-        quotas = self._entry.root.quotas
-        return bool(quotas and self._unit and quotas.may_evict(self._unit))
+    def _count_fitting(self) -> list[int] | None:
+        """Return for each shape the most members that fit now, or None if evictions might make room for enough."""
+        free = []
+        most = 0
+        with self._cluster.groups.together(self.need.minimum):
+            for counter, members in self.need.shapes:
+                without_evictions, with_evictions = counter.beside_nominations(members[0])
+                free.append(min(without_evictions, len(members)))
+                most += min(with_evictions, len(members))
+        return free if most < self.need.size else None
 
 
 class Shortages:
-    """Notes the shortage of each group that fails, and repeats its decision."""
+    """Gives each entry that has found no room its shortage."""
 
     def __init__(self, parts: Parts) -> None:
         self._parts = parts
+        self._cluster = parts.cluster
         self._counts = SlotCounts(parts.cluster)
 
     def repeated(self, entry: GroupEntry, leaves: Sequence[Leaf]) -> RootDecision | None:
         """Return the last decision of a group if a search would only confirm it. Otherwise forget its shortage."""
         shortage = entry.shortage
-        if isinstance(shortage, _Shortage) and not self._is_nominated(entry.members) and shortage.is_as_before():
+        if isinstance(shortage, _GroupShortage) and not self._is_nominated(entry.members) and shortage.is_as_before():
             return replace(shortage.decision, leaves=(replace(shortage.decision.leaves[0], leaf=leaves[0]),))
         entry.shortage = None
         return None
 
-    def note(self, entry: GroupEntry, decision: RootDecision) -> RootDecision:
+    def note_pod(self, entry: QueueEntry, failure: Failure) -> None:
+        """Note a cycle that has found no node for a single pod."""
+        quotas = self._cluster.groups.quotas
+        if not (quotas and self._cluster.preemptions.policy.has_queues and failure.fit_error) or failure.is_preempting:
+            return
+        profile = self._parts.profiles.by_name[entry.profile]
+        rejecting = failure.fit_error.unschedulable_plugins
+        lacks_room = not rejecting.isdisjoint(profile.checking(Checks.RESOURCES, Checks.DEVICES))
+        if not lacks_room or entry.pod.spec.node_name or self._is_beyond_counts(profile, entry, rejecting):
+            return
+        unit = quotas.unit_of(entry.members)
+        count = self._counts.of(
+            self._parts.profiles.finders[entry.profile],
+            entry.info,
+            None if unit else entry.info.priority,
+            counts_requests=profile.filter_for.get(Checks.RESOURCES) in rejecting,
+        )
+        need = Need([Shape(count, entry.members)], 1, entry.members)
+        entry.shortage = shortage = RoomShortage(self._parts, need, unit, rejecting)
+        by_node = profile.checking(*ROOM_CHECKS)
+        if rejecting <= by_node and not self._has_devices(entry.members):
+            shortage.lacking = need.shapes
+            # A filter that has rejected no node may have made a preemption fail.
+            shortage.is_by_node = {plugin.name for plugin in profile.filter} <= by_node | failure.skipped_filters
+
+    def note_group(self, entry: GroupEntry, decision: RootDecision) -> RootDecision:
         """Note a search that has found no room for a single PodGroup. Returns its decision with all obstacles."""
-        if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None or entry.root.children:
+        group = entry.root
+        if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None or group.children:
             return decision
         profile = self._parts.profiles.by_name[entry.profile]
-        preempting = (*profile.post_filter, *profile.pod_group_post_filter)
         if (
-            any(profile.traits[each.name].is_users for each in preempting)
-            or (profile.quota_plugin and profile.quota_plugin.name in decision.rejecting_plugins)
-            or entry.root.written.task_minimums
-            or (entry.root.spec.task_minimums and len(entry.members) > entry.root.missing)  # Ray with spare workers
-            or not self._parts.cluster.preemptions.leaving.keys().isdisjoint(entry.root.placed)  # they may be spared
-            or (profile.quota_plugin and entry.root.missing <= 1 and len(by_spec(entry.members)) > 1)  # any may be due
-            or any(each.is_large for each in entry.members)
-            or self._is_nominated(entry.members)
+            self._is_beyond_counts(profile, entry, decision.rejecting_plugins)
+            or group.written.task_minimums
+            or (group.spec.task_minimums and len(entry.members) > group.missing)  # Ray with spare workers
+            or not self._cluster.preemptions.leaving.keys().isdisjoint(group.placed)  # they may be spared
+            or (profile.quota_plugin and group.missing <= 1 and len(by_spec(entry.members)) > 1)  # any may be due
         ):
             return decision
-        entry.shortage = shortage = _Shortage(self._parts, self._counts, entry, decision)
+        leaf = decision.leaves[0].leaf
+        minimum = leaf.with_needed_members().members
+        unit = group.quotas and group.quotas.unit_of(minimum)
+        need = self._need_of(profile, leaf, minimum, has_queue=bool(unit))
+        entry.shortage = shortage = _GroupShortage(self._parts, need, unit, entry, decision)
+        if not self._has_devices(entry.members):
+            of_groups = {plugin.name for plugin in (*profile.gang_plugins.values(), profile.topology_plugin) if plugin}
+            is_by_node = shortage.plugins <= profile.checking(*ROOM_CHECKS) | of_groups
+            shortage.is_by_node = is_by_node and not needs_min_resources(group, entry.members)
+            shortage.lacking = _lacking(need, shortage.fitting) if shortage.fitting or shortage.is_by_node else ()
         return replace(decision, obstacles=shortage.decision.obstacles)
 
+    def _need_of(self, profile: Profile, leaf: Leaf, minimum: Sequence[PodInfo], *, has_queue: bool) -> Need:
+        """The members of rare specs count as fitting."""
+        finder = self._parts.profiles.finders[profile.scheduler_name]
+        priority = None if has_queue else max(leaf.group.spec.priority or 0, *(each.priority for each in leaf.members))
+        specs = by_spec(leaf.members)
+        shapes = [Shape(self._counts.of(finder, members[0], priority), members) for members in specs[:MAX_SHAPES]]
+        needed = max(1, leaf.missing) if profile.placement_feasible else 1
+        topology = profile.topology_plugin
+        level = topology.required_level(leaf.group, leaf.members) if topology else None
+        return Need(shapes, needed - sum(map(len, specs[MAX_SHAPES:])), minimum, leaf.group, level)
+
+    def _is_beyond_counts(self, profile: Profile, entry: QueueEntry, rejecting: AbstractSet[str]) -> bool:
+        """Say whether slots prove nothing: a user's plugin may take any victims, or the entry does not lack slots."""
+        preempting = (*profile.post_filter, *profile.pod_group_post_filter)
+        return (
+            any(profile.traits[plugin.name].is_users for plugin in preempting)
+            or (profile.quota_plugin is not None and profile.quota_plugin.name in rejecting)
+            or any(member.is_large for member in entry.members)
+            or self._is_nominated(entry.members)
+        )
+
+    def _has_devices(self, members: Sequence[PodInfo]) -> bool:
+        """Say whether a claim is allocated already. Its release opens all nodes."""
+        claims = self._cluster.device_claims
+        return any(any(map(claims.is_allocated, claims.of(it.pod))) for it in members if it.pod.spec.resource_claims)
+
     def _is_nominated(self, members: Sequence[PodInfo]) -> bool:
-        return any(self._parts.cluster.nominations.node_of(each.uid) for each in members)
+        return any(self._cluster.nominations.node_of(each.uid) for each in members)
+
+
+def _lacking(need: Need, fitting: Sequence[int] | None) -> Sequence[Shape]:
+    """Return the shapes that have too few slots. Without a count that proves the failure, a slot for any may help."""
+    if fitting is None:
+        return need.shapes
+    return [shape for shape, count in zip(need.shapes, fitting, strict=True) if count < len(shape.members)]

@@ -4,7 +4,7 @@ During a wave of preemptions hundreds of nodes have nominations, and each attemp
 policy treats alike share one cached list, and only nodes whose nominations have changed are read again.
 """
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Container, Hashable, Iterable
 from itertools import compress
 from typing import Final, NamedTuple, Protocol
 
@@ -167,15 +167,18 @@ class NominatedPodsCache:
                 by_row[own_row] = _OnNode(*zip(*others, strict=True))
         return NominatedPods(by_row, found.classes)
 
-    def amounts_against(self, pod: PodInfo, rows: Rows, resources: Iterable[str]) -> dict[str, Amounts]:
+    def amounts_against(
+        self, pod: PodInfo, rows: Rows, resources: Iterable[str], without: Container[PodUid] = ()
+    ) -> dict[str, Amounts]:
         """Return the requests of the pods in `against`, for each of the ascending *rows*. Empty if there are none."""
         nominated = self.against(pod, rows) if self and len(rows) else None
         if nominated is None or not nominated.by_row:
             return {}
         indices = np.searchsorted(rows, nominated.rows())
         found = {name: np.zeros(len(rows), dtype=np.int64) for name in resources}
+        taken = [[other.taken for other in here.pods if other.uid not in without] for here in nominated.by_row.values()]
         for name, amounts in found.items():
-            sums = (sum([it.taken.get(name, 0) for it in each.pods]) for each in nominated.by_row.values())
+            sums = (sum([each.get(name, 0) for each in here]) for here in taken)
             amounts[indices] = [min(each, _MAX_AMOUNT) for each in sums]
         return found
 

@@ -209,10 +209,10 @@ class GroupWhatIf:
         bounds = Bounds(self._profile, self._table, self._specs, rows)
         self.spend(len(bounds.shapes))
         for shape in bounds.shapes:
-            promised = self.search.finder.nominated.amounts_against(shape.members[0], rows, shape.requests)
-            if promised:
-                left = slots_on_nodes(self._table, rows, shape.requests, taken=promised)
-                shape.slots[rows] = np.minimum(shape.slots[rows], left)
+            with_room = rows[shape.slots[rows] > 0]
+            if promised := self.search.finder.nominated.amounts_against(shape.members[0], with_room, shape.requests):
+                left = slots_on_nodes(self._table, with_room, shape.requests, taken=promised)
+                shape.slots[with_room] = np.minimum(shape.slots[with_room], left)
         return int(bounds.most([rows]).item())
 
     def place(self, rows: Rows, wanted: int = 0) -> GroupFit:

@@ -2,11 +2,11 @@
 
 For example, a member requests 4 CPUs. A node has 3 free, and a less important pod takes 6 there. That node has 2 slots.
 
-Unlike `Bounds`, these counts are kept. Equal members of all gangs share one, and it is counted again only after a
+Unlike `Bounds`, these counts are kept. Equal pods of all jobs share one, and it is counted again only after a
 change on a node that suits them.
 """
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from functools import lru_cache, partial
 from typing import Final
 from weakref import WeakValueDictionary
@@ -14,9 +14,11 @@ from weakref import WeakValueDictionary
 import numpy as np
 from msgspec.structs import replace
 
+from berth.api.requests import PODS
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.columns import Amounts, Mask, Rows, grown
+from berth.core.cluster.kinds import DEVICE_CLASS
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.slots import slots_on_nodes
@@ -29,6 +31,7 @@ from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_f
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
 _CACHED_PRIORITIES: Final = 64  # few clusters have more PriorityClasses
+_NOTHING: Final[Mapping[str, Amounts]] = {}
 
 
 class _LessImportant:
@@ -73,53 +76,110 @@ class _LessImportant:
 class SlotCount:
     """The slots for members like *sample*. If a plugin fails for it, they are unlimited.
 
+    Without *victims*, only free room counts. Unless it *counts_requests*, each node that suits has unlimited slots.
+
     Attributes:
-        plugins: those that have limited the last count.
+        requests: the amounts that each member takes from its node.
     """
 
-    def __init__(self, cluster: Cluster, finder: NodeFinder, sample: PodInfo, victims: _LessImportant) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        finder: NodeFinder,
+        sample: PodInfo,
+        victims: _LessImportant | None,
+        *,
+        counts_requests: bool,
+    ) -> None:
         self._table = cluster.table
+        self._objects = cluster.objects
         self._finder = finder
         self._sample = sample
         self._victims = victims
+        self._counts_requests = counts_requests
         self._nodes_key: object = None
         self._suits: Mask = np.zeros(0, dtype=np.bool_)
-        self._requests: dict[str, int] = {}
+        self.requests: dict[str, int] = {}
         self._mark: Mark | None = None
         self._most = 0
-        self.plugins: set[str] = set()
+        self._plugins: set[str] = set()
+
+    def plugins(self) -> set[str]:
+        """Return the plugins that limit the count."""
+        self._follow_nodes()
+        return self._plugins
+
+    def suitable_rows(self) -> Rows:
+        self._follow_nodes()
+        return np.flatnonzero(self._suits)
+
+    def has_host(self, rows: Rows) -> bool:
+        """Say whether one of a few *rows* would have a slot if it were empty."""
+        return any(self._has_slot(row, is_emptied=True) for row in rows.tolist())
+
+    def has_slot(self, rows: Rows) -> bool:
+        """Say whether one of a few *rows* has a slot without evictions."""
+        return any(self._has_slot(row, is_emptied=False) for row in rows.tolist())
+
+    def on(self, rows: Rows, promised: Mapping[str, Amounts] = _NOTHING) -> Amounts:
+        """Return the slots on each of *rows*, beside the amounts that are *promised* there."""
+        self._follow_nodes()
+        victims = self._victims.amounts() if self._victims else {}
+        freed = {name: amounts[rows] for name, amounts in victims.items() if name in self.requests}
+        return slots_on_nodes(self._table, rows, self.requests, freed=freed, taken=promised) * self._suits[rows]
 
     def most(self) -> int:
         """Return the slots if no room were promised to other pods."""
         table = self._table
-        if self._nodes_key != (table.layout, table.unschedulable.tobytes()):
-            self._filter()
-        changed = table.changes.since(self._mark)
-        self._mark = table.mark()
-        if changed is None or any(map(self._suits.item, changed)):
-            self._most = self._count(np.flatnonzero(self._suits), self._victims.amounts(), {})
+        self._follow_nodes()
+        if self._mark != table.mark():
+            changed = table.changes.since(self._mark)
+            self._mark = table.mark()
+            if changed is None or any(map(self._suits.item, changed)):
+                self._most = int(self.on(self.suitable_rows()).sum())
         return self._most
 
     def beside_nominations(self, member: PodInfo) -> tuple[int, int]:
         """Return the slots that nominations leave to *member* now: without evictions, and with them."""
-        self._filter()  # a DeviceClass may have changed the requests that count
-        rows = np.flatnonzero(self._suits)
-        promised = self._finder.nominated.amounts_against(member, rows, self._requests)
-        free = self._count(rows, {}, promised)
-        victims = self._victims.amounts()
-        return free, self._count(rows, victims, promised) if victims else free
+        rows = self.suitable_rows()
+        rows = rows[self.on(rows) > 0]
+        promised = self._finder.nominated.amounts_against(member, rows, self.requests)
+        free = slots_on_nodes(self._table, rows, self.requests, taken=promised)
+        return int(free.sum()), int(self.on(rows, promised).sum())
+
+    def _has_slot(self, row: int, *, is_emptied: bool) -> bool:
+        table = self._table
+        self._follow_nodes()
+        if not self._suits.item(row):
+            return False
+        for name, amount in self.requests.items():
+            if name != PODS:
+                index = table.resource_index(name)
+                if index is None:
+                    return False
+                if amount > table.allocatable.item(index, row) - (
+                    0 if is_emptied else table.requested.item(index, row)
+                ):
+                    return False
+        return True
+
+    def _follow_nodes(self) -> None:
+        table = self._table
+        key = table.layout, table.unschedulable.tobytes(), self._objects.version(DEVICE_CLASS)
+        if self._nodes_key != key:  # a DeviceClass decides which requests count
+            self._nodes_key = key
+            self._filter()
 
     def _filter(self) -> None:
         table = self._table
         profile = self._finder.profile
-        self._nodes_key = table.layout, table.unschedulable.tobytes()
         self._suits = table.live.copy()
-        self._requests = {}
+        self.requests = {}
         self._mark = None
-        self.plugins = set()
+        self._plugins = set()
         state = CycleState()
         of_nodes = profile.checking(Checks.NODE, Checks.TAINTS)
-        resources = profile.filter_for.get(Checks.RESOURCES)
+        resources = profile.filter_for.get(Checks.RESOURCES) if self._counts_requests else None
         pre_filters = tuple(each for each in profile.pre_filter if each.name in of_nodes or each.name == resources)
         if not run_pre_filter(replace(profile, pre_filter=pre_filters), state, self._sample).status.ok:
             return
@@ -130,27 +190,28 @@ class SlotCount:
         except CycleError:  # the group's cycle meets the same error, and reports it
             return
         self._suits[rows] = results == FEASIBLE
-        self.plugins = names_of_rejecting(profile, results)
+        self._plugins = names_of_rejecting(profile, results)
         if resources:
-            self._requests = counted_requests(profile, state)
-            self.plugins.add(resources)
-
-    def _count(self, rows: Rows, victims: dict[str, Amounts], promised: dict[str, Amounts]) -> int:
-        freed = {name: amounts[rows] for name, amounts in victims.items() if name in self._requests}
-        return int(slots_on_nodes(self._table, rows, self._requests, freed=freed, taken=promised).sum())
+            self.requests = counted_requests(profile, state)
+            self._plugins.add(resources)
 
 
 class SlotCounts:
-    """The counts that waiting groups use."""
+    """The counts that waiting jobs use."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._below = lru_cache(_CACHED_PRIORITIES)(partial(_LessImportant, cluster))
         self._counts = WeakValueDictionary[Hashable, SlotCount]()
 
-    def of(self, finder: NodeFinder, sample: PodInfo, priority: int) -> SlotCount:
-        """Return the count for members with the spec of *sample*, whose group may evict pods below *priority*."""
-        key = finder, sample.spec_template, priority
+    def of(
+        self, finder: NodeFinder, sample: PodInfo, priority: int | None, *, counts_requests: bool = True
+    ) -> SlotCount:
+        """Return the count for members with the spec of *sample*, which may evict the pods below *priority*, if any."""
+        key = finder, sample.spec_template, priority, counts_requests
         if (count := self._counts.get(key)) is None:
-            count = self._counts[key] = SlotCount(self._cluster, finder, sample, self._below(priority))
+            victims = None if priority is None else self._below(priority)
+            count = self._counts[key] = SlotCount(
+                self._cluster, finder, sample, victims, counts_requests=counts_requests
+            )
         return count

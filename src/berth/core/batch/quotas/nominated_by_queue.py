@@ -1,0 +1,83 @@
+"""`NominatedByQueue`: the nominated pods and the stand-ins of each queue, so that no attempt reads those of all."""
+
+from collections import Counter
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+from berth.api.meta import PodUid
+from berth.api.pod import Pod
+from berth.core.batch.quotas.routes import Routes
+from berth.core.batch.quotas.tree import QueueTree, QuotaQueue
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.pods import PodInfo
+
+
+class Priorities(NamedTuple):
+    """The priority of a pod, and the one that it has inside its queue."""
+
+    own: int
+    in_queue: int
+
+
+class _Filed(NamedTuple):
+    uid: PodUid
+    queue: QuotaQueue | None
+    priorities: Priorities
+
+
+class NominatedByQueue:
+    """Reads only the nodes whose nominations have changed. The queue None has the pods without one."""
+
+    def __init__(self, cache: Cluster, tree: QueueTree, routes: Routes, priority_of: Callable[[Pod], int]) -> None:
+        self._cache = cache
+        self._tree = tree
+        self._routes = routes
+        self._priority_of = priority_of
+        self._version = 0
+        self._objects_key: object = None
+        self._on_node: dict[str, list[_Filed]] = {}
+        self._pods: dict[QuotaQueue | None, dict[PodUid, PodInfo]] = {}
+        self._priorities: dict[QuotaQueue | None, Counter[Priorities]] = {}
+
+    def pods(self, queue: QuotaQueue | None) -> Collection[PodInfo]:
+        self._catch_up()
+        return self._pods.get(queue, {}).values()
+
+    def priorities(self, queue: QuotaQueue | None) -> Collection[Priorities]:
+        """Return the distinct priorities of a queue's nominated pods."""
+        self._catch_up()
+        return self._priorities.get(queue, ())
+
+    def _catch_up(self) -> None:
+        nominations = self._cache.nominations
+        objects_key = self._tree.all_changed_at, self._cache.groups.epoch  # they give pods their queue and class
+        if self._version == nominations.version and self._objects_key == objects_key:
+            return
+        names: Collection[str] | None = nominations.touched_since(self._version)
+        if names is None or self._objects_key != objects_key:
+            names = {*self._on_node, *nominations.nodes()}
+        self._version = nominations.version
+        self._objects_key = objects_key
+        for name in names:  # all first, because a nomination may move between these nodes
+            self._forget(name)
+        for name in names:
+            self._read(name)
+
+    def _forget(self, node_name: str) -> None:
+        for uid, queue, priorities in self._on_node.pop(node_name, ()):
+            del self._pods[queue][uid]
+            counts = self._priorities[queue]
+            counts[priorities] -= 1
+            if not counts[priorities]:
+                del counts[priorities]
+            if not counts:
+                del self._pods[queue], self._priorities[queue]
+
+    def _read(self, node_name: str) -> None:
+        for info in self._cache.nominations.pods_on(node_name):
+            queue = self._routes.queue_of(info.pod)
+            owner = self._cache.unscheduled.get(info.key, info.pod)  # a stand-in has no group
+            priorities = Priorities(info.priority, self._priority_of(owner))
+            self._on_node.setdefault(node_name, []).append(_Filed(info.uid, queue, priorities))
+            self._pods.setdefault(queue, {})[info.uid] = info
+            self._priorities.setdefault(queue, Counter())[priorities] += 1

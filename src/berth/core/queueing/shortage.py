@@ -1,0 +1,46 @@
+"""`Shortage`: the lack of room that has made an entry fail. It tells whether freed room could serve the entry."""
+
+from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Set as AbstractSet
+from typing import Final, NamedTuple, Protocol
+
+from berth.core.cluster.columns import Rows
+from berth.core.cluster.pods import PodInfo
+from berth.core.queueing.rooms.rooms import Room
+
+
+class Freed(NamedTuple):
+    """The nodes on which room has come free, the *rooms* that are set aside there, and the *queues* that had it."""
+
+    rows: Rows
+    rooms: Sequence[Room]
+    queues: AbstractSet[Hashable]
+
+
+class Lack(NamedTuple):
+    """The cause why an attempt would fail. It names the *room* of others that has taken the free places, if any."""
+
+    room: Room | None = None
+
+
+NO_ROOM: Final = Lack()
+
+
+class Access(Protocol):
+    """The room that the rules for teams give to one entry."""
+
+    def passed(self, rooms: Sequence[Room], /) -> Collection[Room]:
+        """Return those of some rooms that its attempt would open."""
+
+    def areas(self, member: PodInfo, rows: Rows, /) -> Sequence[Rows]:
+        """Return the parts of *rows* that are open to a member. All its equals must go to the same part."""
+
+
+class Shortage(Protocol):
+    """Is noted when an attempt fails, and holds until the entry changes."""
+
+    def cause(self, freed: Freed, access: Access) -> Lack | None:
+        """Return why an attempt would fail in spite of some freed room. None if it might place or evict pods."""
+
+    def lasts_without_rooms(self) -> bool:
+        """Say whether the entry would lack free room even if none were set aside for others."""

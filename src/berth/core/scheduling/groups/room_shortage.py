@@ -1,0 +1,213 @@
+"""`RoomShortage`: proves that a waiting pod or gang still lacks room, so that it needs no attempt.
+
+For example, a team's gang needs two whole nodes in one rack. A pod ends on a node without GPUs: that node could never
+take a member. A pod ends on a GPU node that stays in use: the node has no slot. A node becomes free, but is held for
+another team: the slot is not this gang's. A node becomes free in another rack than the one free node: no rack has two.
+
+Each count is an upper bound, and the cheapest is taken first. Nothing is proved for a team's job that may evict pods,
+beyond the first of these cases. For any other job, the room of all less important pods counts as free.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from contextlib import suppress
+from typing import NamedTuple
+
+import numpy as np
+
+from berth.core.cluster.columns import ABSENT, Amounts, Rows
+from berth.core.cluster.groups import Group
+from berth.core.cluster.min_resources import needs_min_resources
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.tree import Level
+from berth.core.framework.run import guarded
+from berth.core.framework.status import Code, PluginError
+from berth.core.framework.unfinished import Progress, Unfinished
+from berth.core.queueing.rooms.rooms import Room
+from berth.core.queueing.shortage import NO_ROOM, Access, Freed, Lack
+from berth.core.scheduling.assembly import Parts
+from berth.core.scheduling.groups.search.slot_counts import SlotCount
+
+
+class Shape(NamedTuple):
+    """The members of a job that have equal specs, and the count of their slots."""
+
+    counter: SlotCount
+    members: Sequence[PodInfo]
+
+
+class Need(NamedTuple):
+    """The room that a job needs.
+
+    Attributes:
+        size: so many members of the *shapes* must find a slot.
+        minimum: the members by which quotas judge the job.
+        level: they must all go to one of its domains.
+    """
+
+    shapes: Sequence[Shape]
+    size: int
+    minimum: Sequence[PodInfo]
+    group: Group | None = None
+    level: Level | None = None
+
+
+class _Slots(NamedTuple):
+    """The rows that have slots for a shape, and the number on each."""
+
+    rows: Rows
+    counts: Amounts
+
+    def without_zeros(self) -> "_Slots":
+        return _Slots(self.rows[self.counts > 0], self.counts[self.counts > 0])
+
+
+class RoomShortage:
+    """Implements `Shortage`.
+
+    Attributes:
+        unit: that of the job's minimum. None if the job has no queue.
+        plugins: those whose events wake the job.
+        lacking: the shapes of which one must get a new slot before the job can start. Empty if that is unknown.
+        is_by_node: with evictions too, only a change on a node can give the job a slot there.
+    """
+
+    def __init__(self, parts: Parts, need: Need, unit: object, plugins: AbstractSet[str]) -> None:
+        self._parts = parts
+        self._cluster = parts.cluster
+        self._finder = parts.profiles.finders[need.minimum[0].pod.spec.scheduler_name]
+        self._layout = parts.cluster.table.layout
+        self.need = need
+        self.unit = unit
+        self.plugins = plugins
+        quotas = parts.cluster.groups.quotas
+        self._queue = quotas.queue_of(need.minimum[0].pod) if quotas and unit else None
+        self.lacking: Sequence[Shape] = ()
+        self.is_by_node = False
+
+    def cause(self, freed: Freed, access: Access) -> Lack | None:
+        if self.has_new_obstacle():
+            return None
+        if self.unit is None:
+            return NO_ROOM if self.lasts_without_rooms() else None
+        # The end of a pod of its own team may also open held room elsewhere.
+        lacking = () if self._queue in freed.queues else self.lacking
+        if lacking and self.is_by_node and not any(shape.counter.has_host(freed.rows) for shape in lacking):
+            return NO_ROOM
+        if self.may_evict():
+            return None
+        if lacking and (cause := self._cause_on(freed, lacking, access)):
+            return cause
+        return NO_ROOM if self._has_too_few() or self._lacks_min_resources() else self._cause_on_all_nodes(access)
+
+    def lasts_without_rooms(self) -> bool:
+        if self._has_too_few():
+            return True
+        if self.need.level is None:
+            return False
+        return not self._suffice([[self._slots(shape, shape.counter.suitable_rows())] for shape in self.need.shapes])
+
+    def has_new_obstacle(self) -> bool:
+        """Say whether a further plugin rejects nodes. Its events wake the job only after an attempt has met it."""
+        return not all(shape.counter.plugins() <= self.plugins for shape in self.need.shapes)
+
+    def may_evict(self) -> bool:
+        quotas = self._cluster.groups.quotas
+        return bool(quotas and self.unit and quotas.may_evict(self.unit))
+
+    # -- causes ---------------------------------------------------------------------------------------------------
+
+    def _cause_on(self, freed: Freed, shapes: Sequence[Shape], access: Access) -> Lack | None:
+        """Return why the freed nodes have no slot for some shapes. None if they have one."""
+        cause = NO_ROOM
+        for shape in shapes:
+            for slots in self._by_area(shape, freed.rows, access) if shape.counter.has_slot(freed.rows) else ():
+                passed = access.passed(freed.rooms)
+                if len(self._beside_others(shape, slots, passed).rows):
+                    return None
+                cause = Lack(next((room for room in freed.rooms if room not in passed), None))
+        return cause
+
+    def _has_too_few(self) -> bool:
+        return sum(min(counter.most(), len(members)) for counter, members in self.need.shapes) < self.need.size
+
+    def _lacks_min_resources(self) -> bool:
+        group = self.need.group
+        if group is None or not needs_min_resources(group, self.need.minimum):
+            return False
+        plugin = self._finder.profile.gang_plugins.get(group.form)
+        checks = (each.pre_place for each in self._finder.profile.pre_place if plugin and each.name == plugin.name)
+        members = [member for shape in self.need.shapes for member in shape.members]
+        rows = self._cluster.table.live_rows()
+        with self._cluster.question():
+            return any(
+                guarded(check, group, members, group.missing, rows).code is Code.UNSCHEDULABLE for check in checks
+            )
+
+    def _cause_on_all_nodes(self, access: Access) -> Lack | None:
+        shapes = self.need.shapes
+        free = [self._by_area(shape, shape.counter.suitable_rows(), access) for shape in shapes]
+        if not self._suffice(free):
+            return NO_ROOM
+        rows = {row for areas in free for slots in areas for row in slots.rows.tolist()}
+        rooms = self._parts.queue.rooms.on(map(self._cluster.table.name, sorted(rows)))
+        passed = access.passed(rooms)
+        left = [
+            [self._beside_others(shape, slots, passed) for slots in areas]
+            for shape, areas in zip(shapes, free, strict=True)
+        ]
+        return None if self._suffice(left) else Lack(next((room for room in rooms if room not in passed), None))
+
+    # -- slots ----------------------------------------------------------------------------------------------------
+
+    def _slots(self, shape: Shape, rows: Rows) -> _Slots:
+        return _Slots(rows, shape.counter.on(rows)).without_zeros()
+
+    def _by_area(self, shape: Shape, rows: Rows, access: Access) -> list[_Slots]:
+        """Return the slots of a shape that have free devices too. Areas without any are left out."""
+        free = self._slots(shape, rows)
+        areas = access.areas(shape.members[0], free.rows) if len(free.rows) else ()
+        found = (self._with_devices(shape, free if area is free.rows else self._slots(shape, area)) for area in areas)
+        return [slots for slots in found if len(slots.rows)]
+
+    def _with_devices(self, shape: Shape, slots: _Slots) -> _Slots:
+        has_claims = shape.members[0].pod.spec.resource_claims
+        for plugin in self._finder.profile.allocators if has_claims and len(slots.rows) else ():
+            with suppress(Unfinished, PluginError):  # the attempt takes the time, or reports the fault
+                is_known = plugin.name in self.plugins
+                most = (
+                    plugin.member_slots(shape.members, slots.rows, Progress((), {}), counts_all=True)
+                    if is_known
+                    else None
+                )
+                if most is not None:
+                    slots = _Slots(slots.rows, np.minimum(slots.counts, most)).without_zeros()
+        return slots
+
+    def _beside_others(self, shape: Shape, slots: _Slots, passed: Collection[Room]) -> _Slots:
+        """Return the slots that nominations leave. A job that has started or restarts may pass further rooms."""
+        group = self.need.group
+        if group and (group.placed or group.is_restarting):
+            return slots
+        opened = {stand_in.uid for room in passed for stand_in in room.stand_ins}
+        with self._cluster.groups.together(self.need.minimum):
+            promised: Mapping[str, Amounts] = self._finder.nominated.amounts_against(
+                shape.members[0], slots.rows, shape.counter.requests, without=opened
+            )
+        if not promised:
+            return slots
+        return _Slots(slots.rows, np.minimum(slots.counts, shape.counter.on(slots.rows, promised))).without_zeros()
+
+    def _suffice(self, areas_by_shape: Sequence[Sequence[_Slots]]) -> bool:
+        """Say whether enough members could have a slot, each shape in one of its areas, and all in one domain."""
+        level = self.need.level if self._layout == self._cluster.table.layout else None
+        size = len(level.names) if level else 1
+        total = np.zeros(size)
+        for shape, areas in zip(self.need.shapes, areas_by_shape, strict=True):
+            best = np.zeros(size)
+            for rows, counts in areas:
+                best = np.maximum(best, np.bincount(level.codes[rows], counts, size) if level else counts.sum())
+            total += np.minimum(best, len(shape.members))
+        if level:
+            total[ABSENT] = 0
+        return bool(total.max() >= self.need.size)

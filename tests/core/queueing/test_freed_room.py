@@ -1,0 +1,171 @@
+"""Freed room gives an attempt only to a job that it could serve, and only while it is still free."""
+
+import pytest
+from testkit.drivers.reclaiming_teams import Teams
+from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
+from testkit.live.manifests import a_node
+from testkit.live.pod_groups import VolcanoGroups
+from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespace, quota_profile, team_pods
+
+from berth.api.json_objects import merge_patch
+
+TEAMS = "abcde"
+GROUPS = VolcanoGroups()
+MODEL = "nvidia.com/gpu.product"
+
+
+def shared(*nodes, held_room=None, limit=None, **args):
+    """The team `old` owns all GPUs, so the others can only borrow."""
+    profile = quota_profile("VolcanoGangs", "NetworkTopology", **args)
+    profile["pluginConfig"] = [
+        *profile.get("pluginConfig", ()),
+        {"name": "NetworkTopology", "args": {"levels": ["rack"]}},
+    ]
+    teams = Teams(
+        profile={**profile, "config": {"heldRoom": held_room or {"forGangsAfter": "0s", "forPodsAfter": "0s"}}}
+    )
+    teams.put(a_node("cpu"), a_quota("old", 1000), *(a_quota(team, None, limit) for team in TEAMS))
+    teams.put(*(a_gpu_node(f"n{number}", gpus, labels=labels) for number, (gpus, labels) in enumerate(nodes)))
+    return teams
+
+
+def running(name, node, asked=1, team="old"):
+    return a_team_pod(team, name, asked, nodeName=node)
+
+
+def gang(team, name, size, asked=1, **spec):
+    pods = [GROUPS.join(pod, name) for pod in team_pods(team, size, asked, prefix=name)]
+    return [in_namespace(team, GROUPS.group(name, size, **spec)), *pods]
+
+
+def attempts(teams):
+    return {entry.key.rpartition("/")[2]: entry.attempts for entry in teams.queue.places}
+
+
+def tried_after_end_of(teams, *names):
+    """End some pods. Returns the jobs that have got an attempt for that, and still wait."""
+    before = attempts(teams)
+    teams.delete(*(teams.listed("pods")[name] for name in names))
+    teams.settle(2)
+    return sorted(name for name, count in attempts(teams).items() if count > before[name])
+
+
+def message(teams, pod):
+    return teams.status(pod)["conditions"][0]["message"]
+
+
+def test_one_free_gpu_gives_one_attempt():
+    teams = shared((2, {})).arrive(running("first", "n0"), running("second", "n0"))
+    teams.arrive(*(a_team_pod(team, f"{team}-{gpus}", gpus) for team in TEAMS for gpus in (2, 1)))
+    assert tried_after_end_of(teams, "first") == []
+    assert [name[-1] for name in teams.bound() if name != "second"] == ["1"]
+
+
+@pytest.mark.parametrize("guarantee", [None, 4], ids=["borrower", "due"])
+def test_a_pod_on_a_node_without_gpus_wakes_no_job_that_needs_them(guarantee):
+    teams = shared((2, {})).arrive(running("job", "n0", 2), running("service", "cpu", {"cpu": 1}))
+    teams.arrive(a_quota("a", guarantee), a_team_pod("a", "pod"), *gang("a", "gang", 2))
+    assert tried_after_end_of(teams, "service") == []
+    tried_after_end_of(teams, "job")
+    assert teams.bound()
+
+
+def test_a_job_that_sleeps_again_keeps_its_timer():
+    teams = shared((2, {}), held_room={"forGangsAfter": "20s"}).arrive(running("one", "n0"), running("two", "n0"))
+    teams.arrive(a_quota("a", 2), a_team_pod("a", "first", 2), *gang("b", "gang", 2))
+    (entry,) = teams.queue.groups
+    timer_s = teams.queue.places.timer_s(entry.key)
+    assert tried_after_end_of(teams, "one", "two") == []
+    assert list(teams.bound()) == ["first"]
+    assert teams.queue.places.timer_s(entry.key) == timer_s < teams.now_s + 20
+
+
+@pytest.mark.parametrize("news", ["node", "end"])
+def test_room_that_comes_before_a_woken_job_has_its_turn_is_not_missed(news):
+    teams = shared((1, {}), (1, {})).arrive(running("one", "n0"), running("two", "n1"))
+    teams.arrive(a_team_pod("a", "a"), a_team_pod("b", "b"))
+    teams.delete(running("one", "n0"))
+    teams.deliver_all()
+    while teams.scheduler.has_work and not teams.queue.places.can_pop():
+        teams.schedule_one()
+    assert len(teams.queue.places.active) + len(teams.queue.places.backoff) == 2
+    if news == "node":
+        teams.put(a_gpu_node("new", 1))
+    else:
+        teams.delete(running("two", "n1"))
+    assert {"a", "b"} <= teams.settle(2).bound().keys()
+
+
+def test_a_gang_for_one_rack_sleeps_while_the_free_nodes_are_in_two():
+    teams = shared(*((1, {"rack": rack}) for rack in "xxyy")).arrive(*(running(f"p{n}", f"n{n}") for n in range(4)))
+    teams.arrive(*gang("a", "gang", 2, networkTopology={"mode": "hard", "highestTierAllowed": 1}))
+    assert tried_after_end_of(teams, "p0") + tried_after_end_of(teams, "p2") == []
+    tried_after_end_of(teams, "p3")
+    assert sorted(teams.bound("gang").values()) == ["n2", "n3"]
+
+
+def test_a_gang_sleeps_while_the_free_gpus_are_of_two_models_or_of_a_closed_one():
+    models = ("H100", "H100", "L4", "L4", "T4", "T4")
+    teams = shared(*((1, {MODEL: model}) for model in models), limit={f"{GPU}.model.T4": 0}, modelLabel=MODEL)
+    teams.arrive(*(running(f"p{n}", f"n{n}") for n in range(6))).arrive(*gang("a", "gang", 2))
+    assert [name for pod in ("p0", "p2", "p4", "p5") for name in tried_after_end_of(teams, pod)] == []
+    tried_after_end_of(teams, "p1")
+    assert sorted(teams.bound("gang").values()) == ["n0", "n1"]
+
+
+def test_one_released_device_gives_one_attempt():
+    def with_claim(team, name, count):
+        return [in_namespace(team, each) for each in (a_device_claim(name, count=count), a_pod_with(name, name))]
+
+    teams = shared((0, {})).arrive(a_device_class(), a_slice("n0", "gpu-0", "gpu-1"))
+    teams.arrive(*with_claim("old", "one", 1), *with_claim("old", "two", 1))
+    teams.arrive(*(obj for team in TEAMS for count in (2, 1) for obj in with_claim(team, f"{team}-{count}", count)))
+    teams.delete(teams.listed("resourceclaims")["one"])
+    assert tried_after_end_of(teams, "one") == []
+    assert [name[-1] for name in teams.bound() if name != "two"] == ["1"]
+
+
+def test_a_driver_sleeps_until_its_min_resources_are_free():
+    teams = shared((3, {})).arrive(*(running(f"p{n}", "n0") for n in range(3)))
+    teams.arrive(*gang("a", "spark", 1, {"cpu": 1}, minResources={"cpu": "1", GPU: "2"}))
+    assert tried_after_end_of(teams, "p0") == []
+    tried_after_end_of(teams, "p1")
+    assert teams.bound("spark")
+
+
+def test_a_job_that_has_become_due_reclaims():
+    teams = shared((4, {})).arrive(
+        a_quota("old", 0), a_quota("a", 2), running("own", "n0", 1, "a"), running("loan", "n0", 3)
+    )
+    teams.arrive(a_team_pod("a", "next", 2))
+    assert teams.evicted == []
+    tried_after_end_of(teams, "own")
+    assert teams.evicted == ["loan"]
+
+
+def test_a_nomination_that_ends_by_a_binding_elsewhere_frees_its_room():
+    foreign = merge_patch(a_team_pod("old", "foreign", schedulerName="other"), {"status": {"nominatedNodeName": "n0"}})
+    teams = shared((1, {})).arrive(foreign).arrive(a_team_pod("a", "waits"))
+    assert teams.bound() == {}
+    teams.arrive(merge_patch(foreign, {"spec": {"nodeName": "cpu"}, "status": {"nominatedNodeName": ""}}))
+    assert teams.settle(2).bound("waits") == {"waits": "n0"}
+
+
+def test_a_message_names_a_hold_from_its_first_free_gpu_to_its_end():
+    teams = shared((3, {}), held_room={"forGangsAfter": "2s"}).arrive(*(running(f"p{n}", "n0") for n in range(3)))
+    large = gang("old", "large", 3)
+    teams.arrive(*large).settle(3).arrive(
+        a_team_pod("a", "small"), a_team_pod("b", "rival"), a_team_pod("c", "huge", 4)
+    )
+    assert "held" not in message(teams, "small")
+    assert tried_after_end_of(teams, "p0") == ["large", "rival", "small"]
+    assert "Room is held for" in message(teams, "small")
+    assert tried_after_end_of(teams, "p1") == ["large"]  # it is due, so it looks for victims
+    tried_after_end_of(teams, "p2")
+    assert len(teams.bound("large")) == 3
+    assert "held" not in message(teams, "small") + message(teams, "huge")
+
+
+def test_without_queues_each_end_wakes_a_pod_as_in_kube_scheduler():
+    teams = Teams(2).arrive(running("one", "n0"), running("two", "n0")).arrive(a_team_pod("a", "large", 2))
+    assert tried_after_end_of(teams, "one") == ["large"]
