@@ -28,7 +28,7 @@ from hack.bench.batch_scene import NODE_CPUS, SCHEDULER_NAME, Scene, encoded, se
 from hack.bench.drain import ALL_PODS, Drain, MeasurementError, Target, open_session, running, version_now
 from hack.bench.results import REQUESTS_PER_S
 from hack.bench.run import built_assets, scheduler_configuration
-from testkit.live.quotas import quota_profile
+from testkit.operators.stage import guide_config
 from testkit.servers.client import ApiClient, ApiError
 from testkit.servers.controlplane import ControlPlane, ControlPlaneError
 from testkit.servers.scheduler import COMMAND
@@ -75,24 +75,26 @@ class LastWrite:
         """Returns when *bound* is set and the writes have ceased."""
         seen = 0
         while not bound.is_set() or time.monotonic() < self.at_s + QUIET_S:
-            writes = await asyncio.to_thread(self._writes)
+            writes = await asyncio.to_thread(stored_writes, self._etcd)
             if writes != seen:
                 seen = writes
                 self.at_s = time.monotonic()
                 self.cpu_s = usage_of(self._pid).cpu_s
             await asyncio.sleep(POLL_S)
 
-    def _writes(self) -> int:
-        """All writes so far, but for those with which the API server renews its leases."""
-        ranges = [{"key": encoded(each + b"/"), "range_end": encoded(each + b"0")} for each in LEASE_FOLDERS]
-        answer = self._etcd.post("/v3/kv/txn", {"success": [{"requestRange": each} for each in ranges]})
-        leases = [lease for each in answer["responses"] for lease in each["response_range"].get("kvs", ())]
-        return int(answer["header"]["revision"]) - sum(int(lease["version"]) for lease in leases)
+
+def stored_writes(etcd: ApiClient) -> int:
+    """All writes so far, but for those with which the API server renews its leases."""
+    ranges = [{"key": encoded(each + b"/"), "range_end": encoded(each + b"0")} for each in LEASE_FOLDERS]
+    answer = etcd.post("/v3/kv/txn", {"success": [{"requestRange": each} for each in ranges]})
+    leases = [lease for each in answer["responses"] for lease in each["response_range"].get("kvs", ())]
+    return int(answer["header"]["revision"]) - sum(int(lease["version"]) for lease in leases)
 
 
 def berth_command(plane: ControlPlane, scene: Scene) -> list[str]:
-    plugins = quota_profile("VolcanoGangs", queuesFrom="Volcano") if scene.members else {}
-    config = scheduler_configuration(plane, profiles=[{"schedulerName": SCHEDULER_NAME, **plugins}])
+    """Jobs get the configuration of the guide for GPUs, and plain pods the default profile."""
+    fields = guide_config() if scene.members else {"profiles": [{"schedulerName": SCHEDULER_NAME}]}
+    config = scheduler_configuration(plane, **fields)
     return [str(COMMAND), f"--config={config}", "--secure-port=0"]
 
 

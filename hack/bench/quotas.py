@@ -5,7 +5,7 @@ python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 
 Ten teams with equal guarantees submit gangs of 2 to 256 GPUs, which ask for all GPU time of the cluster. An evicted
 gang starts again from zero, as one without checkpoints does. So its wait lasts until the start of its last run.
 With --models, half of the nodes have H100 and half L4, every second gang names one, and none is larger than one model.
-Guarantees for each model are then compared with plain ones.
+Guarantees for each model are then compared with plain ones. The configuration is that of the guide for GPUs.
 """
 
 import argparse
@@ -20,9 +20,10 @@ from itertools import cycle
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from testkit.builders.config import with_profile
 from testkit.live.manifests import a_node
-from testkit.live.quotas import GPU, a_quota
+from testkit.live.pod_groups import VolcanoGroups
+from testkit.live.quotas import GPU, quantities
+from testkit.operators.stage import guide_config
 
 from berth.api.json_objects import JsonObject
 
@@ -34,7 +35,9 @@ RUN_S: Final = (600, 34_000)
 LARGE: Final = 32  # GPUs; the waits of larger gangs are printed
 MODEL_LABEL: Final = "nvidia.com/gpu.product"
 MODELS: Final = ("H100", "L4")
-PLUGINS: Final = ({"name": "CapacityScheduling"}, {"name": "DevicePacking", "weight": 100})
+RACK_LABEL: Final = "example.com/rack"
+NODES_PER_RACK: Final = 16
+QUOTA_PLUGIN: Final = "CapacityScheduling"
 
 
 class Gang(NamedTuple):
@@ -83,18 +86,29 @@ def naming_models(gangs: dict[str, Gang], seed: int, nodes: int) -> dict[str, Ga
     }
 
 
+def configuration(*, has_quotas: bool, has_models: bool) -> JsonObject:
+    config = guide_config()
+    (profile,) = config["profiles"]
+    for plugins in (profile["plugins"]["multiPoint"]["enabled"], profile["pluginConfig"]):
+        plugins[:] = [plugin for plugin in plugins if has_quotas or plugin["name"] != QUOTA_PLUGIN]
+    for plugin in profile["pluginConfig"]:
+        if has_models and plugin["name"] == QUOTA_PLUGIN:
+            plugin["args"]["modelLabel"] = MODEL_LABEL
+    return config
+
+
 def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool, by_model: bool = False) -> JsonObject:
     """Return the run of `berth simulate`."""
     total = nodes * GPUS_PER_NODE
     objects = [a_node(f"n{number}", cpu="96", memory="1Ti") for number in range(nodes)]
     has_models = any(gang.model for gang in gangs.values())
-    for node, model in zip(objects, cycle(MODELS)):
-        node["metadata"]["labels"][MODEL_LABEL] = model
+    for number, (node, model) in enumerate(zip(objects, cycle(MODELS))):
+        node["metadata"]["labels"] |= {MODEL_LABEL: model, RACK_LABEL: f"r{number // NODES_PER_RACK}"}
         node["status"]["allocatable"][GPU] = str(GPUS_PER_NODE)
     names = [f"{GPU}.model.{model}" for model in MODELS] if by_model else [GPU]
     guarantee = dict.fromkeys(names, total // TEAMS // len(names))
-    config = [{"name": "CapacityScheduling", "args": {"modelLabel": MODEL_LABEL}}] if has_models else []
-    objects += (a_quota(f"team-{number}", guarantee, total) for number in range(TEAMS * has_quotas))
+    spec = {"deserved": quantities(guarantee), "capability": quantities(total)}
+    objects += (VolcanoGroups().queue(f"team-{number}", **spec) for number in range(TEAMS * has_quotas))
     rows = (
         f"{name},{it.team},{it.arrival_s}s,{it.run_s}s,{it.members},{8 * it.gpus},64Gi,{it.gpus},{it.model}\n"
         for name, it in gangs.items()
@@ -102,7 +116,7 @@ def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool
     files = {
         "cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}),
         "jobs.csv": "name,team,arrival,run time,members,cpu,memory,gpu,gpu model\n" + "".join(rows),
-        "config.json": json.dumps(with_profile(plugins={"multiPoint": {"enabled": PLUGINS}}, pluginConfig=config)),
+        "config.json": json.dumps(configuration(has_quotas=has_quotas, has_models=has_models)),
     }
     with tempfile.TemporaryDirectory() as folder:
         for name, text in files.items():

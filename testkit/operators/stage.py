@@ -16,11 +16,11 @@ from berth.api.json_objects import JsonObject, items, merge_patch, parse_time, r
 TEAMS: Final = ("vision", "speech")
 PATIENCE_S: Final = 90.0  # a Job backs off before it replaces a pod, and a grace period may be a minute
 QUIET_S: Final = 4.0  # a wrong binding or eviction shows within about a second
-_GUIDE: Final = Path(__file__).parents[2] / "examples/gpus/scheduler.yaml"
+GUIDE: Final = Path(__file__).parents[2] / "examples/gpus/scheduler.yaml"
 
 
 def guide_config() -> JsonObject:
-    return yaml.safe_load(_GUIDE.read_text(encoding="utf-8"))
+    return yaml.safe_load(GUIDE.read_text(encoding="utf-8"))
 
 
 def scene_config() -> JsonObject:

@@ -1,0 +1,50 @@
+"""The benchmark of a full cluster. Its small runs also bound the scheduler's work, as counts."""
+
+import pytest
+from hack.bench.full import THIS, arguments, on_real_server, report
+from hack.bench.full_clusters import CoreAlone
+from hack.bench.full_scene import Figures, Scene, Settings
+
+
+def started(**settings):
+    scene = Scene(CoreAlone(takes_time=False), Settings(nodes=24, queues=12, waiting=96, **settings))
+    return scene, scene.play("start")
+
+
+def test_attempts_follow_the_jobs_that_can_start():
+    scene, start = started(ends=6)
+    assert 96 <= start.attempts <= 110
+    ends = scene.play("ends")
+    assert ends.started_jobs >= 6
+    assert ends.attempts <= 10  # about 40 jobs are awake
+    assert scene.play("cpu-ends").attempts <= 1
+
+
+def test_the_holds_of_a_young_backlog_stay_put_while_nothing_changes():
+    scene, _ = started(age_s=10, phase_s=90)
+    quiet = scene.play("quiet")
+    assert quiet.attempts <= 3 * 12  # each queue's hold is renewed every 30 seconds
+    assert quiet.writes == 0
+
+
+def test_the_table_has_the_means_of_the_seeds():
+    runs = [{"ends": Figures(1, 10, None, 0.5, None, 3)}, {"ends": Figures(2, 30, None, 1.5, 0.25, 5)}]
+    assert report({THIS: runs}).splitlines()[2:] == ["| ends | Berth | 1.50 | 20 |  | 1.0 | 0.25 | 4 |"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "message"),
+    [("--size 0 1 1", "at least 1"), ("--volcano", "needs --real"), ("--phases ends ends", "want each phase once")],
+)
+def test_a_scene_that_cannot_be_played_is_refused(flags, message, capsys):
+    with pytest.raises(SystemExit):
+        arguments(flags.split())
+    assert message in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("envtest_assets")
+def test_freed_gpus_are_used_again_on_a_real_server():
+    settings = Settings(nodes=4, queues=2, waiting=12, ends=1, phase_s=1)
+    ends = on_real_server(THIS, settings, arguments(["--phases", "ends"]))["ends"]
+    assert ends.started_jobs >= 1
+    assert ends.cpu_s > 0
