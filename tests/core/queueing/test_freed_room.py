@@ -1,5 +1,6 @@
 """Freed room gives an attempt only to a job that it could serve, and only while it is still free."""
 
+import msgspec
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
@@ -7,7 +8,9 @@ from testkit.live.manifests import a_node
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespace, quota_profile, team_pods
 
+from berth.api.dra import ResourceClaim
 from berth.api.json_objects import merge_patch
+from berth.core.queueing.freed_room import release_in
 
 TEAMS = "abcde"
 GROUPS = VolcanoGroups()
@@ -125,12 +128,47 @@ def test_one_released_device_gives_one_attempt():
     assert [name[-1] for name in teams.bound() if name != "two"] == ["1"]
 
 
+@pytest.mark.parametrize(("pools", "names"), [(["n0"], ("n0",)), (["n0", "fabric"], None), (["fabric"], None)])
+def test_only_a_claim_of_local_devices_frees_room_on_its_node_alone(pools, names):
+    selector = {"nodeSelectorTerms": [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n0"]}]}]}
+    allocation = {"nodeSelector": selector, "devices": {"results": [{"pool": pool} for pool in pools]}}
+    release = release_in(msgspec.convert({"status": {"allocation": allocation}}, ResourceClaim), None)
+    assert (release and release.node_names) == names
+
+
+def test_a_pod_passes_a_hold_as_soon_as_it_has_waited_as_long():
+    teams = shared((3, {}), held_room={"forGangsAfter": "20s"})
+    teams.arrive(a_quota("old", 0), *(running(f"p{n}", "n0", team="b") for n in range(3)))
+    teams.arrive(*gang("b", "large", 3)).settle(600)
+    tried_after_end_of(teams, "p0")
+    assert teams.arrive(a_team_pod("a", "small")).settle(15).bound("small") == {}
+    assert teams.settle(10).bound("small") == {"small": "n0"}
+
+
 def test_a_driver_sleeps_until_its_min_resources_are_free():
     teams = shared((3, {})).arrive(*(running(f"p{n}", "n0") for n in range(3)))
     teams.arrive(*gang("a", "spark", 1, {"cpu": 1}, minResources={"cpu": "1", GPU: "2"}))
     assert tried_after_end_of(teams, "p0") == []
     tried_after_end_of(teams, "p1")
     assert teams.bound("spark")
+
+
+def test_a_gang_wakes_for_the_member_that_has_lost_its_room_during_the_wait():
+    teams = shared(({GPU: 1, "cpu": 0}, {})).arrive(running("job", "n0"))
+    pods = a_team_pod("a", "g-head", {"cpu": 4}), a_team_pod("a", "g-worker")
+    teams.arrive(in_namespace("a", GROUPS.group("g", 2)), *(GROUPS.join(pod, "g") for pod in pods))
+    teams.arrive(running("service", "cpu", {"cpu": 4}))
+    assert tried_after_end_of(teams, "job") == []
+    tried_after_end_of(teams, "service")
+    assert len(teams.bound("g-")) == 2
+
+
+def test_a_gang_that_has_its_slots_wakes_for_the_rest_of_its_min_resources():
+    teams = shared((2, {}), (1, {})).arrive(running("large", "n0", 2), running("small", "n1"))
+    teams.arrive(*gang("a", "g", 1, 2, minResources={GPU: "3"}))
+    assert tried_after_end_of(teams, "large") == []
+    tried_after_end_of(teams, "small")
+    assert teams.bound("g-")
 
 
 def test_a_job_that_has_become_due_reclaims():
@@ -151,8 +189,11 @@ def test_a_nomination_that_ends_by_a_binding_elsewhere_frees_its_room():
     assert teams.settle(2).bound("waits") == {"waits": "n0"}
 
 
-def test_a_message_names_a_hold_from_its_first_free_gpu_to_its_end():
-    teams = shared((3, {}), held_room={"forGangsAfter": "2s"}).arrive(*(running(f"p{n}", "n0") for n in range(3)))
+@pytest.mark.parametrize("for_pods", ["5m", "0s"])
+def test_a_message_names_a_hold_from_its_first_free_gpu_to_its_end(for_pods):
+    teams = shared((3, {}), held_room={"forGangsAfter": "2s", "forPodsAfter": for_pods}).arrive(
+        *(running(f"p{n}", "n0") for n in range(3))
+    )
     large = gang("old", "large", 3)
     teams.arrive(*large).settle(3).arrive(
         a_team_pod("a", "small"), a_team_pod("b", "rival"), a_team_pod("c", "huge", 4)

@@ -173,7 +173,7 @@ class DeviceClaims:
             name
             for claim in claims
             if all(each.uid in gone and each.resource == "pods" for each in claim.status.reserved_for)
-            for name in allocated_nodes(claim)
+            for name in _node_names(claim)
         }
 
     @contextlib.contextmanager
@@ -237,7 +237,18 @@ class DeviceClaims:
         return None if claim is None or claim.metadata.uid in self._pending else claim
 
 
-def allocated_nodes(claim: ResourceClaim) -> list[str]:
+def only_node_of(claim: ResourceClaim) -> str:
+    """Return the node that alone can use any device of a claim, if that is sure.
+
+    A claim's nodes do not show that: one local device binds the others to its node. Drivers name a local pool after its
+    node.
+    """
+    allocation = claim.status.allocation
+    pools = {result.pool for result in allocation.devices.results} if allocation else set()
+    return next(iter(pools)) if len(pools) == 1 and pools == set(_node_names(claim)) else ""
+
+
+def _node_names(claim: ResourceClaim) -> list[str]:
     """Return the nodes that the allocation of a claim names. Devices that many nodes can reach name none."""
     selector = claim.status.allocation.node_selector if claim.status.allocation else None
     fields = (each for term in selector.node_selector_terms for each in term.match_fields) if selector else ()

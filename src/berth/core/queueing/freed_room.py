@@ -15,7 +15,7 @@ import numpy as np
 from berth.api.dra import ResourceClaim
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.device_claims import allocated_nodes
+from berth.core.cluster.device_claims import only_node_of
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.places import Places
@@ -49,8 +49,8 @@ def release_in(old: Any, new: Any) -> Release | None:
     """Return the room that the change of an object may free. None if the change can help in other ways."""
     if isinstance(old, Pod):
         return Release((old.spec.node_name, old.status.nominated_node_name), old)
-    if isinstance(old, ResourceClaim) and not (new and new.status.allocation) and (names := allocated_nodes(old)):
-        return Release(names)
+    if isinstance(old, ResourceClaim) and not (new and new.status.allocation) and (name := only_node_of(old)):
+        return Release((name,))
     return None
 
 
@@ -73,6 +73,7 @@ class FreedRoom:
         self._log: list[tuple[Collection[str], Hashable]] = []  # nodes and queue of each release that these must know
 
     def note(self, release: Release) -> None:
+        self.woken = {entry: it for entry, it in self.woken.items() if self._places.get(entry.key) is entry}
         if not (self.called or self.woken):
             self._log.clear()
         quotas = self._cluster.groups.quotas

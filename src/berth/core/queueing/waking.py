@@ -72,11 +72,8 @@ class Waking:
         """Let the entries that freed room has woken have their attempt in any case, if another event may help them."""
         woken = self._freed_room.woken
         for entry in list(woken):
-            is_gone = self._places.get(entry.key) is not entry or entry.gated
-            if is_gone or (
-                self._hints.strategy(entry, hints, old, new) is not Strategy.SKIP
-                and (pre_check is None or any(map(pre_check, entry.members)))
-            ):
+            is_helped = self._hints.strategy(entry, hints, old, new) is not Strategy.SKIP
+            if is_helped and (pre_check is None or any(map(pre_check, entry.members))):
                 del woken[entry]
 
     def wake_served(self) -> None:

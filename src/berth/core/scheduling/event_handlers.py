@@ -124,6 +124,8 @@ class EventHandlers:
                 self._nomination_ended(old)
         elif old.metadata.deletion_timestamp is None and new.metadata.deletion_timestamp is not None:
             self._assumed_pod_deleted(new.uid)
+        else:  # a binding that takes long writes its node into the status
+            self._placed_elsewhere(old, new.status.nominated_node_name)
 
     def _foreign_pod_updated(self, old: Pod | None, new: Pod) -> None:
         """Follow a pending pod of another scheduler. The pod may be nominated, or want the same room as one of ours."""
@@ -151,9 +153,15 @@ class EventHandlers:
         if self._follows_resizes and is_resize_deferred(new):
             follow_resize(self._parts, new)
         wake_pods(self._parts, ASSIGNED_POD_ADD, None, new, spent_s=self._now() - start_s)
-        # Upstream relies on the next pod that ends, on any node. That does not wake the jobs of teams.
-        has_left_node = pending is not None and pending.status.nominated_node_name not in ("", new.spec.node_name)
-        if pending is not None and has_left_node and self._cluster.preemptions.policy.has_queues:
+        if pending is not None:
+            self._placed_elsewhere(pending, new.spec.node_name)
+
+    def _placed_elsewhere(self, pending: Pod, node_name: str) -> None:
+        """Free the room of a nomination that a pod has not used.
+
+        Upstream relies on the next pod that ends, on any node. That does not wake the jobs of teams.
+        """
+        if pending.status.nominated_node_name not in ("", node_name) and self._cluster.preemptions.policy.has_queues:
             self._nomination_ended(pending)
 
     def _bound_pod_updated(self, old: Pod, new: Pod) -> None:

@@ -107,6 +107,19 @@ def test_a_hold_stays_unless_another_plan_awaits_fewer_pods(is_gang):
     assert held(cluster) == {"large": ["n1"]}
 
 
+def test_a_hold_leaves_a_node_that_a_lasting_pod_has_made_useless():
+    cluster = simulation()
+    service = running("service", "n0", "500m", owner="ReplicaSet")
+    cluster.put(
+        service, running("job", "n0"), running("one", "n1"), running("two", "n1"), *gang("large", 1, cpu="1500m")
+    )
+    cluster.run(6)
+    assert held(cluster) == {"large": ["n0"]}
+    cluster.put(running("service", "n0", "1", owner="ReplicaSet"))
+    cluster.run(31)
+    assert held(cluster) == {"large": ["n1"]}
+
+
 @pytest.fixture
 def times_s(monkeypatch):
     """The times of the searches for held room."""
@@ -128,8 +141,7 @@ def test_a_hold_does_not_search_while_nothing_changes(times_s):
 
 
 def test_a_hold_searches_ever_less_often(times_s):
-    cluster = simulation(giveUpAfter="10h")
-    cluster.put(running("one", "n0"), running("two", "n0"), *gang("large", 2, cpu="2"))
+    cluster = half_empty(giveUpAfter="10h")
     for beat in range(240):
         cluster.put(merge_patch(cluster.listed("nodes")["n1"], {"metadata": {"annotations": {"beat": str(beat)}}}))
         cluster.run(30)

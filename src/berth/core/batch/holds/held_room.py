@@ -50,7 +50,6 @@ class HoldWait(msgspec.Struct):
         has_paused: its search has paused, and goes on at the next step.
         model: the GPU model of its last hold. The next search begins there, so that gathered room is kept.
         places: those for which it has competed at its last step; see `HoldKind.place_for`.
-        named: the hold that its last message names.
     """
 
     since_s: float
@@ -62,7 +61,6 @@ class HoldWait(msgspec.Struct):
     has_paused: bool = False
     model: str | None = None
     places: Sequence[Hashable] = ()
-    named: Room | None = None
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:

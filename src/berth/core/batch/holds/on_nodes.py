@@ -22,7 +22,6 @@ from berth.api.meta import PodUid
 from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
-from berth.core.batch.holds.planned_nodes import PlannedNodes
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
@@ -53,7 +52,7 @@ class RoomHolding:
         self._life_cycle = life_cycle
         self._search = RoomSearch(parts, life_cycle.ranking)
         self._searched_in_vain: dict[Hashable, float] = {}  # the time of the next search, by spec
-        self._planned = WeakKeyDictionary[QueueEntry, dict[Hashable, PlannedNodes]]()  # the last plan at each place
+        self._named = WeakKeyDictionary[QueueEntry, Hold]()  # the hold in the last message of each entry
         self._nodes_key: object = None  # at the last review
 
     def review(self) -> None:
@@ -131,28 +130,32 @@ class RoomHolding:
         return set() if any(preempted_on(cluster, name) for name in names) else names
 
     def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
-        wait = self._held.waits.get(entry)
-        if wait is None:
-            return False
         if hold := self._held.of(entry.key):
             has_news = not entry.is_group and not all(self._cluster.placed(pod.uid) for pod in hold.awaited)
             return has_news or self._has_room_elsewhere(hold)
-        if wait.named is not None and self._held.of(wait.named.owner) is not wait.named:
+        if self._is_message_outdated(entry, cause):
             return True
-        if wait.named is None and isinstance(cause.room, Hold) and not _lacks_more(entry):
-            return True
+        if (wait := self._held.waits.get(entry)) is None:
+            return False
         if entry.is_group and not self._cluster.groups.has_job_rules and any(map(self.hold_at, wait.places)):
             return False  # by the rules of 0.4, a gang takes over the hold of another only at its own attempt
         return self._life_cycle.would_search(self, WaitingJob(entry, entry.members, wait, entry.is_group))
 
+    def _is_message_outdated(self, entry: QueueEntry, cause: Lack) -> bool:
+        """Say whether the hold that an entry's message names keeps it out no more, or whether a first one does."""
+        if (named := self._named.get(entry)) is None:
+            return isinstance(cause.room, Hold) and not _lacks_more(entry)
+        return self._held.of(named.owner) is not named or bool(self.passed(entry, [named]))
+
     def forget(self, entry: QueueEntry) -> None:
         self._held.waits.pop(entry, None)
-        self._planned.pop(entry, None)
+        self._named.pop(entry, None)
         self.release(entry)
 
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
         """Advance the wait of a pod. Returns the failure, with a remark if held room concerns the pod."""
         if failure.fit_error is None or failure.is_preempting or entry.pod.spec.node_name:
+            self._named.pop(entry, None)
             self.release(entry)
             return failure
         remark = self._advance(entry, failure.fit_error.unschedulable_plugins)
@@ -167,9 +170,11 @@ class RoomHolding:
         return decision.with_remark(remark) if remark else decision
 
     def plan_attempt(self, entry: QueueEntry) -> None:
-        """Give an unschedulable entry an attempt when its wait takes the next step."""
+        """Give an unschedulable entry an attempt when its wait takes the next step, or may let it pass a hold."""
         if wait := self._held.waits.get(entry):
             self._queue.wake_at(entry, wait.wake_at_s)
+            if named := self._named.get(entry):
+                self._queue.wake_at(entry, wait.since_s + named.overtaking.wait_s)
 
     def _advance(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> str:
         """Advance the wait of an entry that has found no room, and return a remark for its message, if any."""
@@ -186,10 +191,10 @@ class RoomHolding:
                 job.wait.search_at_s = 0.0
             self._life_cycle.advance(self, job, partial(self._queue.activate, [entry.pod]))
         named = self._held.of(entry.key) or self._in_the_way(entry)
-        if wait := self._held.waits.get(entry):
-            wait.named = named
         if named is None:
+            self._named.pop(entry, None)
             return ""
+        self._named[entry] = named
         if named.entry is not entry:
             return named.kept_out_remark(entry.pod.metadata.namespace)
         named.awaited = [pod for pod in named.awaited if self._cluster.placed(pod.uid)]
@@ -198,7 +203,9 @@ class RoomHolding:
     def _in_the_way(self, entry: QueueEntry) -> Hold | None:
         if not self._held or _lacks_more(entry):
             return None
-        room = self._queue.groups.kept_out.in_the_way(self._cluster, entry.members)
+        room = self._queue.groups.kept_out.in_the_way(
+            self._cluster, entry.members, lambda room: self.passed(entry, [room])
+        )
         return room if isinstance(room, Hold) else None
 
     def _has_room_elsewhere(self, hold: Hold) -> bool:
@@ -275,23 +282,9 @@ class RoomHolding:
         if (rival := self.hold_at(place)) is not None:
             rooms.open(rival)
         try:
-            return self._best_plan(entry, place, stuck)
+            return self._search.search(entry, stuck, self._held.of(entry.key))
         finally:
             rooms.close()
-
-    def _best_plan(self, entry: QueueEntry, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
-        """Keep the nodes of the entry's hold, unless a search finds a plan that awaits fewer pods."""
-        own = self._held.of(entry.key)
-        planned = self._planned.setdefault(entry, {})
-        kept = planned[place].renewed(entry, stuck) if own and own.place == place else None
-        if kept and len(kept.awaited) == 1:
-            return kept
-        found = self._search.search(entry, stuck, own.node_names if own else ())
-        if kept and found and len(kept.awaited) <= len(found.awaited):
-            return kept
-        if found:
-            planned[place] = PlannedNodes(self._cluster, entry, found)
-        return found
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place

@@ -33,7 +33,7 @@ class Overtaking:
         self._quotas = quotas
         self._history = quotas.history
         self._owner = owner
-        self._wait_s = wait_s
+        self.wait_s = wait_s
         self._awaited: Sequence[PodInfo] = ()
         self._has_gathered = False
         self._first_passed_s = math.inf
@@ -66,7 +66,7 @@ class Overtaking:
             return True
         if team in self.stopped:
             return False
-        if self._history.now_s < since_s + self._wait_s:
+        if self._history.now_s < since_s + self.wait_s:
             return None
         if not in_question:
             self._follow_cluster()

@@ -7,10 +7,11 @@ This is the search of preemption, with the pods that may end as its victims. So 
 domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
 
 A hold repeats its search for hours. While the inputs of a group's search are the same, it gets the last result again.
+It moves only to nodes where fewer pods must end. Otherwise holds would chase each other.
 """
 
 import enum
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -37,6 +38,7 @@ from berth.core.framework.preemption.victim_plans import VictimPlan
 from berth.core.framework.preemption.victim_units import dry_run_by_node, victim_units
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
+from berth.core.queueing.rooms.rooms import Room
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.groups.group_cycle import leaves_of
 from berth.core.scheduling.groups.search.decision import Leaf
@@ -83,20 +85,29 @@ class RoomSearch:
         self._ranking = ranking
         self._last = WeakKeyDictionary[QueueEntry, tuple[object, Plan | _Lack]]()  # inputs and result
 
-    def search(self, entry: QueueEntry, stuck: Collection[PodUid], preferred: Collection[str]) -> Plan | None:
+    def search(self, entry: QueueEntry, stuck: Collection[PodUid], own: Room | None) -> Plan | None:
         """Return a plan for an entry that has just failed, or None if the end of pods cannot help.
 
-        The plan awaits none of the *stuck* pods. The *preferred* nodes are searched in any case.
+        The plan awaits none of the *stuck* pods. It leaves the nodes of the entry's *own* hold only for a gain.
 
         Raises:
             CycleError, PluginError: a plugin failed.
         """
         with self._question(entry) as finder:
-            arguments = set(stuck), set(preferred), set(self._cluster.nominations.pods())
-            found = self._cached(
-                entry, arguments, lambda: self._search(finder, entry, self._ending(), stuck, preferred)
-            )
+            arguments = set(stuck), set(own.node_names if own else ()), set(self._cluster.nominations.pods())
+            found = self._cached(entry, arguments, lambda: self._search_beside(finder, entry, stuck, own))
         return found if isinstance(found, Plan) and found.awaited else None
+
+    def _search_beside(
+        self, finder: NodeFinder, entry: QueueEntry, stuck: Collection[PodUid], own: Room | None
+    ) -> Plan | _Lack:
+        """Search all nodes. If that moves a hold, search its own nodes too: room has gathered there."""
+        held = set(own.node_names if own else ())
+        best = self._search(finder, entry, self._ending(), stuck, held)
+        if own is None or not isinstance(best, Plan) or held == {member.pod.spec.node_name for member in best.members}:
+            return best
+        staying = self._search(finder, entry, self._ending_in(own), stuck, held)
+        return staying if isinstance(staying, Plan) and 0 < len(staying.awaited) <= len(best.awaited) else best
 
     def is_hopeless(self, entry: QueueEntry) -> bool:
         """Say whether an entry would fit neither now nor on emptied nodes, even without limits and held room."""
@@ -106,10 +117,7 @@ class RoomSearch:
 
     def fits_without(self, entry: QueueEntry, pods: Iterable[PodInfo]) -> bool:
         """Say whether an entry would fit if some running pods were gone, and no room were held."""
-        are_gone = np.zeros_like(self._ranking.placed_pods().priorities, dtype=np.bool_)
-        cells = self._ranking.cells_of([pod.uid for pod in pods])
-        are_gone.put(cells[cells >= 0], True)
-        return isinstance(self._without(entry, are_gone), Plan)
+        return isinstance(self._without(entry, self._mask_of([pod.uid for pod in pods])), Plan)
 
     def _cached(self, entry: QueueEntry, arguments: object, search: Callable[[], Plan | _Lack]) -> Plan | _Lack:
         if not isinstance(entry, GroupEntry):  # the search for one pod is a single dry run
@@ -206,6 +214,20 @@ class RoomSearch:
         """Offer the pods that may end as victims, all of one rank."""
         pods = self._ranking.placed_pods()
         return VictimRanks(may_evict=~np.isnan(pods.facts[0]), ranks=np.zeros_like(pods.priorities))
+
+    def _ending_in(self, hold: Room) -> VictimRanks:
+        """Offer only those of them that run on the nodes of a hold, or that it awaits."""
+        table = self._cluster.table
+        rows = (row for row in map(table.row_of, set(hold.node_names)) if row is not None)
+        uids = [*(uid for row in rows for uid in table.pods(row)), *(pod.uid for pod in hold.awaited)]
+        ending = self._ending()
+        return VictimRanks(may_evict=ending.may_evict & self._mask_of(uids), ranks=ending.ranks)
+
+    def _mask_of(self, uids: Sequence[PodUid]) -> Mask:
+        mask = np.zeros_like(self._ranking.placed_pods().priorities, dtype=np.bool_)
+        cells = self._ranking.cells_of(uids)
+        mask.put(cells[cells >= 0], True)
+        return mask
 
 
 def _needed_leaves(parts: Parts, entry: GroupEntry) -> list[Leaf]:

@@ -28,6 +28,10 @@ class _Index(NamedTuple):
     stand_ins: Sequence[tuple[Room, PodInfo]]
 
 
+def _no_room(_room: Room) -> bool:
+    return False
+
+
 class KeptOut:
     """The entries that were rejected while room was kept. They are reported at the time *report_at_s*."""
 
@@ -56,14 +60,16 @@ class KeptOut:
             self._sleeping = {}
             self.report_at_s = math.inf
 
-    def in_the_way(self, cluster: Cluster, pods: Sequence[PodInfo], *, blames_holds: bool = True) -> Room | None:
+    def in_the_way(
+        self, cluster: Cluster, pods: Sequence[PodInfo], excused: Callable[[Room], object] = _no_room
+    ) -> Room | None:
         """Return a room of others that one of *pods* could use, judged by requests, node affinity and taints.
 
-        Of several, the one that ends first is returned.
+        Of several, the one that ends first is returned. *excused* rooms are left out.
         """
         self._catch_up(cluster.table)
         with cluster.groups.together(pods):
-            return self._first_in_the_way(cluster.table, _samples(pods), blames_holds=blames_holds)
+            return self._first_in_the_way(cluster.table, _samples(pods), excused)
 
     def with_room_for(self, table: NodeTable, pods: Sequence[PodInfo]) -> set[Room]:
         """Return the rooms that have a node on which the requests of one of *pods* are free."""
@@ -75,11 +81,13 @@ class KeptOut:
         if self._index.key != (key := (self._kept.version, table.membership)):
             self._index = _index_of(key, self._kept, table)
 
-    def _first_in_the_way(self, table: NodeTable, pods: Iterable[PodInfo], *, blames_holds: bool) -> Room | None:
+    def _first_in_the_way(
+        self, table: NodeTable, pods: Iterable[PodInfo], excused: Callable[[Room], object]
+    ) -> Room | None:
         for pod in pods:
             for index in map(int, _with_room(table, self._index.rows, pod)):
                 room, stand_in = self._index.stand_ins[index]
-                if room.is_for(pod) or (room.members and not blames_holds):
+                if room.is_for(pod) or excused(room):
                     continue
                 is_kept_out = self._kept.counts(stand_in.pod, against=pod.pod)
                 if is_kept_out and suits(table, self._index.rows.item(index), pod):

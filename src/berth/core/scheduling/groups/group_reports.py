@@ -218,7 +218,7 @@ class GroupReports:
         pods = [each for each in entry.members if cluster.pending(each.pod) and not cluster.is_assumed(each.uid)]
         is_behind_older = entry in self._parts.queue.parked
         lacks_more = is_behind_older or bool(entry.shortage and entry.shortage.lasts_without_rooms())
-        room = self._admission.kept_out.in_the_way(cluster, pods, blames_holds=not lacks_more)
+        room = self._admission.kept_out.in_the_way(cluster, pods, lambda room: lacks_more and room.members)
         if room is None or entry.uid in room.told:
             return
         room.told.add(entry.uid)

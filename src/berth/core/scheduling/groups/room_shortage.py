@@ -68,7 +68,7 @@ class RoomShortage:
     Attributes:
         unit: that of the job's minimum. None if the job has no queue.
         plugins: those whose events wake the job.
-        lacking: the shapes of which one must get a new slot before the job can start. Empty if that is unknown.
+        needs_new_slot: the job cannot start in free room unless some member gets a further slot.
         is_by_node: with evictions too, only a change on a node can give the job a slot there.
     """
 
@@ -82,7 +82,7 @@ class RoomShortage:
         self.plugins = plugins
         quotas = parts.cluster.groups.quotas
         self._queue = quotas.queue_of(need.minimum[0].pod) if quotas and unit else None
-        self.lacking: Sequence[Shape] = ()
+        self.needs_new_slot = False
         self.is_by_node = False
 
     def cause(self, freed: Freed, access: Access) -> Lack | None:
@@ -91,14 +91,13 @@ class RoomShortage:
         if self.unit is None:
             return NO_ROOM if self.lasts_without_rooms() else None
         # The end of a pod of its own team may also open held room elsewhere.
-        lacking = () if self._queue in freed.queues else self.lacking
-        if lacking and self.is_by_node and not any(shape.counter.has_host(freed.rows) for shape in lacking):
+        asks_freed_nodes = self.needs_new_slot and self._queue not in freed.queues
+        has_host = (shape.counter.has_host(freed.rows) for shape in self.need.shapes)
+        if asks_freed_nodes and self.is_by_node and not any(has_host):
             return NO_ROOM
         if self.may_evict():
             return None
-        if lacking and (cause := self._cause_on(freed, lacking, access)):
-            return cause
-        return NO_ROOM if self._has_too_few() or self._lacks_min_resources() else self._cause_on_all_nodes(access)
+        return (self._cause_on(freed, access) if asks_freed_nodes else None) or self._cause_on_all_nodes(access)
 
     def lasts_without_rooms(self) -> bool:
         if self._has_too_few():
@@ -117,10 +116,10 @@ class RoomShortage:
 
     # -- causes ---------------------------------------------------------------------------------------------------
 
-    def _cause_on(self, freed: Freed, shapes: Sequence[Shape], access: Access) -> Lack | None:
-        """Return why the freed nodes have no slot for some shapes. None if they have one."""
+    def _cause_on(self, freed: Freed, access: Access) -> Lack | None:
+        """Return why the freed nodes have no slot for any member. None if they have one."""
         cause = NO_ROOM
-        for shape in shapes:
+        for shape in self.need.shapes:
             for slots in self._by_area(shape, freed.rows, access) if shape.counter.has_slot(freed.rows) else ():
                 passed = access.passed(freed.rooms)
                 if len(self._beside_others(shape, slots, passed).rows):
@@ -145,6 +144,11 @@ class RoomShortage:
             )
 
     def _cause_on_all_nodes(self, access: Access) -> Lack | None:
+        if self._has_too_few():
+            return NO_ROOM
+        if self._lacks_min_resources():
+            self.needs_new_slot = False  # it may have its slots by now, and any node adds to that sum
+            return NO_ROOM
         shapes = self.need.shapes
         free = [self._by_area(shape, shape.counter.suitable_rows(), access) for shape in shapes]
         if not self._suffice(free):

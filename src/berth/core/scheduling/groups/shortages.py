@@ -54,14 +54,14 @@ class _GroupShortage(RoomShortage):
             return False
         return self._count_fitting() == self.fitting and not self.has_new_obstacle()
 
-    def _count_fitting(self) -> list[int] | None:
-        """Return for each shape the most members that fit now, or None if evictions might make room for enough."""
-        free = []
+    def _count_fitting(self) -> int | None:
+        """Return the most members that fit now, or None if evictions might make room for enough of them."""
+        free = 0
         most = 0
         with self._cluster.groups.together(self.need.minimum):
             for counter, members in self.need.shapes:
                 without_evictions, with_evictions = counter.beside_nominations(members[0])
-                free.append(min(without_evictions, len(members)))
+                free += min(without_evictions, len(members))
                 most += min(with_evictions, len(members))
         return free if most < self.need.size else None
 
@@ -103,7 +103,7 @@ class Shortages:
         entry.shortage = shortage = RoomShortage(self._parts, need, unit, rejecting)
         by_node = profile.checking(*ROOM_CHECKS)
         if rejecting <= by_node and not self._has_devices(entry.members):
-            shortage.lacking = need.shapes
+            shortage.needs_new_slot = True
             # A filter that has rejected no node may have made a preemption fail.
             shortage.is_by_node = {plugin.name for plugin in profile.filter} <= by_node | failure.skipped_filters
 
@@ -130,7 +130,7 @@ class Shortages:
             of_groups = {plugin.name for plugin in (*profile.gang_plugins.values(), profile.topology_plugin) if plugin}
             is_by_node = shortage.plugins <= profile.checking(*ROOM_CHECKS) | of_groups
             shortage.is_by_node = is_by_node and not needs_min_resources(group, entry.members)
-            shortage.lacking = _lacking(need, shortage.fitting) if shortage.fitting or shortage.is_by_node else ()
+            shortage.needs_new_slot = shortage.fitting is not None or shortage.is_by_node
         return replace(decision, obstacles=shortage.decision.obstacles)
 
     def _need_of(self, profile: Profile, leaf: Leaf, minimum: Sequence[PodInfo], *, has_queue: bool) -> Need:
@@ -161,10 +161,3 @@ class Shortages:
 
     def _is_nominated(self, members: Sequence[PodInfo]) -> bool:
         return any(self._cluster.nominations.node_of(each.uid) for each in members)
-
-
-def _lacking(need: Need, fitting: Sequence[int] | None) -> Sequence[Shape]:
-    """Return the shapes that have too few slots. Without a count that proves the failure, a slot for any may help."""
-    if fitting is None:
-        return need.shapes
-    return [shape for shape, count in zip(need.shapes, fitting, strict=True) if count < len(shape.members)]
