@@ -1,5 +1,7 @@
 """Freed room gives an attempt only to a job that it could serve, and only while it is still free."""
 
+import gc
+
 import msgspec
 import pytest
 from testkit.drivers.reclaiming_teams import Teams
@@ -10,7 +12,9 @@ from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, in_namespa
 
 from berth.api.dra import ResourceClaim
 from berth.api.json_objects import merge_patch
+from berth.core.batch.holds.held_room import Hold
 from berth.core.queueing.freed_room import release_in
+from berth.core.scheduling.groups.room_shortage import RoomShortage
 
 TEAMS = "abcde"
 GROUPS = VolcanoGroups()
@@ -210,3 +214,29 @@ def test_a_message_names_a_hold_from_its_first_free_gpu_to_its_end(for_pods):
 def test_without_queues_each_end_wakes_a_pod_as_in_kube_scheduler():
     teams = Teams(2).arrive(running("one", "n0"), running("two", "n0")).arrive(a_team_pod("a", "large", 2))
     assert tried_after_end_of(teams, "one") == ["large"]
+
+
+def test_a_fault_in_the_check_costs_no_job_its_turn(monkeypatch, caplog):
+    teams = shared((2, {})).arrive(running("job", "n0", 2)).arrive(a_team_pod("a", "a"), a_team_pod("b", "b"))
+    monkeypatch.setattr(RoomShortage, "cause", lambda *_: 1 / 0)
+    tried_after_end_of(teams, "job")
+    assert sorted(teams.bound()) == ["a", "b"]
+    assert "a/a: the check of its shortage broke off" in caplog.text
+
+
+def test_the_hold_of_a_deleted_job_is_not_kept_in_memory():
+    teams = shared((2, {}), held_room={"forPodsAfter": "2s"}).arrive(running("one", "n0"), running("two", "n0"))
+    large = a_team_pod("old", "large", 2)
+    teams.arrive(large).settle(3)
+    tried_after_end_of(teams, "one")
+    (entry,) = teams.queue.places
+    assert len(holds_of(entry)) == 1
+    teams.delete(large)
+    teams.settle(40)
+    teams.queue.groups.kept_out.with_room_for(teams.cluster.table, [])  # its index has the rooms of its last use
+    assert holds_of(entry) == []
+
+
+def holds_of(entry):
+    gc.collect()
+    return [each for each in gc.get_referrers(entry) if isinstance(each, Hold)]

@@ -7,6 +7,7 @@ Only an entry with a `Shortage` is treated so. The hints *call* it at the event,
 So pods that end together cost one judgement. It gets its attempt in any case if another event or a timer concerns it.
 """
 
+import logging
 from collections.abc import Callable, Collection, Hashable, Iterator
 from typing import Any, NamedTuple
 
@@ -23,6 +24,8 @@ from berth.core.queueing.queue_rules import NoRules, QueueRules
 from berth.core.queueing.queueing_hints import Strategy
 from berth.core.queueing.rooms.rooms import Rooms
 from berth.core.queueing.shortage import Freed
+
+_LOG = logging.getLogger(__name__)
 
 
 class Release(NamedTuple):
@@ -92,9 +95,7 @@ class FreedRoom:
             if self._places.unschedulable.awake.get(entry.key) is entry:
                 if call.since not in freed:
                     freed[call.since] = self._freed_since(call.since)
-                # A hold stops the teams that wait while its room gathers, also those that need more of it.
-                self.rules.access_of(entry).passed(freed[call.since].rooms)
-                if not self._is_futile(entry, freed[call.since]):
+                if not self._is_futile(entry, freed[call.since], meets_holds=True):
                     self.woken[entry] = _Woken(self._places.timer_s(entry.key), call.since)
                     yield entry, call
 
@@ -103,7 +104,7 @@ class FreedRoom:
         woken = self.woken.pop(entry, None)
         if woken is None or woken.timer_s <= self._clock() or (isinstance(entry, GroupEntry) and entry.has_changed):
             return None
-        return woken.timer_s if self._is_futile(entry, self._freed_since(woken.since)) else None
+        return woken.timer_s if self._is_futile(entry, self._freed_since(woken.since), meets_holds=False) else None
 
     def _freed_since(self, index: int) -> Freed:
         table = self._cluster.table
@@ -112,6 +113,14 @@ class FreedRoom:
         rooms = self._rooms.on(map(table.name, rows))
         return Freed(np.array(rows, dtype=np.intp), rooms, {queue for _, queue in releases})
 
-    def _is_futile(self, entry: QueueEntry, freed: Freed) -> bool:
-        cause = entry.shortage.cause(freed, self.rules.access_of(entry)) if entry.shortage else None
-        return cause is not None and not self.rules.needs_attempt(entry, cause)
+    def _is_futile(self, entry: QueueEntry, freed: Freed, *, meets_holds: bool) -> bool:
+        """If the entry *meets_holds*, those on the freed nodes note its team, even if it needs more than is free."""
+        try:
+            access = self.rules.access_of(entry)
+            if meets_holds and freed.rooms:
+                access.passed(freed.rooms)
+            cause = entry.shortage.cause(freed, access) if entry.shortage else None
+            return cause is not None and not self.rules.needs_attempt(entry, cause)
+        except Exception:  # noqa: BLE001 - one job must not cost the others their turn
+            _LOG.exception("%s: the check of its shortage broke off, so it is tried", entry.key)
+            return False

@@ -15,7 +15,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from functools import partial, reduce
 from operator import or_
-from typing import Final
+from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from berth.api.meta import PodUid
@@ -41,6 +41,13 @@ from berth.core.scheduling.groups.search.decision import RootDecision
 _LONGEST_WAIT_S: Final = 86_400.0  # of such a borrower; with half a day, a busy cluster does a twentieth less work
 
 
+class _Named(NamedTuple):
+    """The hold in the last message of an entry. A reference to it would keep its entry alive."""
+
+    owner: str
+    since_s: float
+
+
 class RoomHolding:
     """The holds on room, at most one for each team's queue and GPU model. Implements `HoldKind`."""
 
@@ -52,7 +59,7 @@ class RoomHolding:
         self._life_cycle = life_cycle
         self._search = RoomSearch(parts, life_cycle.ranking)
         self._searched_in_vain: dict[Hashable, float] = {}  # the time of the next search, by spec
-        self._named = WeakKeyDictionary[QueueEntry, Hold]()  # the hold in the last message of each entry
+        self._named = WeakKeyDictionary[QueueEntry, _Named]()
         self._nodes_key: object = None  # at the last review
 
     def review(self) -> None:
@@ -143,9 +150,16 @@ class RoomHolding:
 
     def _is_message_outdated(self, entry: QueueEntry, cause: Lack) -> bool:
         """Say whether the hold that an entry's message names keeps it out no more, or whether a first one does."""
-        if (named := self._named.get(entry)) is None:
+        if entry not in self._named:
             return isinstance(cause.room, Hold) and not _lacks_more(entry)
-        return self._held.of(named.owner) is not named or bool(self.passed(entry, [named]))
+        hold = self._named_hold(entry)
+        return hold is None or bool(self.passed(entry, [hold]))
+
+    def _named_hold(self, entry: QueueEntry) -> Hold | None:
+        """Return the hold in an entry's message, unless it has ended."""
+        named = self._named.get(entry)
+        hold = self._held.of(named.owner) if named else None
+        return hold if named and hold and hold.since_s == named.since_s else None
 
     def forget(self, entry: QueueEntry) -> None:
         self._held.waits.pop(entry, None)
@@ -155,7 +169,6 @@ class RoomHolding:
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
         """Advance the wait of a pod. Returns the failure, with a remark if held room concerns the pod."""
         if failure.fit_error is None or failure.is_preempting or entry.pod.spec.node_name:
-            self._named.pop(entry, None)
             self.release(entry)
             return failure
         remark = self._advance(entry, failure.fit_error.unschedulable_plugins)
@@ -173,7 +186,7 @@ class RoomHolding:
         """Give an unschedulable entry an attempt when its wait takes the next step, or may let it pass a hold."""
         if wait := self._held.waits.get(entry):
             self._queue.wake_at(entry, wait.wake_at_s)
-            if named := self._named.get(entry):
+            if named := self._named_hold(entry):
                 self._queue.wake_at(entry, wait.since_s + named.overtaking.wait_s)
 
     def _advance(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> str:
@@ -194,7 +207,7 @@ class RoomHolding:
         if named is None:
             self._named.pop(entry, None)
             return ""
-        self._named[entry] = named
+        self._named[entry] = _Named(named.owner, named.since_s)
         if named.entry is not entry:
             return named.kept_out_remark(entry.pod.metadata.namespace)
         named.awaited = [pod for pod in named.awaited if self._cluster.placed(pod.uid)]

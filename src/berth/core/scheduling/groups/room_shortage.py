@@ -175,15 +175,10 @@ class RoomShortage:
         return [slots for slots in found if len(slots.rows)]
 
     def _with_devices(self, shape: Shape, slots: _Slots) -> _Slots:
-        has_claims = shape.members[0].pod.spec.resource_claims
-        for plugin in self._finder.profile.allocators if has_claims and len(slots.rows) else ():
+        allocators = (plugin for plugin in self._finder.profile.allocators if plugin.name in self.plugins)
+        for plugin in allocators if shape.members[0].pod.spec.resource_claims and len(slots.rows) else ():
             with suppress(Unfinished, PluginError):  # the attempt takes the time, or reports the fault
-                is_known = plugin.name in self.plugins
-                most = (
-                    plugin.member_slots(shape.members, slots.rows, Progress((), {}), counts_all=True)
-                    if is_known
-                    else None
-                )
+                most = plugin.member_slots(shape.members, slots.rows, Progress((), {}), counts_all=True)
                 if most is not None:
                     slots = _Slots(slots.rows, np.minimum(slots.counts, most)).without_zeros()
         return slots
