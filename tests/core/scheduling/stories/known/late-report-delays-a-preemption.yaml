@@ -1,4 +1,4 @@
-# late guarantee: Seed 21624. A late NUMA report makes a preemption fail. The next one does not wake the gang, which waits five minutes.
+# missed turn: Seed 21624. A late NUMA report makes a preemption fail. The next one does not wake the gang, which waits five minutes.
 features: {"places": ["b0/r1", "", "b0/r0", "b0/r1", "b1/r0", "b0/r0"], "numa_lag_s": 9}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
