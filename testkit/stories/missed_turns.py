@@ -18,7 +18,9 @@ def missed_turns(scheduler: Scheduler) -> Iterator[Violation]:
         if entry.shortage is None:
             continue
         attempt = questions.attempt(entry.pod)
+        # A pod that is being deleted needs no eviction. The job's turn comes when that pod is gone.
+        victims = [victim for victim in attempt.victims if victim.pod.metadata.deletion_timestamp is None]
         if attempt.status.ok or attempt.assignments:
             yield Violation("missed turn", f"{entry.key} sleeps, and could start")
-        elif attempt.victims:
-            yield Violation("missed turn", f"{entry.key} sleeps, and could evict {attempt.victims[0].key}")
+        elif victims:
+            yield Violation("missed turn", f"{entry.key} sleeps, and could evict {victims[0].key}")
