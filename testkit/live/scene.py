@@ -86,7 +86,7 @@ class Scene:
                 return found
             if time.monotonic() > until:
                 raise SchedulerError(f"not within {deadline_s:g} s: {what}\n{self._logs()}")
-            if self._watched is not None:
+            if self._watched is not None and self._watched.should_run:
                 self._watched.check()
             # Poll slow probes less often, because the servers share this machine.
             time.sleep(max(POLL_S, 3 * (time.monotonic() - asked_s)))

@@ -58,6 +58,7 @@ class SchedulerProcess:
             self._command.append(f"--config={path}")
         self._environment = {**os.environ, **(environment or {})}
         self._process: subprocess.Popen[bytes] | None = None
+        self.should_run = False  # from its start, until a test ends it or waits for its end
 
     def __enter__(self) -> Self:
         return self.start()
@@ -72,6 +73,7 @@ class SchedulerProcess:
             self._process = subprocess.Popen(
                 self._command, stdout=output, stderr=output, env=self._environment, start_new_session=True
             )
+        self.should_run = True
         return self
 
     @property
@@ -123,6 +125,7 @@ class SchedulerProcess:
 
     def wait_ended(self, deadline_s: float = DEADLINE_S) -> int:
         """The exit code, once the process has ended by itself."""
+        self.should_run = False
         try:
             return self.process.wait(deadline_s)
         except subprocess.TimeoutExpired as expired:
@@ -135,6 +138,7 @@ class SchedulerProcess:
 
     def kill(self) -> None:
         """Sends SIGKILL, if the process is running."""
+        self.should_run = False
         if self.is_running:
             self.process.kill()
             self.process.wait()
