@@ -7,7 +7,7 @@ call ends in this module. They are never turned off again, because their state m
 import math
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from berth.api.meta import PodUid
 from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
@@ -50,18 +50,24 @@ from berth.core.scheduling.waiting.time_budgets import TimeBudgets
 T = TypeVar("T")
 
 
-class _TeamAccess(NamedTuple):
-    """Implements `Access`."""
+class _TeamAccess:
+    """Implements `Access` for one judgement of an entry, in which each hold is asked once."""
 
-    entry: QueueEntry
-    holding: RoomHolding
-    models: ModelCycles
+    def __init__(self, entry: QueueEntry, holding: RoomHolding, models: ModelCycles) -> None:
+        self._entry = entry
+        self._holding = holding
+        self._models = models
+        self._asked: set[Room] = set()
+        self._passed: set[Room] = set()
 
     def passed(self, rooms: Sequence[Room], /) -> Collection[Room]:
-        return self.holding.passed(self.entry, rooms)
+        if new := [room for room in rooms if room not in self._asked]:
+            self._asked.update(new)
+            self._passed.update(self._holding.passed(self._entry, new))
+        return self._passed.intersection(rooms)
 
     def areas(self, member: PodInfo, rows: Rows, /) -> Sequence[Rows]:
-        return self.models.areas(self.entry, member, rows)
+        return self._models.areas(self._entry, member, rows)
 
 
 class Batch:

@@ -36,5 +36,7 @@ def slots_on_nodes(
     slots = np.full(len(rows), UNLIMITED)
     for name, amount in requests.items():
         free = free_amounts(table, name, rows, freed.get(name, 0))
-        slots = np.minimum(slots, (free - np.minimum(taken.get(name, 0), free)) // amount)
+        if name in taken:
+            free -= np.minimum(taken[name], free)
+        np.minimum(slots, free // amount, out=slots)
     return slots

@@ -25,6 +25,7 @@ from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.cluster.columns import distinct
 from berth.core.cluster.slots import slots_on_nodes
 from berth.core.framework.interface import EXTENDER
 from berth.core.framework.preemption.eligibility import preempted_on
@@ -230,8 +231,8 @@ class RoomHolding:
         if len(hold.members) <= 1 or is_too_soon or hold.fewest_awaited >= hold.hurried_awaited:
             return False
         table = self._cluster.table
-        rows = table.changed_since(hold.mark)
-        rows = table.live_rows() if rows is None else rows[table.live[rows]]
+        rows = table.changes.entries_since(hold.mark)
+        rows = table.live_rows() if rows is None else distinct(rows[table.live[rows]])
         promised = self._cluster.nominations.nodes()  # lacks the hold's own nodes while it is open
         for row in rows[slots_on_nodes(table, rows, hold.largest) > 0].tolist():
             name = table.name(row)

@@ -97,7 +97,10 @@ class RoomShortage:
             return NO_ROOM
         if self.may_evict():
             return None
-        return (self._cause_on(freed, access) if asks_freed_nodes else None) or self._cause_on_all_nodes(access)
+        cause = self._cause_on(freed, access) if asks_freed_nodes else None
+        if cause or (asks_freed_nodes and self.need.group is None):  # one slot is enough for a single pod
+            return cause
+        return self._cause_on_all_nodes(access)
 
     def lasts_without_rooms(self) -> bool:
         if self._has_too_few():
@@ -189,6 +192,9 @@ class RoomShortage:
         if group and (group.placed or group.is_restarting):
             return slots
         opened = {stand_in.uid for room in passed for stand_in in room.stand_ins}
+        on_nodes = map(self._cluster.nominations.pods_on, map(self._cluster.table.name, slots.rows.tolist()))
+        if all(pod.uid in opened for pods in on_nodes for pod in pods):  # the job's rights make no difference
+            return slots
         with self._cluster.groups.together(self.need.minimum):
             promised: Mapping[str, Amounts] = self._finder.nominated.amounts_against(
                 shape.members[0], slots.rows, shape.counter.requests, without=opened

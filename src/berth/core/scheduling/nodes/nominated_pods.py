@@ -158,8 +158,9 @@ class NominatedPodsCache:
             found = self._counted(pod.pod)
         by_row = found.by_row
         if by_row and len(rows) not in (1, len(table)):
-            is_wanted = np.isin(list(by_row), rows, kind="table").tolist()
-            by_row = dict(compress(by_row.items(), is_wanted))
+            is_wanted = np.zeros_like(table.live)
+            is_wanted[rows] = True
+            by_row = dict(compress(by_row.items(), is_wanted[list(by_row)].tolist()))
         own_row = found.row_of.get(pod.uid)
         if own_row in by_row:
             by_row = by_row.copy()
