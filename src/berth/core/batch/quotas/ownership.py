@@ -81,6 +81,7 @@ class _Division(NamedTuple):
         units: by the uid of each pod, without those of the children.
         borrowed: the same with those of the children, the most important first.
         minimums: the units of gangs that are short or have members that go last, without those of the children.
+        owners: for each of its own pods without a group, the one of its own pods that controls it, if any.
     """
 
     epoch: int | None
@@ -88,6 +89,7 @@ class _Division(NamedTuple):
     owned: list[Load]
     borrowed: dict[PodUid, PlacedUnit]
     minimums: list[PlacedUnit]
+    owners: dict[PodUid, PodUid]
 
 
 def fits(demand: Demand, guarantee: Demand, used: Demand, added: Demand) -> bool:
@@ -154,6 +156,11 @@ class Ownership:
         """Return the minimums of a queue's gangs that are short, or have members that go last."""
         return self._division(queue).minimums if self._groups.is_on else ()
 
+    def owners(self, queue: QuotaQueue) -> dict[PodUid, PodUid]:
+        """Return the controller of each running pod of a queue that has no group, if that is another of its pods."""
+        division = self._division(queue)
+        return {uid: owner for uid, owner in division.owners.items() if uid in division.units}
+
     def idles(self, unit: PlacedUnit) -> bool:
         """Say whether a unit's gang lacks its minimum. Members in other queues count too."""
         if (gang := unit.short_gang) is None:
@@ -192,6 +199,8 @@ class Ownership:
         if unit is None or old[1:] != new[1:] or _importance(old) != _importance(new):
             return False
         if before.labels != after.labels or before.annotations != after.annotations:  # they may name a group
+            return False
+        if before.controller_uid != after.controller_uid:
             return False
         unit.pods = tuple(new.info if pod is old.info else pod for pod in unit.pods)
         return True
@@ -255,7 +264,10 @@ class Ownership:
                 borrowed[unit] = None
         epoch = self._groups.epoch if grouped or any(child.epoch is not None for child in below) else None
         minimums = [unit for unit in units if unit.short_gang or unit.last_to_go]
-        return _Division(epoch, _by_uid(units), owned, _by_uid(borrowed), minimums)
+        by_uid = _by_uid(units)
+        controllers = ((charge.info.uid, charge.info.pod.metadata.controller_uid) for charge in single)
+        owners = {uid: PodUid(owner) for uid, owner in controllers if owner and owner in by_uid}
+        return _Division(epoch, by_uid, owned, _by_uid(borrowed), minimums, owners)
 
     def _running(self, queue: QuotaQueue) -> tuple[list[Charge], dict[Group, dict[Group, list[Charge]]]]:
         """Return a queue's running pods without a group, and the others by the root of their group and by group."""

@@ -7,8 +7,8 @@ queues run on borrowed room, whatever their priority. It prefers victims in this
 2. Units of other queues that use a resource which it lacks on their node, in the order of `lenders`.
 3. The pods of its own queue, by priority.
 
-A member that is alone in its role, such as a driver, goes after the others of its gang. `QuotaRules` says which victims
-go together.
+A member that is alone in its role, such as a driver, goes after the others of its gang. Without a gang, a pod goes
+after the pods that it controls, because they would end with it. `QuotaRules` says which victims go together.
 Pods without a queue evict only each other, and are not reclaimed. If they are system-critical, they go by priority.
 
 A nomination counts against the pods of other queues, unless they could reclaim the room. Otherwise the replacements of
@@ -156,7 +156,11 @@ class QuotaPolicy(PriorityPolicy):
                 self._shift_ranks(answer, pods, queue)
 
     def _shift_ranks(self, answer: VictimRanks, pods: PlacedPods, queue: QuotaQueue) -> None:
-        """Let an idle gang go before its equals, and a driver after the minimum of its gang."""
+        """Let an idle gang go before its equals, and a driver after the minimum of its gang, or after its own pods."""
+        if self._cluster.groups.has_job_rules and (owners := self._quotas.ownership.owners(queue)):
+            cells = np.array([pods.cells.cells_of(list(uids)) for uids in (owners, owners.values())])
+            of_pods, of_owners = cells[:, (cells >= 0).all(axis=0)]
+            np.maximum.at(answer.ranks, np.unravel_index(of_owners, answer.ranks.shape), answer.ranks.take(of_pods) + 1)
         for minimum in self._quotas.ownership.special_minimums(queue):
             needed = _known(pods.cells.cells_of([pod.uid for pod in minimum.pods]))
             idles = self._quotas.ownership.idles(minimum)
