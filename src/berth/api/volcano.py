@@ -22,8 +22,10 @@ NAMESPACES_ANNOTATION: Final = "berth.dev/namespaces"  # on a Queue, as is the n
 MIN_RUN_TIME_ANNOTATION: Final = "berth.dev/min-run-time"
 PREEMPTABLE_KEY: Final = "volcano.sh/preemptable"  # an annotation or a label
 ADMITTED_ANNOTATION: Final = "berth.dev/queue"  # on a pod; its binding sets it
+ELSEWHERE_ANNOTATION: Final = "berth.dev/late-members-elsewhere"  # on a PodGroup, or on its driver
 READ_ANNOTATIONS: Final = (
     ADMITTED_ANNOTATION,
+    ELSEWHERE_ANNOTATION,
     PREEMPTABLE_KEY,
     *GROUP_ANNOTATIONS,
     QUEUE_ANNOTATION,
@@ -90,6 +92,11 @@ class VolcanoQueue(ApiStruct, frozen=True):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: VolcanoQueueSpec = VolcanoQueueSpec()
     status: VolcanoQueueStatus = msgspec.field(default_factory=VolcanoQueueStatus)
+
+
+def has_late_members_elsewhere(meta: ObjectMeta) -> bool:
+    """Say whether a PodGroup or a driver declares that the late members do not use the driver's nodes."""
+    return meta.annotations.get(ELSEWHERE_ANNOTATION, "").lower() == "true"
 
 
 def is_unpreemptable(meta: ObjectMeta) -> bool:

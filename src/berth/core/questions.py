@@ -99,7 +99,7 @@ class Questions:
         self._batch = batch
         self.quotas = batch.quotas
         self.held_room = batch.held_room
-        self.crowding = batch.crowding
+        self.turns_at_s = batch.turns_at_s
         self.eviction_delay = batch.eviction_delay
         self._attempts = attempts
         self.cluster = parts.cluster

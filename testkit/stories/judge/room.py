@@ -7,7 +7,7 @@ from typing import NamedTuple
 from testkit.stories.judge.limits import Place
 from testkit.stories.judge.racks import keeps_limits, places_of_members
 from testkit.stories.judge.snapshot import GPU, MODEL, REFUSED, Amounts, Group, Node, Pod, Queue, Snapshot, total
-from testkit.stories.judge.units import ORDERS, fits, is_covered, is_named, is_within, minimum_of, with_segments
+from testkit.stories.judge.units import ORDERS, fits, is_named, is_within, minimum_of, with_segments
 
 
 @dataclass(eq=False)
@@ -94,15 +94,16 @@ def _needed_by_started(group: Group, members: list[Pod]) -> list[Pod]:
     return ordered[: max(missing, len(group.unplaced_tasks))]
 
 
-def awaits_late_members(group: Group) -> bool:
-    """Say whether a started job lacks late members without GPUs: it has none yet, or some wait."""
+def _awaits_first_late_member(snapshot: Snapshot, group: Group) -> bool:
+    """Say whether a started job has none of its late members without GPUs, and these may come to untainted nodes."""
     unused = group.min_resources - total(group.running)
     if not (group.keeps_room and group.running and unused) or unused[GPU]:
         return False
-    is_first = _begins_with_driver(group) and len(group.running) <= group.manifest["spec"]["minMember"]
-    return is_first or any(
-        is_covered(pod.demand, Amounts(), {"cpu": unused["cpu"]}) for pod in group.members if not pod.node
-    )
+    if not _begins_with_driver(group) or len(group.running) > group.manifest["spec"]["minMember"]:
+        return False
+    largest = max((node.offered["cpu"] for node in snapshot.nodes.values() if not node.is_tainted), default=0)
+    waiting = [pod for pod in group.members if not pod.node]
+    return not waiting or any(0 < pod.demand["cpu"] <= min(unused["cpu"], largest) for pod in waiting)
 
 
 def _begins_with_driver(group: Group) -> bool:
@@ -110,7 +111,7 @@ def _begins_with_driver(group: Group) -> bool:
 
 
 def _waits_for_turn(snapshot: Snapshot, unit: Waiting) -> bool:
-    """Say whether a job would take the room, on its driver's nodes, of the late members of its queue's started jobs.
+    """Say whether drivers crowd the nodes of a job's driver, and it would take the room of their late members.
 
     It evicts no pod for that room. No story lasts the minutes after which it would start anyway.
     """
@@ -121,22 +122,31 @@ def _waits_for_turn(snapshot: Snapshot, unit: Waiting) -> bool:
     rest = unit.min_resources - total(members)
     if not rest or rest[GPU] or all(pod.tolerates for pod in members) or not _begins_with_driver(group):
         return False
-    created = max(pod.created for pod in members)
-    rivals = [
+    nodes = {node.name: node for node in snapshot.nodes.values() if not node.is_tainted}
+    free = sum(node.offered["cpu"] for node in nodes.values())
+    free -= total(pod for pod in snapshot.bound if pod.node in nodes)["cpu"]
+    crowd = [
         other
         for other in snapshot.groups.values()
-        if awaits_late_members(other)
-        and other.running[0].queue == unit.first.queue
-        and other.running[0].priority >= unit.first.priority
-        and other.manifest["metadata"].get("creationTimestamp", "") <= created
+        if _awaits_first_late_member(snapshot, other) and any(pod.node in nodes for pod in other.running)
+    ]
+    idle = total(pod for other in crowd for pod in other.running if pod.node in nodes)["cpu"]
+    created = max(pod.created for pod in members)
+    queue = snapshot.queues.get(unit.first.queue)
+    is_guaranteed = queue is not None and is_surely_due(snapshot, unit, queue)
+    rivals = [
+        other
+        for other in crowd
+        if other.manifest["metadata"].get("creationTimestamp", "") <= created
+        and (
+            other.running[0].priority >= unit.first.priority
+            if other.running[0].queue == unit.first.queue
+            else not is_guaranteed
+        )
     ]
     needed = total(pod for pod in members if not pod.tolerates)
     needed += sum((other.min_resources - total(other.running) for other in rivals), Amounts())
-    nodes = [node for node in snapshot.nodes.values() if not node.is_tainted]
-    free = sum(
-        (node.offered - total(pod for pod in snapshot.bound if pod.node == node.name) for node in nodes), Amounts()
-    )
-    return bool(rivals) and needed["cpu"] > free["cpu"]
+    return bool(rivals) and 3 * idle >= free and needed["cpu"] > free
 
 
 def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue, without: Collection[Pod] = ()) -> bool:

@@ -30,6 +30,7 @@ from berth.core.batch.waiting.backlog import Backlog, JobSize
 from berth.core.batch.waiting.crowding import Crowding
 from berth.core.batch.waiting.job_sizes import size_of_gang, size_of_pod
 from berth.core.batch.waiting.over_quota import OverQuota
+from berth.core.batch.waiting.unused_resources import UnusedEnds
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.pods import PodInfo
@@ -93,7 +94,8 @@ class Batch:
         self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
         self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.first_refusals)
         self._late_rooms = LateRooms(parts)
-        self.crowding = parts.cluster.attached(Crowding)
+        self._crowding = parts.cluster.attached(Crowding)
+        self._unused_ends = UnusedEnds(parts.cluster.groups)
         self._model_cycles = ModelCycles(parts)
         self._status = QuotaStatus(parts)
         self.reasons_of_members = self._reasons.of_members
@@ -203,6 +205,7 @@ class Batch:
             room.review,
             self._quota_holding.review,
             self._model_cycles.review,
+            lambda: self._unused_ends.review(self._parts.tasks.now_s),
             self._status.warn_of_models,
         )
 
@@ -212,7 +215,12 @@ class Batch:
         if not self._is_on:
             return math.inf
         status_s = self._status.next_round_s if self.quotas.is_on else math.inf
-        return min(self.held_room.review_at_s, self._over_quota.review_at_s, self._quota_holding.review_at_s, status_s)
+        steps = self.held_room, self._over_quota, self._quota_holding
+        return min(*(step.review_at_s for step in steps), self._unused_ends.next_s, status_s)
+
+    def turns_at_s(self) -> list[float]:
+        """Return the times at which jobs stop waiting for the late members of others."""
+        return [*self._crowding.turns_at_s(), self._unused_ends.next_s]
 
     @property
     def next_timer_s(self) -> float:
@@ -235,9 +243,10 @@ class Batch:
         return (self._room_holding.open_for(entry, in_question=in_question) if self.held_room else {}) or late
 
     def group_changed(self, key: GroupKey) -> None:
+        self._unused_ends.group_changed(key)  # a job may start before the rules are on, and block the next
         if self._is_on:
             self._late_rooms.group_changed(key)
-            self._queue.activate(self.crowding.released_by(key, self._parts.tasks.now_s))
+            self._queue.activate(self._crowding.released_by(key, self._parts.tasks.now_s))
 
     def access_of(self, entry: QueueEntry) -> Access:
         return _TeamAccess(entry, self._room_holding, self._model_cycles)
@@ -320,7 +329,7 @@ class Batch:
             self._room_holding.plan_attempt(entry)
             self._quota_holding.lacks_room(entry)
             self.eviction_delay.plan_attempt(entry)
-            self._queue.wake_at(entry, self.crowding.turn_at_s(entry.key))
+            self._queue.wake_at(entry, self._crowding.turn_at_s(entry.key))
             # In backoff, a pod would lose each freed place to a new one, and its sleepers would never get a hold.
             if not entry.is_group and self._backlog.has_sleepers(entry):
                 entry.backoff_expiration_s = entry.timestamp_s - 1

@@ -10,7 +10,7 @@ from berth.api.groups import CustomPodGroup, DisruptionMode, PodGroup, PriorityC
 from berth.api.json_objects import parse_time
 from berth.api.meta import ObjectMeta
 from berth.api.pod import PodResourceClaim
-from berth.api.volcano import VolcanoPodGroup
+from berth.api.volcano import VolcanoPodGroup, has_late_members_elsewhere
 from berth.core.cluster.topology.limits import NO_TOPOLOGY, Topology, topology_of
 
 GroupKey = NewType("GroupKey", str)  # "form:namespace/name", so it is never the key of a pod
@@ -55,6 +55,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
         owner_kind: the kind of the owner of a Volcano PodGroup, or "".
         dropped: the fields of the object that are set, but have no effect.
         is_elastic: False if the annotation asks for upstream's rules for a group that runs.
+        has_late_members_elsewhere: by its annotation, they do not use the nodes of its driver.
         created_s: seconds since 1970.
     """
 
@@ -76,6 +77,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     dropped: tuple[str, ...] = ()
     timeout_s: int | None = None
     is_elastic: bool = True
+    has_late_members_elsewhere: bool = False
     created_s: float = 0.0
 
     @property
@@ -155,6 +157,7 @@ def volcano_spec(obj: VolcanoPodGroup) -> GroupSpec:
         owner_kind=next((owner.kind for owner in obj.metadata.owner_references), ""),
         dropped=tuple(field for field, value in dropped.items() if value),
         is_elastic=_is_elastic(obj.metadata),
+        has_late_members_elsewhere=has_late_members_elsewhere(obj.metadata),
         created_s=_created_s(obj.metadata),
     )
 

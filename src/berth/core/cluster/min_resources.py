@@ -5,15 +5,16 @@ room first, and it would evict them without end.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
 
+from berth.api.meta import PodUid
 from berth.api.quantity import QuantityError, nano_value
 from berth.api.requests import PODS, amount
 from berth.api.volcano import task_of
-from berth.core.cluster.groups import Group
+from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.pods import PodInfo
 
 MOST_RESOURCES: Final = 100  # the CRDs set no limit, and each attempt reads them all
@@ -44,6 +45,33 @@ def rest_of_min_resources(
 ) -> dict[str, int]:
     """Return the amounts that a group needs to start, beyond those that the *members* have *asked* for."""
     return beyond_members(group, asked()) if needs_min_resources(group, members) else {}
+
+
+def members_of_equal_jobs(groups: Groups, group: Group, members: Sequence[PodInfo]) -> set[PodUid]:
+    """Return the pods that a driver must not evict for its late members, whose priority is not known yet.
+
+    These are the members of the jobs in its queue whose own drivers are no less important. Otherwise equal jobs would
+    evict each other's executors, if all their drivers outrank all executors.
+    """
+    begins_with_driver = group.written.min_count == 1 and groups.has_job_rules
+    if not (begins_with_driver and rest_of_min_resources(group, members, lambda: requests_of(members))):
+        return set()
+
+    def queue_of(member: PodInfo) -> Hashable:
+        return groups.quotas.queue_of(member.pod) if groups.quotas else None
+
+    def priority_of(member: PodInfo) -> int:
+        of_class = groups.class_priority(member.pod) if queue else None
+        return member.priority if of_class is None else of_class
+
+    queue = queue_of(members[0])
+    priority = max(map(priority_of, members))
+    found: set[PodUid] = set()
+    for other in filter(runs_with_min_resources, groups):
+        running = list(other.scheduled_members())
+        if queue_of(running[0]) is queue and max(map(priority_of, running)) >= priority:
+            found.update(member.uid for member in running)
+    return found
 
 
 def runs_with_min_resources(group: Group) -> bool:

@@ -210,7 +210,7 @@ class UnfitGroup(Protocol):
         states: the states of the members that were tried.
         nominated: the nominated nodes of the members. They take no room during the cycle.
         round: the preemption under way.
-        protected: the pods that must stay, because an extender has refused victims on their node.
+        protected: the pods that must stay: an extender has refused victims on their node, or their job is an equal one.
         domains, segment_domains: the hard limit of the whole group, and that of its first segment, if any.
         is_placed_close: it should take few racks.
         is_refused_by_report: a plugin that reads the reports of nodes has rejected a member.

@@ -149,7 +149,7 @@ class SimulatedScheduler:
         is_recent = now_s < progress_s + hold_after.seconds + settings.give_up_after.seconds + _LONGEST_REST_S
         questions = self.scheduler.questions()
         hold_ends_s = (hold.until_s for hold in questions.held_room)
-        ends_s = (self.cluster.preemptions.retry_at_s, *hold_ends_s, *questions.crowding.turns_at_s())
+        ends_s = (self.cluster.preemptions.retry_at_s, *hold_ends_s, *questions.turns_at_s())
         timer_s = self.scheduler.next_timer_s if is_recent else math.inf
         return min((timer_s, *(each for each in ends_s if each > now_s)))
 

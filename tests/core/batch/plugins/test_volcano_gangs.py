@@ -118,7 +118,7 @@ def spark(name, cpu, **spec):
 def test_a_driver_waits_for_the_room_of_its_own_and_of_earlier_executors():
     simulation = settled(*spark("first", 5))
     assert then(simulation, *spark("second", 4)) == ["first-0"]
-    assert simulation.notes["second"].endswith("minResources asks for 4 cpu (3 free after 4 for running groups)")
+    assert "minResources asks for 4 cpu (3 free after 4 for running groups)" in simulation.notes["second"]
     first = members(FORM, "first", 5, cpu="1")
     assert len(then(simulation, *first[1:])) == 5
     assert "second-0" in then(simulation, *map(ended, first[1:]))
@@ -151,7 +151,7 @@ def test_a_driver_waits_for_the_limit_of_a_queue_above_its_own():
     queues = FORM.queue("lab", capability={"cpu": 4}), FORM.queue("team", parent="lab")
     simulation = settled(*queues, *spark("first", 3, queue="team"), profile=WITH_QUEUES)
     assert then(simulation, *spark("second", 3, queue="team")) == ["first-0"]
-    assert simulation.notes["second"].endswith("3 cpu (1 left in queue lab after 2 for running groups)")
+    assert "3 cpu (1 left in queue lab after 2 for running groups)" in simulation.notes["second"]
     assert then(simulation, FORM.queue("lab", capability={"cpu": 6})) == ["first-0", "second-0"]
 
 

@@ -1,22 +1,28 @@
-"""Drivers start in turn, if their nodes lack room for the executors."""
+"""Drivers start in turn, if those without executors crowd their nodes."""
 
 import pytest
-from testkit.operators.orders import GROUP, Order, a_pod_group
+from testkit.operators.orders import GROUP, VOLCANO, Order, a_pod_group
 from testkit.operators.stage import guide_config, is_bound
 from testkit.operators.virtual_stage import VirtualStage
 
 from berth.api.json_objects import merge_patch
 
 SMALL = Order("Spark", "", workers=1, cpus=2, gpus=0, driver_cpus=1)
-LARGE = Order("Spark", "", workers=1, cpus=20, gpus=0, driver_cpus=1)  # its executor fits on no node that suits it
+LARGE = Order("Spark", "", workers=1, cpus=14, gpus=0, driver_cpus=4)  # its executor does not fit beside its driver
+OF_SPEECH = LARGE._replace(team="speech")
+ELSEWHERE = {"metadata": {"annotations": {"berth.dev/late-members-elsewhere": "true"}}}
 
 
-def with_jobs(*orders, **config):
+def with_jobs(*orders, cpus=(16,), **config):
     stage = VirtualStage(guide_config(), **config)
-    stage.add_nodes((16,), gpu_nodes=4)
+    stage.add_nodes(cpus, gpu_nodes=8)
     stage.add_queues(vision=16, speech=16)
-    for number, order in enumerate(orders):
-        stage.submit(order._replace(name=f"job{number}"))
+    return submit(stage, *orders)
+
+
+def submit(stage, *orders):
+    for order in orders:
+        stage.submit(order._replace(name=f"job{len(stage.jobs)}"))
         stage.stays(lambda: True, "time passes", 2)
     return stage
 
@@ -25,12 +31,19 @@ def starts_in_minutes(stage):
     return [round((at_s - 1000) / 60) for at_s, name in stage.core.binding_requests if "driver" in name]
 
 
-def test_stuck_jobs_delay_the_next_ever_longer_but_not_for_good():
-    stage = with_jobs(*[LARGE] * 4)
+def guarantee(stage, team, cpus):
+    metadata = {"name": team, "annotations": {"berth.dev/namespaces": team}}
+    stage.core.put({"apiVersion": VOLCANO, "kind": "Queue", "metadata": metadata, "spec": {"deserved": {"cpu": cpus}}})
+
+
+@pytest.mark.parametrize("others", [LARGE, OF_SPEECH], ids=["of its queue", "of another queue"])
+def test_stuck_jobs_delay_the_next_ever_longer_but_not_for_good(others):
+    stage = with_jobs(LARGE, others, others, others)
     (waiting,) = stage.jobs[1].pods()
     (condition,) = waiting["status"]["conditions"]
     assert condition["reason"] == "WaitingForPodGroup"
-    assert "until the PodGroup vision/spark-job0-pg has them, or until" in condition["message"]
+    assert ("PodGroup vision/spark-job0-pg has them" in condition["message"]) is (others is LARGE)
+    assert condition["message"].endswith('give it the annotation berth.dev/late-members-elsewhere: "true"')
     stage.stays(lambda: True, "time passes", 4 * 3600)
     assert starts_in_minutes(stage) == [0, 30, 90, 210]
 
@@ -43,9 +56,15 @@ def test_a_new_leader_keeps_the_time():
     assert starts_in_minutes(stage) == [0, 30]
 
 
+def test_drivers_start_until_they_take_a_quarter_of_the_room():
+    stage = with_jobs()
+    stage.image_s = 600
+    assert len(starts_in_minutes(submit(stage, *[LARGE._replace(driver_cpus=1, cpus=8)] * 6))) == 4
+
+
 FREE_STARTS = {
-    "it leaves room for the late members of the first": (LARGE._replace(cpus=14), LARGE, {}),
-    "it is of another queue": (LARGE, LARGE._replace(team="speech"), {}),
+    "it leaves room for the late members of the first": (LARGE._replace(cpus=8), LARGE, {}),
+    "the first takes less than a quarter": (LARGE._replace(driver_cpus=3), LARGE, {}),
     "its late members need GPUs": (LARGE, LARGE._replace(gpus=8), {}),
     "the cluster grows": (LARGE, LARGE, {"autoscaler": {"clusterGrows": True}}),
     "the rules are those of 0.4": (LARGE, LARGE, {"jobRules": "v0.4"}),
@@ -61,10 +80,58 @@ def test_a_job_starts_at_once(first, second, config):
         stage.until(lambda job=job: any(map(is_bound, job.pods())), f"the {name} driver has a node")
 
 
+def test_within_its_guarantee_a_job_waits_only_for_its_own_queue():
+    stage = with_jobs(LARGE)
+    guarantee(stage, "speech", "64")
+    assert len(starts_in_minutes(submit(stage, OF_SPEECH, OF_SPEECH))) == 2
+
+
+def test_a_tenant_that_renews_its_driver_delays_another_queue_for_eight_hours_at_most():
+    stage = with_jobs()
+    stage.image_s = 10**6
+    submit(stage, LARGE, OF_SPEECH)
+    for number in range(20):
+        stage.stays(lambda: True, "time passes", 1500)
+        (old,) = stage.jobs[0].pods()
+        fresh = {"metadata": {"name": f"job0-renewed-{number}"}, "status": None}
+        stage.create(merge_patch(old, fresh))
+        stage.delete(old, at_once=True)
+    assert 8 * 60 <= starts_in_minutes(stage)[1] <= 8.5 * 60
+
+
+@pytest.mark.parametrize("kind", ["pods", "podgroups"])
+@pytest.mark.parametrize("job", ["job0", "job1"], ids=["of the started job", "of the waiting job"])
+def test_the_annotation_ends_the_wait(job, kind):
+    stage = with_jobs(LARGE, LARGE)
+    name = f"{job}-driver" if kind == "pods" else f"spark-{job}"
+    (obj,) = (obj for obj in stage.listed(kind) if obj["metadata"]["name"].startswith(name))
+    assert not stage.core.bound("job1")
+    stage.core.put(merge_patch(obj, ELSEWHERE))
+    stage.core.run(2)
+    assert stage.core.bound("job1")
+
+
+EXECUTORS = {
+    "go to other nodes": {"nodeSelector": {"example.com/rack": "a"}, "tolerations": [{"operator": "Exists"}]},
+    "select no node": {"nodeSelector": {"pool": "mistyped"}},
+    "are too large for each node": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "17"}}}]},
+}
+
+
+@pytest.mark.parametrize("spec", EXECUTORS.values(), ids=EXECUTORS)
+def test_a_job_does_not_count_if_its_executors(spec):
+    stage = with_jobs(LARGE._replace(workers=2), LARGE)
+    assert not stage.core.bound("job1")
+    for executor in (pod for pod in stage.jobs[0].pods() if "exec" in pod["metadata"]["name"]):
+        stage.core.put(merge_patch(executor, {"spec": spec}))
+    stage.core.run(2)
+    assert stage.core.bound("job1")
+
+
 def test_a_driver_without_executors_delays_the_next_for_five_minutes():
     stage = with_jobs()
     stage.create(a_pod_group("vision", "idle", 1, 20))
-    stage.create(merge_patch(stage.a_pod("driver"), {"metadata": {"annotations": {GROUP: "idle"}}}))
+    stage.create(merge_patch(stage.a_pod("driver", 4), {"metadata": {"annotations": {GROUP: "idle"}}}))
     stage.until(lambda: stage.runs("driver"), "the first driver runs")
     stage.submit(LARGE._replace(name="next"))
     stage.stays(lambda: True, "time passes", 600)
@@ -83,12 +150,12 @@ def test_gangs_that_round_their_resources_up_wait_for_no_turn():
 
 def test_a_job_does_not_wait_for_those_that_came_after_it():
     stage = with_jobs()
-    stage.add_pod("busy", cpus=12)
-    stage.until(lambda: stage.runs("busy"), "the node is nearly full")
+    stage.add_pod("busy", cpus=8)
+    stage.until(lambda: stage.runs("busy"), "the node is half full")
     stage.image_s = 600
-    large = stage.submit(SMALL._replace(name="large", driver_cpus=14))
+    large = stage.submit(SMALL._replace(name="large", driver_cpus=11))
     stage.stays(lambda: True, "time passes", 2)
-    stage.submit(SMALL._replace(name="small"))
+    stage.submit(SMALL._replace(name="small", driver_cpus=4))
     stage.until(lambda: stage.core.bound("small"), "the small job has passed")
     stage.remove("busy")
     stage.until(lambda: any(map(is_bound, large.pods())), "the large driver has a node")
@@ -122,3 +189,15 @@ def test_the_next_starts_as_soon_as_the_executors_have_nodes_in_their_own_pool()
     stage.core.run(2)
     assert [bool(stage.core.bound(f"job{number}")) for number in range(3)] == [True, True, False]
     assert stage.core.evicted == []
+
+
+def test_the_backlogs_of_two_teams_do_not_fill_a_pool_of_small_nodes_with_drivers():
+    order = Order("Spark", "", workers=2, cpus=4, gpus=0, driver_cpus=4)
+    stage = with_jobs(cpus=(7,) * 4)
+    stage.image_s = 30
+    jobs = list(submit(stage, *[order, order._replace(team="speech")] * 3).jobs)
+    while jobs:
+        stage.until(lambda: any(len(list(filter(is_bound, job.pods()))) > 1 for job in jobs), "a job has an executor")
+        done = next(job for job in jobs if len(list(filter(is_bound, job.pods()))) > 1)
+        done.finish()
+        jobs.remove(done)

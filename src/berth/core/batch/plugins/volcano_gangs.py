@@ -4,7 +4,7 @@ Spark's driver comes alone, and its group's `minResources` include the executors
 that fits were started, the drivers could fill the room and all wait for executors. So the part of `minResources` that
 a running group does not use yet counts as taken when the next such group is checked. A tenant can raise that field at
 any time, so it counts only up to the limit of its queue. A group that could preempt the driver inside its queue may use
-that part. So may all groups, if the waiting executors are too large for each node.
+that part. So may all groups if the waiting executors are too large for each node, and after `counts_until_s`.
 
 What a group could take back from other teams, within its guarantee, counts as free. If the cluster grows, only
 the limits of its queue count, because nodes come only for pods that exist.
@@ -13,7 +13,7 @@ These sums have all nodes, because executors may tolerate what their driver does
 driver's own nodes.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, Final, NamedTuple
@@ -27,6 +27,7 @@ from berth.core.batch.quotas.quotas import Excess, quotas_of
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.batch.reclaim.loans import reclaimable_now
 from berth.core.batch.waiting.crowding import Crowding
+from berth.core.batch.waiting.unused_resources import Unused, counts_until_s
 from berth.core.cluster.group_kinds import OWNER_KINDS, PRIORITY_CLASS
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.kinds import DEVICE_CLASS
@@ -48,8 +49,8 @@ from berth.core.plugins.helpers.volcano_owners import awaited_group_status, owne
 
 _QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
 
-_Unused = Mapping[QuotaQueue | None, Counter[str]]
-"""The amounts that running groups have yet to use, by queue. The key None has those of the whole cluster."""
+_ByQueue = defaultdict[QuotaQueue | None, Unused]
+"""The key None stands for the whole cluster."""
 
 
 class _Short(NamedTuple):
@@ -97,66 +98,66 @@ class VolcanoGangs(CustomGangs):
         if not members or all(amount <= least_requests(group, members, name) for name, amount in wanted.items()):
             return SUCCESS  # to place the members is proof enough, and may reclaim or preempt
         queue = self._quotas.queue_of(members[0].pod)
-        if gaps := self._gaps_on_nodes(members, wanted, queue, {}):  # most fail here, without the slow sum below
-            return unschedulable(gap_message(gaps))
+        if gap := self._gap_on_nodes(members, wanted, queue, defaultdict(Unused)):  # most fail here, without the sums
+            return unschedulable(gap)
         rivals = dict(self._rivals(members[0].pod))
         unused = self._unused(rivals)
-        if gaps := self._gaps_in_queues(members[0], wanted, queue, unused):
-            return unresolvable(gap_message(gaps))
-        if gaps := self._gaps_on_nodes(members, wanted, queue, unused):
-            return unschedulable(gap_message(gaps))
+        if gap := self._gap_in_queues(members[0], wanted, queue, unused):
+            return unresolvable(gap)
+        if gap := self._gap_on_nodes(members, wanted, queue, unused):
+            return unschedulable(gap)
         if self._cluster_grows() or not self._cluster.groups.has_job_rules:
             return SUCCESS
+        is_guaranteed = queue is not None and self._is_guaranteed(members[0], wanted, queue, unused)
         # The executors may go to other nodes, so the job must neither evict nor get held room for this reason.
-        text = self._crowding.refusal(group, members, wanted, rivals, self._clock())
+        text = self._crowding.refusal(group, members, wanted, rivals, self._clock(), is_guaranteed=is_guaranteed)
         return Status(Code.PENDING, (text,)) if text else SUCCESS
 
-    def _gaps_in_queues(
-        self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
-    ) -> list[str]:
+    def _gap_in_queues(
+        self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _ByQueue
+    ) -> str:
         """Check the limits with the amounts that running groups have yet to use. The quota plugin checks the rest."""
         if queue is None or not self._quotas.has_limits:
-            return []
-        if self._is_guaranteed(member, wanted, queue, unused):
-            unused = dict.fromkeys(queue.path, unused.get(queue, Counter()))
+            return ""
+        is_guaranteed = self._is_guaranteed(member, wanted, queue, unused)
         for level in (level for level in queue.path if level.spec.limit):
-            taken = Counter(level.booked.amounts) - self._late_room(level) + unused.get(level, Counter())
+            counted = unused[queue if is_guaranteed else level]
+            taken = Counter(level.booked.amounts) - self._late_room(level) + counted.amounts
             left = {name: limit - taken[name] for name, limit in level.spec.limit.items()}
-            if gaps := _described(wanted, left, f"left in queue {level.name}", unused.get(level)):
+            if gap := _gap(member, wanted, left, f"left in queue {level.name}", counted):
                 if not self._cluster.in_question:  # so the group waits for quota, and no node is bought for it
-                    name = next(name for name in wanted if wanted[name] > max(0, left.get(name, wanted[name])))
+                    name = _lacking(wanted, left)[0]
                     excess = Excess(level, name, taken[name], wanted[name], level.spec.limit[name])
-                    self._checks.refused[member.uid] = Refusal((member,), gap_message(gaps), excess)
-                return gaps
-        return []
+                    self._checks.refused[member.uid] = Refusal((member,), gap, excess)
+                return gap
+        return ""
 
-    def _gaps_on_nodes(
-        self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _Unused
-    ) -> list[str]:
+    def _gap_on_nodes(
+        self, members: Sequence[PodInfo], wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _ByQueue
+    ) -> str:
         """Check the room of all nodes. Within its guarantee, a group may count on what its pods can ask back later."""
         if self._cluster_grows():
-            return []
+            return ""
         quotas = self._quotas
-        free = {name: self.free(name, self._cluster.table.live_rows()) for name in wanted}
-        taken = unused.get(None, Counter())
-        gaps = _described(wanted, {name: free[name] - taken[name] for name in wanted}, "free", taken)
-        if not gaps or queue is None or (unit := quotas.unit_of(members[:1])) is None:
-            return gaps
+        rows = self._cluster.table.live_rows()
+        free = {name: self.free(name, rows) for name in wanted}
+        left = {name: free[name] - unused[None].amounts[name] for name in wanted}
+        gap = _gap(members[0], wanted, left, "free", unused[None])
+        if not gap or queue is None or (unit := quotas.unit_of(members[:1])) is None:
+            return gap
         if not self._is_guaranteed(members[0], wanted, queue, unused):
-            return gaps
-        own = unused.get(queue, Counter())
+            return gap
         lent = reclaimable_now(quotas, self._cluster.table, unit, self._clock())
-        return _described(
-            wanted, {name: free[name] + lent[name] - own[name] for name in wanted}, "free or borrowed", own
-        )
+        left = {name: free[name] + lent[name] - unused[queue].amounts[name] for name in wanted}
+        return _gap(members[0], wanted, left, "free or borrowed", unused[queue])
 
-    def _is_guaranteed(self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue, unused: _Unused) -> bool:
+    def _is_guaranteed(self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue, unused: _ByQueue) -> bool:
         """Say whether a group is within its guarantee. What other queues have yet to use does not hold it back then."""
         models = self._quotas.models
         model = models.of_pod(member)
         demand = models.demand_on(model, wanted)
         used = Counter(queue.use.amounts) - self._late_room(queue)
-        used.update(models.demand_on(model, unused.get(queue, {})))
+        used.update(models.demand_on(model, unused[queue].amounts))
         return is_covered(demand, queue.guarantee, used, demand, self._quotas.root.guarantee)
 
     def _late_room(self, level: QuotaQueue) -> Counter[str]:
@@ -195,11 +196,12 @@ class VolcanoGangs(CustomGangs):
                 if unused := unused_by(group, wanted):
                     yield _Short(group, wanted, unused)
 
-    def _unused(self, rivals: Mapping[Group, Counter[str]]) -> _Unused:
-        found: dict[QuotaQueue | None, Counter[str]] = {}
+    def _unused(self, rivals: Mapping[Group, Counter[str]]) -> _ByQueue:
+        found: _ByQueue = defaultdict(Unused)
         late_room = cache(self._late_room)
+        now_s = self._clock()
         for group, amounts in rivals.items():
-            if self._is_stuck(group):
+            if (until_s := counts_until_s(self._cluster.groups, group, now_s)) <= now_s or self._is_stuck(group):
                 continue
             unused = amounts.copy()
             queue = self._quotas.queue_of(next(group.scheduled_members()).pod)
@@ -207,10 +209,9 @@ class VolcanoGangs(CustomGangs):
             for level in path:
                 for name in unused.keys() & level.spec.limit.keys():
                     booked = level.booked.amounts.get(name, 0) - late_room(level)[name]
-                    taken = booked + found.get(level, Counter())[name]
-                    unused[name] = min(unused[name], level.spec.limit[name] - taken)
+                    unused[name] = min(unused[name], level.spec.limit[name] - booked - found[level].amounts[name])
             for key in (None, *path):
-                found.setdefault(key, Counter()).update(+unused)
+                found[key].add(group, +unused, until_s)
         return found
 
     def _is_stuck(self, group: Group) -> bool:
@@ -235,17 +236,19 @@ class VolcanoGangs(CustomGangs):
         return row is None or member.uid in table.pods(row)
 
 
-def _described(
-    wanted: Mapping[str, int], left: Mapping[str, int], place: str, unused: Counter[str] | None
-) -> list[str]:
-    """Describe each resource of which less is *left* than *wanted*."""
+def _lacking(wanted: Mapping[str, int], left: Mapping[str, int]) -> list[str]:
+    return [name for name, amount in wanted.items() if amount > max(0, left.get(name, amount))]
+
+
+def _gap(member: PodInfo, wanted: Mapping[str, int], left: Mapping[str, int], place: str, unused: Unused) -> str:
+    """Describe each resource of which less is *left* than the job of a member has *wanted*. Empty if there is none."""
+    lacking = _lacking(wanted, left)
     gaps = []
-    for name, amount in wanted.items():
-        if amount > max(0, left.get(name, amount)):
-            kept = f" after {quantity_text(name, unused[name])} for running groups" if unused and unused[name] else ""
-            there = quantity_text(name, max(0, left[name]))
-            gaps.append(f"{quantity_text(name, amount)} {name:.100} ({there} {place}{kept})")
-    return gaps
+    for name in lacking:
+        kept = f" after {quantity_text(name, unused.amounts[name])} for running groups" if unused.amounts[name] else ""
+        there = quantity_text(name, max(0, left[name]))
+        gaps.append(f"{quantity_text(name, wanted[name])} {name:.100} ({there} {place}{kept})")
+    return gap_message(gaps) + unused.remark(lacking, member.pod.metadata.namespace) if gaps else ""
 
 
 def _hint_for_queue(pod: PodInfo, old: Any, new: Any) -> Hint:

@@ -1,12 +1,16 @@
 """`Crowding`: keeps the drivers of new jobs from taking the room that the executors of started jobs need.
 
 For example, six Spark jobs ask for 10 CPUs each, 2 of them for the driver. Their drivers can use 16, and a tainted GPU
-node has 64 more. The first driver starts. So does the second, since it leaves 8 for the first job's executors.
-The others wait until both jobs have executors. Otherwise all six drivers would start, and no executor would fit.
+node has 64 more. Two drivers start, and so take a quarter of the 16. The others wait until one of these jobs has an
+executor. Otherwise all six drivers would start, and no executor would fit.
 
-So a job starts only if it leaves room on its driver's nodes for the late members of its queue's started jobs. It starts
-after a while in any case, because these may be stuck. It does not wait for jobs that came after it, or a stream of
-small ones would starve it.
+So a job waits while drivers without late members take a quarter of the room on its driver's nodes, and it would not
+leave room for these members. The room is what is free, plus what these drivers take. A job does not count if its late
+members go to other nodes, fit on no node, or have not been created in time.
+
+The job starts after a while in any case, because the others may be stuck. It does not wait for jobs that came after it,
+or a stream of small ones would starve it. A tenant could renew its drivers for ever, so the wait for other queues has
+a limit of its own. Within its guarantee, a job waits only for its own queue.
 
 The rule reads only objects and the time, so a new leader and a replay follow it.
 """
@@ -16,12 +20,16 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
+import numpy as np
+
 from berth.api.pod import Pod
 from berth.api.requests import is_extended
+from berth.api.volcano import ELSEWHERE_ANNOTATION, has_late_members_elsewhere
 from berth.core.batch.holds.late_members import LONGEST_S, awaited_until_s, may_have_late_members
 from berth.core.batch.holds.suitable_nodes import SuitableNodes, node_wishes
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Group, GroupKey
 from berth.core.cluster.min_resources import beyond_members, driver_of, has_late_members, requests_of, unused_by
 from berth.core.cluster.pod_ends import seconds_of
@@ -29,25 +37,30 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.slots import free_amounts
 from berth.core.queueing.rooms.room_texts import name_for, time_text
 
+_SHARE: Final = 1 / 4  # with a half, drivers of 4 CPUs on nodes of 7 leave no node for an executor
 _MOST_DOUBLINGS: Final = 4  # each further short job doubles a turn, or a backlog's drivers would fill the room
+_LONGEST_FOR_OTHERS_S: Final = 8 * 3600.0  # from a driver's creation; the longest turn, and more than most backlogs
 
 
 class _Short(NamedTuple):
-    """A running job that lacks late members.
+    """A running job that has none of its late members.
 
     Attributes:
-        until_s: they are expected until then. It is infinite if they exist.
+        first: its running members.
+        until_s: the late ones are expected until then. It is infinite if they exist.
     """
 
     group: Group
+    first: Sequence[PodInfo]
     start_s: float
     until_s: float
 
 
 class _Wait(NamedTuple):
-    """A job that waits for its turn, with one of its members, and the `_Short.until_s` of those that it waits for."""
+    """A job that waits for its turn on some *rows*, with the `_Short.until_s` of those that it waits for."""
 
     member: Pod
+    rows: Rows
     until_s: float
     behind: Mapping[GroupKey, float]
 
@@ -68,11 +81,13 @@ class Crowding:
         wanted: Mapping[str, int],
         rivals: Mapping[Group, Counter[str]],
         now_s: float,
+        *,
+        is_guaranteed: bool,
     ) -> str:
         """Return why a group with *wanted* amounts must wait, or an empty text. *rivals* have their unused ones."""
         rest = Counter(wanted) - requests_of(members)
         # The sum over all nodes is right for members with devices.
-        if not (rest and may_have_late_members(group)) or any(map(is_extended, rest)):
+        if not (rest and may_have_late_members(group)) or any(map(is_extended, rest)) or _is_apart(group, members):
             return ""
         driver = driver_of(group, members)
         table = self._cluster.table
@@ -80,15 +95,19 @@ class Crowding:
         if len(rows) == len(table):
             return ""
         free = Counter({name: sum(free_amounts(table, name, rows).tolist()) for name in rest})
-        free.subtract(requests_of(member for member in members if node_wishes(member) == node_wishes(driver)))
+        left = free.copy()
+        left.subtract(requests_of(member for member in members if node_wishes(member) == node_wishes(driver)))
 
         def leaves_room_for(groups: Collection[Group]) -> bool:
-            return not groups or all(sum(rivals[rival][name] for rival in groups) <= free[name] for name in rest)
+            return not groups or all(sum(rivals[rival][name] for rival in groups) <= left[name] for name in rest)
 
         if leaves_room_for(rivals):  # saves the slow search below
             return ""
-        short = self._short_ones(driver, rivals, now_s)
-        if leaves_room_for([job.group for job in short]):
+        crowd = list(filter(None, (self._as_short(rival, rows, now_s) for rival in rivals)))
+        idle = requests_of(member for job in crowd for member in job.first)
+        is_crowded = any(idle[name] >= _SHARE * (idle[name] + free[name]) for name in rest if idle[name])
+        short = self._ahead_of(driver, crowd, now_s, is_guaranteed=is_guaranteed)
+        if not is_crowded or leaves_room_for([job.group for job in short]):
             return ""
         newest = max(short, key=lambda job: (job.start_s, job.group.age))
         turn_end_s = newest.start_s + LONGEST_S * 2 ** min(len(short) - 1, _MOST_DOUBLINGS)
@@ -96,42 +115,49 @@ class Crowding:
             return ""
         if not self._cluster.in_question:
             behind = {job.group.key: job.until_s for job in short}
-            self._waits[group.key] = _Wait(driver.pod, min(turn_end_s, *behind.values()), behind)
+            self._waits[group.key] = _Wait(driver.pod, rows, min(turn_end_s, *behind.values()), behind)
         return (
             f"{driver.pod.metadata.name} would take the room of started jobs' late members, so it waits until the "
-            f"{name_for(newest.group, group.namespace)} has them, or until {time_text(turn_end_s)} at the latest"
+            f"{name_for(newest.group, group.namespace)} has them, or until {time_text(turn_end_s)} at the latest. "
+            f'If its own late members use other nodes, give it the annotation {ELSEWHERE_ANNOTATION}: "true"'
         )
 
-    def _short_ones(self, driver: PodInfo, rivals: Iterable[Group], now_s: float) -> list[_Short]:
-        """Return the jobs of a driver's queue that lack late members, and are neither newer nor of a lower priority."""
+    def _ahead_of(self, driver: PodInfo, crowd: Iterable[_Short], now_s: float, *, is_guaranteed: bool) -> list[_Short]:
+        """Return the jobs for which a driver waits: older ones, unless it outranks them in its own queue."""
         quotas = self._quotas
         queue = quotas.queue_of(driver.pod)
         priority = quotas.priority_of(driver.pod)
         created_s = seconds_of(driver.pod.metadata.creation_timestamp, now_s)
         found = []
-        for rival in rivals:
-            pod = next(rival.scheduled_members()).pod
-            is_ahead = rival.spec.created_s <= created_s and quotas.priority_of(pod) >= priority
-            if is_ahead and quotas.queue_of(pod) is queue and (job := self._as_short(rival, now_s)):
+        for job in crowd:
+            pod = job.first[0].pod
+            if quotas.queue_of(pod) is queue:
+                counts = quotas.priority_of(pod) >= priority
+            else:
+                counts = not is_guaranteed and now_s < created_s + _LONGEST_FOR_OTHERS_S
+            if counts and job.group.spec.created_s <= created_s:
                 found.append(job)
         return found
 
-    def _as_short(self, group: Group, now_s: float) -> _Short | None:
-        """Describe a running group if its late members wait, or if the first of them may still come."""
-        if group.succeeded or not group.scheduled:
+    def _as_short(self, group: Group, rows: Rows, now_s: float) -> _Short | None:
+        """Describe a group that runs on some *rows* without its late members, if these may still come there."""
+        if group.succeeded or not 0 < group.scheduled <= group.written.min_count or not may_have_late_members(group):
             return None
+        table = self._cluster.table
         members = list(group.scheduled_members())
-        until_s = -math.inf
-        if group.pending and has_late_members(group, map(self._cluster.info, group.waiting())):
-            until_s = math.inf
-        elif group.scheduled <= group.written.min_count and may_have_late_members(group):
-            until_s = awaited_until_s(members, now_s)
-        if until_s <= now_s:
-            return None
+        first = [member for member in members if table.row_of(member.pod.spec.node_name) in rows]
         unused = unused_by(group, beyond_members(group, {}))
-        if not unused or any(map(is_extended, unused)):
+        if not (first and unused) or any(map(is_extended, unused)) or _is_apart(group, members):
             return None
-        return _Short(group, min(now_s, *(member.scheduled_at_s for member in members)), until_s)
+        until_s = awaited_until_s(members, now_s)
+        if waiting := {member.spec_template: member for member in map(self._cluster.info, group.waiting())}:
+            joining = (member for member in waiting.values() if self._may_use(member, rows))
+            until_s = math.inf if has_late_members(group, joining) else -math.inf
+        start_s = min(now_s, *(member.scheduled_at_s for member in members))
+        return _Short(group, first, start_s, until_s) if until_s > now_s else None
+
+    def _may_use(self, member: PodInfo, rows: Rows) -> bool:
+        return self._suitable.could_hold(member) and bool(np.isin(self._suitable.rows_for(member), rows).any())
 
     def released_by(self, key: GroupKey, now_s: float) -> list[Pod]:
         """Follow a change of a group. Returns a member of each job whose wait for it may end sooner."""
@@ -140,9 +166,12 @@ class Crowding:
         group = self._cluster.groups.get(key)
         if group is None or group.scheduled or not group.pending:
             self._waits.pop(key, None)
-        behind = {waiting: wait.behind[key] for waiting, wait in self._waits.items() if key in wait.behind}
-        job = self._as_short(group, now_s) if behind and group else None
-        released = [waiting for waiting, until_s in behind.items() if job is None or job.until_s < until_s]
+        released = []
+        for waiting, wait in self._waits.items():
+            if key in wait.behind:
+                job = self._as_short(group, wait.rows, now_s) if group else None
+                if job is None or job.until_s < wait.behind[key]:
+                    released.append(waiting)
         return [self._waits.pop(waiting).member for waiting in released]
 
     def turn_at_s(self, key: str) -> float:
@@ -150,3 +179,8 @@ class Crowding:
 
     def turns_at_s(self) -> list[float]:
         return [wait.until_s for wait in self._waits.values()]
+
+
+def _is_apart(group: Group, members: Iterable[PodInfo]) -> bool:
+    """Say whether an annotation declares that a job's late members use other nodes than its first *members*."""
+    return group.spec.has_late_members_elsewhere or any(has_late_members_elsewhere(it.pod.metadata) for it in members)

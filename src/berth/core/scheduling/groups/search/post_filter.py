@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from berth.api.groups import PodGroup
 from berth.core.cluster.columns import Amounts, Indices, Rows
 from berth.core.cluster.groups import Group, Groups
+from berth.core.cluster.min_resources import members_of_equal_jobs
 from berth.core.cluster.node_view import MovablePods, WhatIf
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import PreemptionPolicy, Preemptor
@@ -103,8 +104,9 @@ class GroupWhatIf:
         self.is_placed_close = bool(self._levels)
         self.is_refused_by_report = not self._profile.report_readers().isdisjoint(failed.rejecting_plugins)
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
-        self.protected = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
-        self.obstacles = {EXTENDER} if self.protected else set[str]()
+        by_extenders = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
+        self.protected = by_extenders | members_of_equal_jobs(groups, root, self.members)
+        self.obstacles = {EXTENDER} if by_extenders else set[str]()
 
     @property
     def steps(self) -> int:
