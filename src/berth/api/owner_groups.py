@@ -22,6 +22,7 @@ NAME_PREFIX: Final = "podgroup-"
 _OURS: Final = {"app.kubernetes.io/managed-by": "berth-operator"}
 _CARRIED_PREFIX: Final = "berth.dev/"
 _INTEGER: Final = re.compile(r"\+?0*([0-9]{1,10})")
+_INDEX_RANGE: Final = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")  # a Job lists indexes as in 1,3-5
 _MOST_MEMBERS: Final = 2**31 - 1
 
 
@@ -31,6 +32,11 @@ class _Template(ApiStruct, frozen=True):
 
 class _OwnerSpec(ApiStruct, frozen=True):
     template: _Template = msgspec.field(default_factory=_Template)
+    completions: int | None = None
+
+
+class _OwnerStatus(ApiStruct, frozen=True):
+    failed_indexes: str | None = None
 
 
 class Owner(ApiStruct, frozen=True):
@@ -38,6 +44,7 @@ class Owner(ApiStruct, frozen=True):
 
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: _OwnerSpec = msgspec.field(default_factory=_OwnerSpec)
+    status: _OwnerStatus = _OwnerStatus()
 
 
 class _GroupSpec(ApiStruct, frozen=True):
@@ -105,7 +112,17 @@ def _spec(owner: Owner) -> JsonObject:
     """A bad minimum is left out, so an existing PodGroup keeps its last one."""
     places = owner.spec.template.metadata, owner.metadata
     queue = next(filter(None, (meta.annotations.get(QUEUE_ANNOTATION) for meta in places)), None)
-    return {key: value for key, value in {"minMember": minimum_of(owner.metadata), "queue": queue}.items() if value}
+    return {key: value for key, value in {"minMember": _reachable_minimum(owner), "queue": queue}.items() if value}
+
+
+def _reachable_minimum(owner: Owner) -> int | None:
+    """An index that has failed for good gets no further pod. Were it still counted, the rest could never restart."""
+    minimum = minimum_of(owner.metadata)
+    ranges = _INDEX_RANGE.findall(owner.status.failed_indexes or "")
+    if not (minimum and ranges and owner.spec.completions):
+        return minimum
+    failed = sum(int(last or first) - int(first) + 1 for first, last in ranges)
+    return max(1, min(minimum, owner.spec.completions - failed))
 
 
 def _carried(meta: ObjectMeta) -> dict[str, str]:

@@ -212,6 +212,15 @@ def test_a_limit_that_berth_does_not_read_gets_one_event(objects, text):
     assert [each.startswith(text) for each in notes] == ([True] if text else [])
 
 
+@pytest.mark.parametrize(("minimum", "events"), [("3", 0), ("1", 1)])
+def test_the_limit_of_a_job_is_not_called_ignored_before_its_pod_group_exists(minimum, events):
+    simulation = GroupSimulation("1.37", **BY_LABELS, config={"groupsForOwners": True})
+    annotations = ONE_RACK | {"scheduling.volcano.sh/group-min-member": minimum}
+    job, pod = of_job(3, range(1), {}, annotations=annotations, uid="g")
+    then(simulation, job, merge_patch(pod, {"metadata": {"annotations": None}}), *racked(a=[4]))
+    assert [each.reason for each in simulation.recorded].count("TopologyIgnored") == events
+
+
 # -- trees ------------------------------------------------------------------------------------------------------------
 
 

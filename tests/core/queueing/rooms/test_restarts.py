@@ -67,6 +67,15 @@ def test_a_deleted_job_whose_pods_end_slowly_delays_nobody():
     assert teams.settle(0.1).bound("rival")
 
 
+def test_the_room_outlasts_the_pause_of_a_job_whose_pods_have_all_failed():
+    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "job", "uid": "job", "controller": True}
+    teams = contested()
+    running = (pod for pod in teams.listed("pods").values() if pod["spec"].get("nodeName"))
+    teams.arrive(*(merge_patch(pod, {"metadata": {"ownerReferences": [owner]}}) for pod in running))
+    assert not remove(teams, a_gang("job")[1:]).settle(21).bound("rival")
+    assert teams.settle(5).bound("rival")
+
+
 def test_no_room_is_kept_after_success():
     ended = (merge_patch(pod, {"status": {"phase": "Succeeded"}}) for pod in a_gang("job")[1:])
     assert contested().arrive(*ended).bound("rival")

@@ -6,6 +6,7 @@ from functools import lru_cache
 from typing import Final
 
 from berth.api.meta import ObjectMeta
+from berth.api.owner_groups import OWNER_VERSIONS, minimum_of
 from berth.api.pod import Pod
 from berth.api.topology import LEVEL_ANNOTATION, READ_ANNOTATIONS, SEGMENT_LEVEL_ANNOTATION
 from berth.core.cluster.cache import Cluster
@@ -31,7 +32,8 @@ def unread_limits(cluster: Cluster, pod: Pod) -> Iterator[str]:
     places = [("the pod", meta, True)]
     for owner in meta.owner_references:
         if (kind := OWNERS.get(owner.kind)) and (found := cluster.objects.get(kind, owner.name, meta.namespace)):
-            places += [(f"the {owner.kind} {owner.name}", found.metadata, False)]
+            is_carried_over = group is None and _awaits_group(cluster, owner.kind, found.metadata)
+            places += [(f"the {owner.kind} {owner.name}", found.metadata, is_carried_over)]
     if group and group.object:
         places.append((f"the group {group.name}", group.object.metadata, True))
     read = {key for _, each, is_read in places if is_read for key in READ_ANNOTATIONS if key in each.annotations}
@@ -44,6 +46,11 @@ def unread_limits(cluster: Cluster, pod: Pod) -> Iterator[str]:
             if not is_kept and wanted not in read:
                 advice = f"Berth reads the annotation {wanted} on a PodGroup, or on its pods"
                 yield f"The {noun} {key} of {place} has no effect: {advice}"
+
+
+def _awaits_group(cluster: Cluster, kind: str, owner: ObjectMeta) -> bool:
+    """Say whether `berth operator` will make a PodGroup of an owner. Berth's annotations carry over to that."""
+    return cluster.groups.follows_owners and kind in OWNER_VERSIONS and minimum_of(owner) != 1
 
 
 def _unread_keys(meta: ObjectMeta, *, is_read: bool) -> Iterator[tuple[str, str, str]]:

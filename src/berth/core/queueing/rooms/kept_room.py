@@ -20,13 +20,12 @@ from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.pods import PlacedPod, PodInfo
 from berth.core.cluster.stand_ins import Purpose, kept_claims, stand_in_for
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.rooms.restarts import Restarts, is_disrupted, old_pods
+from berth.core.queueing.rooms.restarts import REPLACED_BY_JOB_WITHIN_S, Restarts, is_disrupted, old_pods
 from berth.core.queueing.rooms.room_texts import name_for, time_text
 from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
 
 KEPT_S: Final = 300.0  # from the last loss; a Job backs off for minutes before it replaces a failed pod
 _REPLACED_WITHIN_S: Final = 10.0  # most controllers create a replacement at once
-_REPLACED_BY_JOB_WITHIN_S: Final = 25.0  # a Job waits 10 s after one lost pod, and 20 s after two
 
 
 class Vacancy(Room, eq=False, kw_only=True):
@@ -89,6 +88,8 @@ class KeptRoom:
         key = group.job_key
         if is_disrupted(pod) or not self._cluster.groups.expects_restarts:
             self._restarts.end(key)
+        elif is_of_job(pod) and pod.metadata.deletion_timestamp is None:
+            self._restarts.expect_pause(key)
         self._restarts.follow(key, self._cluster.groups.of_job(key) or [group], now_s)
         restart = self._restarts.of(key)
         if not (restart or _wanted(group)) or any(
@@ -194,7 +195,7 @@ def _replaced_within_s(lost: Pod) -> float:
     """
     if not is_of_job(lost):
         return _REPLACED_WITHIN_S
-    return KEPT_S if is_disrupted(lost) or lost.metadata.deletion_timestamp is None else _REPLACED_BY_JOB_WITHIN_S
+    return KEPT_S if is_disrupted(lost) or lost.metadata.deletion_timestamp is None else REPLACED_BY_JOB_WITHIN_S
 
 
 def _wanted(group: Group) -> int:

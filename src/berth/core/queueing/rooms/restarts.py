@@ -20,6 +20,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.heap import KeyedHeap
 
 _CREATED_WITHIN_S: Final = 10.0  # after the last old pod; controllers create the new ones at once
+REPLACED_BY_JOB_WITHIN_S: Final = 25.0  # a Job waits 10 s after one lost pod, and 20 s after two
 _TRIED_WITHIN_S: Final = 10.0  # further time for new pods that exist; it is the longest backoff by default
 _ENDED_WITHIN_S: Final = 290.0  # after the first old pod; a checkpoint takes minutes, and all ends within five
 _ENDED_WITHIN_S_BY_OLD_RULES: Final = 45.0
@@ -36,7 +37,8 @@ class Run(msgspec.Struct):
         short_runs: how many runs in a row have stopped early.
         has_stopped: at some time, no member was running.
         is_final: no restart is expected.
-        awaits_until_s: the new pods must exist by then.
+        created_within_s: the new pods must exist so soon after the last old one.
+        awaits_until_s: they must exist by then.
     """
 
     size: int
@@ -45,6 +47,7 @@ class Run(msgspec.Struct):
     short_runs: int = 0
     has_stopped: bool = False
     is_final: bool = False
+    created_within_s: float = _CREATED_WITHIN_S
     awaits_until_s: float = math.inf
 
     @property
@@ -77,6 +80,11 @@ class Restarts:
     def end(self, key: GroupKey) -> None:
         if run := self._runs.get(key):
             run.is_final = True
+
+    def expect_pause(self, key: GroupKey) -> None:
+        """Note that a pod of a Job has failed. Its controller pauses before it creates the next."""
+        if (run := self._runs.get(key)) and self._groups.has_job_rules:
+            run.created_within_s = REPLACED_BY_JOB_WITHIN_S
 
     def follow(self, key: GroupKey, groups: Sequence[Group], now_s: float) -> None:
         """Follow a change of a job. Its *groups* are those that have an object or members, the newest last."""
@@ -117,7 +125,7 @@ class Restarts:
             run.is_final |= any(is_disrupted(member.pod) for member in old)
         if len(old) < run.size:  # until then, the old pods keep the room themselves
             ended_within_s = _ENDED_WITHIN_S if self._groups.has_job_rules else _ENDED_WITHIN_S_BY_OLD_RULES
-            run.awaits_until_s = min(run.awaits_until_s, now_s + (ended_within_s if old else _CREATED_WITHIN_S))
+            run.awaits_until_s = min(run.awaits_until_s, now_s + (ended_within_s if old else run.created_within_s))
         run.is_final |= run.until_s <= now_s
 
     def expire(self, now_s: float) -> list[GroupKey]:
