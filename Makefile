@@ -179,7 +179,7 @@ karpenter: env ## limits, gangs and the delay before evictions beside the real K
 volcano: env ## gangs and quotas with Volcano's real controller manager, which it builds once with Go
 	@$(BIN)/python -m hack.suites.volcano --kubernetes $(K8S) $(ARGS)
 
-operators: env ## the lives of jobs with the real KubeRay, LeaderWorkerSet and JobSet, which it builds once with Go
+operators: env ## the lives of jobs with the real KubeRay, LeaderWorkerSet, JobSet, training operator and Spark; needs Go and Java
 	@$(BIN)/python -m hack.suites.operators --kubernetes $(K8S) $(ARGS)
 
 soak: env ## churn for MINUTES, and nothing grows

@@ -1,4 +1,4 @@
-"""The builds of KubeRay, LeaderWorkerSet and JobSet, for ``hack.suites.operators``. CI does not build them.
+"""The builds of the operators for ``hack.suites.operators``. CI does not build them.
 
 They share one set of pins, and so most of their compiled packages.
 """
@@ -38,4 +38,12 @@ JOB_SET = ModuleProgram(
     version_variable="sigs.k8s.io/jobset/pkg/version.GitVersion",
     family="jobset",
     parent="..",
+)
+TRAINING_OPERATOR = ModuleProgram(
+    name="Kubeflow's training operator",
+    home=_HOME,
+    module="github.com/kubeflow/training-operator",
+    program="training-operator.v1",
+    version_variable="main.version",  # it has none, and the linker ignores that
+    family="training-operator",
 )

@@ -1,6 +1,7 @@
-"""Installs KubeRay, LeaderWorkerSet and JobSet into a `ControlPlane`, and runs their managers on loopback.
+"""Installs the operators of ``build.py`` into a `ControlPlane`, and runs their managers on loopback.
 
 Their definitions and webhooks are those of their releases. Volcano's definitions must be installed before.
+Kubeflow's webhooks only validate, and are left out.
 """
 
 from __future__ import annotations
@@ -10,12 +11,13 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import yaml
 from e2e.gobuild import ModuleProgram
-from e2e.operators.build import JOB_SET, KUBERAY, LEADER_WORKER_SET
+from e2e.operators.build import JOB_SET, KUBERAY, LEADER_WORKER_SET, TRAINING_OPERATOR
 from e2e.volcano.manager import install_definitions
 from testkit.servers.client import ApiClient, ApiError
 from testkit.servers.controlplane import LOOPBACK, POLL_S, ControlPlane, ControlPlaneError, ServerProcess, free_ports
@@ -25,19 +27,20 @@ from berth.process.runtime.serving import certificate_maker
 
 _START_S: Final = 120.0
 _CERTIFICATE: Final = b"-----BEGIN CERTIFICATE-----"
+_TRAINING_CERTIFICATES: Final = Path("/tmp/k8s-webhook-server/serving-certs")  # noqa: S108 - fixed in its source
 
 
 @contextmanager
 def running_operators(plane: ControlPlane, ray_proxy: str) -> Iterator[list[ServerProcess]]:
-    """Run the three managers until the block ends. KubeRay asks the URL *ray_proxy* in place of Ray's dashboards.
+    """Run the managers until the block ends. KubeRay asks the URL *ray_proxy* in place of Ray's dashboards.
 
     Raises:
         AssetsError, ControlPlaneError: one cannot be built, or does not start.
     """
     with ExitStack() as stack:
         managers = []
-        for start in (lambda: _kuberay(plane, ray_proxy), lambda: _leader_worker_set(plane), lambda: _job_set(plane)):
-            manager, health_port = start()
+        for start in (partial(_kuberay, proxy=ray_proxy), _leader_worker_set, _job_set, _training_operator):
+            manager, health_port = start(plane)
             stack.callback(manager.kill)
             _wait_until_ready(manager, health_port)
             managers.append(manager)
@@ -69,6 +72,34 @@ def _job_set(plane: ControlPlane) -> tuple[ServerProcess, int]:
     return _with_webhooks(plane, JOB_SET, "config/components", "jobset.sigs.k8s.io/jobset-name", config)
 
 
+def _training_operator(plane: ControlPlane) -> tuple[ServerProcess, int]:
+    """It starts its controllers only once it has the Secret and the files of a certificate."""
+    api = plane.client()
+    install_definitions(api, sorted(TRAINING_OPERATOR.sources().glob("manifests/base/crds/kubeflow.org_*.yaml")))
+    metadata = {"name": "training-operator-webhook-cert", "namespace": "kubeflow"}
+    api.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kubeflow"}})
+    api.create({"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+    _write_certificate(_TRAINING_CERTIFICATES)
+    webhook_port, health_port = free_ports(2)
+    command = [
+        *("env", "TMPDIR=/tmp", str(TRAINING_OPERATOR.ensure())),
+        f"--kubeconfig={plane.admin_kubeconfig}",
+        f"--health-probe-bind-address={LOOPBACK}:{health_port}",
+        f"--webhook-server-port={webhook_port}",
+        *("--gang-scheduler-name=volcano", "--metrics-bind-address=0"),
+    ]
+    return ServerProcess("training", command, plane.folder / "training.log", plane.process_group), health_port
+
+
+def _write_certificate(folder: Path) -> bytes:
+    """Write a key and a certificate for loopback. Returns the certificate."""
+    key, begin, rest = certificate_maker.make([LOOPBACK], datetime.now(UTC)).partition(_CERTIFICATE)
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "tls.key").write_bytes(key)
+    (folder / "tls.crt").write_bytes(begin + rest)
+    return begin + rest
+
+
 def _with_webhooks(
     plane: ControlPlane, program: ModuleProgram, manifests: str, pod_label: str, config: JsonObject
 ) -> tuple[ServerProcess, int]:
@@ -76,17 +107,14 @@ def _with_webhooks(
     api = plane.client()
     webhook_port, health_port = free_ports(2)
     folder = plane.folder / program.family
-    folder.mkdir()
-    key, _, certificate = certificate_maker.make([LOOPBACK], datetime.now(UTC)).partition(_CERTIFICATE)
-    (folder / "tls.key").write_bytes(key)
-    (folder / "tls.crt").write_bytes(_CERTIFICATE + certificate)
+    certificate = _write_certificate(folder)
     sources = program.sources() / manifests
     install_definitions(api, sorted(sources.glob("crd/bases/*.yaml")))
     for each in yaml.safe_load_all((sources / "webhook/manifests.yaml").read_text(encoding="utf-8")):
         each["metadata"]["name"] = f"{program.family}-{each['metadata']['name']}"
         for webhook in each["webhooks"]:
             url = f"https://{LOOPBACK}:{webhook_port}{webhook['clientConfig']['service']['path']}"
-            webhook["clientConfig"] = {"url": url, "caBundle": base64.b64encode(_CERTIFICATE + certificate).decode()}
+            webhook["clientConfig"] = {"url": url, "caBundle": base64.b64encode(certificate).decode()}
             if webhook["rules"][0]["resources"] == ["pods"]:
                 webhook["objectSelector"] = {"matchExpressions": [{"key": pod_label, "operator": "Exists"}]}
         api.create(each)

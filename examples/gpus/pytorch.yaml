@@ -14,6 +14,8 @@ spec:
   completionMode: Indexed
   completions: 2
   parallelism: 2
+  backoffLimitPerIndex: 3  # count failures for each worker, or a large job pauses for ten minutes after an eviction
+  maxFailedIndexes: 0
   podFailurePolicy:  # an eviction does not count as a failure
     rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]
   template:

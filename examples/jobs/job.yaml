@@ -4,8 +4,13 @@ metadata:
   name: train
   annotations: {scheduling.volcano.sh/group-min-member: "2"}
 spec:
+  completionMode: Indexed
   parallelism: 2
   completions: 2
+  backoffLimitPerIndex: 3  # count failures for each pod, and not for the whole Job
+  maxFailedIndexes: 0  # end the Job once one pod has failed for good
+  podFailurePolicy:  # an eviction does not count as a failure
+    rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]
   template:
     spec:
       schedulerName: volcano

@@ -7,13 +7,17 @@ apiVersion: jobset.x-k8s.io/v1alpha2
 kind: JobSet
 metadata: {name: solve}
 spec:
-  failurePolicy: {maxRestarts: 3}
+  failurePolicy:  # with the podFailurePolicy below, an eviction does not count as a restart
+    maxRestarts: 3
+    rules: [{name: evicted, action: RestartJobSetAndIgnoreMaxRestarts, onJobFailureReasons: [PodFailurePolicy]}]
   replicatedJobs:
     - name: worker
       replicas: 2
       template:
         spec:
           backoffLimit: 0
+          podFailurePolicy:
+            rules: [{action: FailJob, onPodConditions: [{type: DisruptionTarget}]}]
           template:
             metadata:
               annotations: {scheduling.k8s.io/group-name: solve}  # in each template

@@ -1,7 +1,8 @@
-"""Berth with the real KubeRay, LeaderWorkerSet and JobSet, configured as in the guide for GPUs: `make operators`.
+"""Berth with the real KubeRay, LeaderWorkerSet, JobSet, training operator and Spark: `make operators`.
 
-The first run builds the operators with Go. Kubernetes' own controllers run too. Kubelets, Ray itself and Spark are
-played. CI plays the same scenes in virtual time, so one more checks that the played operators write the same objects.
+The configuration is that of the guide for GPUs. The first run builds the operators with Go, and installs Spark.
+Kubernetes' own controllers run too. Kubelets, Ray itself and Spark's operator are played. CI plays the scenes other
+than the recipes in virtual time, so one more checks that the played operators write the same objects.
 """
 
 import argparse

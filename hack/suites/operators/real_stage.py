@@ -35,7 +35,7 @@ class RealStage(Stage):
         super().__init__()
         self.api = plane.client()
         self.dashboards = dashboards
-        self._plane = plane
+        self.plane = plane
         self._command = berth
         self._created: list[JsonObject] = []
         self._kube_scheduler: SchedulerProcess | None = None
@@ -49,8 +49,8 @@ class RealStage(Stage):
 
     def start_operator(self) -> None:
         """It is always that of this checkout, because an older one may lack the flag."""
-        flags = "operator", "--groups-for-owners", f"--kubeconfig={self._plane.admin_kubeconfig}"
-        self.operator = SchedulerProcess(self._plane.folder, *flags, name="operator").start()
+        flags = "operator", "--groups-for-owners", f"--kubeconfig={self.plane.admin_kubeconfig}"
+        self.operator = SchedulerProcess(self.plane.folder, *flags, name="operator").start()
 
     def __exit__(self, *fault: object) -> None:
         self.jobs = []
@@ -67,11 +67,9 @@ class RealStage(Stage):
         return not (pods or self.listed("podgroups"))
 
     def _start(self, name: str, command: list[str], config: JsonObject) -> SchedulerProcess:
-        connection = {"clientConnection": {"kubeconfig": str(self._plane.admin_kubeconfig)}}
+        connection = {"clientConnection": {"kubeconfig": str(self.plane.admin_kubeconfig)}}
         config = config | ALONE | connection
-        return SchedulerProcess(
-            self._plane.folder, "--secure-port=0", config=config, name=name, command=command
-        ).start()
+        return SchedulerProcess(self.plane.folder, "--secure-port=0", config=config, name=name, command=command).start()
 
     @property
     def now_s(self) -> float:
@@ -108,7 +106,7 @@ class RealStage(Stage):
         time.sleep(_POLL_S)
 
     def job_for(self, order: Order) -> Job:
-        """Spark's operator starts a JVM for each job, and the driver creates the executors. So both are played."""
+        """Spark's operator is played, with its jobs. `SparkSubmit` has the real Spark, without that operator."""
         return (REAL.get(order.kind) or PLAYED[order.kind])(self, order)
 
     def change_leader(self) -> None:
@@ -118,7 +116,7 @@ class RealStage(Stage):
 
     def add_foreign_pod(self, pod: JsonObject, node_name: str) -> None:
         if self._kube_scheduler is None:
-            self._kube_scheduler = self._start("reference", [str(Path(self._plane.assets, "kube-scheduler"))], {})
+            self._kube_scheduler = self._start("reference", [str(Path(self.plane.assets, "kube-scheduler"))], {})
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node_name]}]}
         affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}}
         self.create(merge_patch(pod, {"spec": {"schedulerName": "default-scheduler", "affinity": affinity}}))
