@@ -5,6 +5,9 @@ import pytest
 from testkit.drivers.group_simulation import GroupSimulation
 from testkit.drivers.teams import Teams
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quota_profile
+from testkit.operators.orders import Order
+from testkit.operators.stage import guide_config
+from testkit.operators.virtual_stage import VirtualStage
 from testkit.stories.story import CPU, NO_QUEUE, End, Job, Queue, Wait
 
 from berth.api.pod import Pod
@@ -180,3 +183,18 @@ def test_turns_show_the_queues_and_the_place_of_each_waiting_unit():
     assert Place.among([first, second], "a/a01-0") == (second, 2, (first,))
     assert Place.among([first, second], "a/gated-0") is None
     assert teams().take(Job("huge", "a", FITS_NOWHERE), Wait(0)).scheduler.questions().turns() == []
+
+
+def test_after_a_change_of_leader_an_older_pod_still_goes_before_a_younger_gang():
+    stage = VirtualStage(guide_config())
+    stage.add_nodes((), gpu_nodes=1)
+    stage.add_queues(vision=8)
+    for name in ("busy", "older"):
+        stage.add_pod(name, gpus=8)
+        stage.stays(lambda: True, "time passes", 2)
+    stage.submit(Order("JobSet", "younger", gpus=4))
+    stage.stays(lambda: True, "time passes", 5)
+    stage.change_leader()
+    stage.stays(lambda: True, "time passes", 15)
+    stage.remove("busy")
+    stage.until(lambda: stage.runs("older"), "the older pod runs")

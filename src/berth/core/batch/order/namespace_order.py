@@ -42,10 +42,8 @@ class PlainOrder(QueueSortOrder):
         self._early.reorder(self._early_position)
 
     def _since_s(self, entry: QueueEntry) -> float:
-        """A new leader meets all gangs at once, so their creation counts too. It is known only to the second."""
+        """A new leader meets all entries at once, so their creation counts too. It is known only to the second."""
         queued_s = entry.initial_attempt_timestamp_s or entry.timestamp_s
-        if not entry.is_group:
-            return queued_s
         return min(queued_s, seconds_of(entry.info.pod.metadata.creation_timestamp, queued_s) + 1)
 
     def _early_position(self, entry: QueueEntry) -> tuple[float, object]:
