@@ -37,6 +37,7 @@ class SparkSubmit(Job):
         self._driver: subprocess.Popen[bytes] | None = None
         own = {
             "spark.executor.instances": str(order.workers),
+            "spark.kubernetes.executor.podNamePrefix": order.name,
             "spark.kubernetes.namespace": order.team,
             "spark.kubernetes.submission.waitAppCompletion": "false",
         }
