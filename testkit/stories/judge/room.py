@@ -146,7 +146,9 @@ def _waits_for_turn(snapshot: Snapshot, unit: Waiting) -> bool:
     ]
     needed = total(pod for pod in members if not pod.tolerates)
     needed += sum((other.min_resources - total(other.running) for other in rivals), Amounts())
-    return bool(rivals) and 3 * idle >= free and needed["cpu"] > free
+    untouched = nodes.keys() - {pod.node for other in crowd for pod in other.running}
+    is_crowded = 3 * idle >= free or (len(nodes) > 2 and 2 * len(untouched) <= len(nodes))
+    return bool(rivals) and is_crowded and needed["cpu"] > free
 
 
 def is_surely_due(snapshot: Snapshot, unit: Waiting, at: Queue, without: Collection[Pod] = ()) -> bool:

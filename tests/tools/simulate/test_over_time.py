@@ -4,6 +4,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 from rich.console import Console
+from testkit.operators.stage import GUIDE
 from testkit.simulations import printed, run_of
 from testkit.worlds import a_workload
 
@@ -76,6 +77,17 @@ def test_a_simulation_outlasts_the_delay_before_evictions(runs, delay, delay_s):
     pods = pod("low", 4, runs=runs), pod("high", 4, at="1m", priority=9)
     run = run_of(f"--cluster-grows --eviction-delay {delay}", node(), *pods)
     assert starts(run)["high"] == 90 + delay_s
+
+
+@pytest.mark.parametrize(("flags", "next_s"), [("", None), ("--until 2h", 1800)])
+def test_unused_min_resources_run_out_only_if_time_is_played(flags, next_s):
+    objects = [node()]
+    for name in ("idle", "next"):
+        spec = {"minMember": 1, "minResources": {GPU: "4"}}
+        driver = pod(name, 1, schedulerName="volcano")
+        objects.append(an_object("scheduling.volcano.sh/v1beta1", "PodGroup", name, namespace="default", spec=spec))
+        objects.append(replaced(driver, ("metadata", "annotations"), {"scheduling.k8s.io/group-name": name}))
+    assert starts(run_of(f"--config {GUIDE} {flags}", *objects)).get("next") == next_s
 
 
 def test_the_run_of_an_evicted_pod_is_destroyed_work():

@@ -220,6 +220,7 @@ class Batch:
 
     def turns_at_s(self) -> list[float]:
         """Return the times at which jobs stop waiting for the late members of others."""
+        self._unused_ends.follow_changes(self._parts.tasks.now_s)
         return [*self._crowding.turns_at_s(), self._unused_ends.next_s]
 
     @property

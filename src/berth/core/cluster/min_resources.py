@@ -5,7 +5,7 @@ room first, and it would evict them without end.
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Final
@@ -51,7 +51,7 @@ def members_of_equal_jobs(groups: Groups, group: Group, members: Sequence[PodInf
     """Return the pods that a driver must not evict for its late members, whose priority is not known yet.
 
     These are the members of the jobs in its queue whose own drivers are no less important. Otherwise equal jobs would
-    evict each other's executors, if all their drivers outrank all executors.
+    evict each other's executors, if all their drivers outrank all executors. Members beyond `minResources` may go.
     """
     begins_with_driver = group.written.min_count == 1 and groups.has_job_rules
     if not (begins_with_driver and rest_of_min_resources(group, members, lambda: requests_of(members))):
@@ -70,8 +70,18 @@ def members_of_equal_jobs(groups: Groups, group: Group, members: Sequence[PodInf
     for other in filter(runs_with_min_resources, groups):
         running = list(other.scheduled_members())
         if queue_of(running[0]) is queue and max(map(priority_of, running)) >= priority:
-            found.update(member.uid for member in running)
+            found.update(member.uid for member in _within_min_resources(other, running))
     return found
+
+
+def _within_min_resources(group: Group, running: Iterable[PodInfo]) -> Iterator[PodInfo]:
+    """Yield the members that `minResources` covers, the most important and the oldest first."""
+    left = beyond_members(group, {})
+    for member in sorted(running, key=lambda each: (-each.priority, each.scheduled_at_s, each.key)):
+        after = {name: amount - member.taken.get(name, 0) for name, amount in left.items()}
+        if min(after.values(), default=0) >= 0:
+            left = after
+            yield member
 
 
 def runs_with_min_resources(group: Group) -> bool:

@@ -218,9 +218,12 @@ class Play:
                 self.timeline.append(Moment(self.elapsed_s, waiting))
             if not world.step(end_s):
                 # A world at rest does not wait until it may evict, or each repair would seem to help.
-                delay_s = world.scheduler.questions().eviction_delay.next_end_s
+                questions = world.scheduler.questions()
+                delay_s = questions.eviction_delay.next_end_s
                 retry_s = min(world.cluster.preemptions.retry_at_s, delay_s) if waiting else math.inf
-                next_s = min(end_s, retry_s)
+                # No late member comes in such a world. So the wait for them runs out only if time was asked for.
+                turns_s = questions.turns_at_s() if waiting and end_s < math.inf else ()
+                next_s = min((end_s, retry_s, *(at_s for at_s in turns_s if at_s > world.now_s)))
                 if not world.now_s < next_s < math.inf:
                     return
                 world.run(next_s - world.now_s)

@@ -191,9 +191,12 @@ def test_the_next_starts_as_soon_as_the_executors_have_nodes_in_their_own_pool()
     assert stage.core.evicted == []
 
 
-def test_the_backlogs_of_two_teams_do_not_fill_a_pool_of_small_nodes_with_drivers():
-    order = Order("Spark", "", workers=2, cpus=4, gpus=0, driver_cpus=4)
-    stage = with_jobs(cpus=(7,) * 4)
+@pytest.mark.parametrize(
+    ("node_cpus", "driver_cpus", "cpus"), [(7, 4, 4), (16, 2, 15)], ids=["large drivers", "large executors"]
+)
+def test_the_backlogs_of_two_teams_leave_a_node_for_executors(node_cpus, driver_cpus, cpus):
+    order = Order("Spark", "", workers=2, cpus=cpus, gpus=0, driver_cpus=driver_cpus)
+    stage = with_jobs(cpus=(node_cpus,) * 4)
     stage.image_s = 30
     jobs = list(submit(stage, *[order, order._replace(team="speech")] * 3).jobs)
     while jobs:

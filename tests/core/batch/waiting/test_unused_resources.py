@@ -3,7 +3,7 @@
 import math
 
 import pytest
-from testkit.operators.orders import GROUP, VOLCANO, a_pod_group
+from testkit.operators.orders import GROUP, VOLCANO, Order, a_pod_group
 from testkit.operators.stage import guide_config
 from testkit.operators.virtual_stage import VirtualStage
 
@@ -38,7 +38,7 @@ def add_driver(stage, job, total_cpus, team="vision", **spec):
 
 def minutes_until_start(stage, job):
     start_s = stage.now_s
-    stage.stays(lambda: True, "time passes", 3 * 3600)
+    stage.stays(lambda: True, "time passes", 4000)
     bound_s = next((at_s for at_s, name in stage.core.binding_requests if name.startswith(job)), None)
     return math.inf if bound_s is None else round((bound_s - start_s) / 60)
 
@@ -48,8 +48,8 @@ def message_of(stage, job):
 
 
 @pytest.mark.parametrize("queue", QUEUES.values(), ids=QUEUES)
-@pytest.mark.parametrize(("image_s", "minutes"), [(60, 6), (10**6, 30)], ids=["it idles", "it never gets ready"])
-def test_a_driver_without_executors_blocks_the_next_for_a_limited_time(queue, image_s, minutes):
+@pytest.mark.parametrize("image_s", [60, 10**6], ids=["it idles", "it never gets ready"])
+def test_a_driver_without_executors_blocks_the_next_for_half_an_hour(queue, image_s):
     stage = a_stage(queue)
     stage.image_s = image_s
     add_driver(stage, "idle", 14)
@@ -57,10 +57,10 @@ def test_a_driver_without_executors_blocks_the_next_for_a_limited_time(queue, im
     assert "; the PodGroup vision/idle has yet to use 13 cpu of its minResources, which count until" in message_of(
         stage, "next"
     )
-    assert minutes_until_start(stage, "next") == minutes
+    assert minutes_until_start(stage, "next") == 30
 
 
-def test_executors_that_find_no_node_count_for_half_an_hour():
+def test_executors_that_find_no_node_count_for_eight_hours():
     stage = a_stage()
     add_driver(stage, "stuck", 14)
     stage.stays(lambda: True, "time passes", 3600)
@@ -69,7 +69,17 @@ def test_executors_that_find_no_node_count_for_half_an_hour():
         stage, "stuck", "exec", affinity={"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     )
     add_driver(stage, "next", 8)
-    assert minutes_until_start(stage, "next") == 30
+    stage.core.run(7 * 3600)
+    assert minutes_until_start(stage, "next") == 60
+
+
+def test_the_workers_of_a_slow_leader_keep_the_next_leader_out():
+    stage = VirtualStage(guide_config())
+    stage.add_nodes(gpu_nodes=4)
+    stage.image_s = 2400
+    job = stage.submit(Order("LeaderWorkerSet", "job", workers=3, replicas=2, is_leader_first=True, requests_gpus=True))
+    stage.stays(lambda: True, "time passes", 3000)
+    assert job.gpus() == 24
 
 
 def test_a_new_leader_keeps_the_time():
@@ -108,3 +118,14 @@ def test_a_driver_evicts_executors_only_if_it_outranks_their_driver(queue, prior
     stage.stays(lambda: True, "time passes", 60)
     assert bool(stage.core.evicted) is evicts
     assert bool(stage.core.bound("next")) is evicts
+
+
+def test_executors_beyond_the_min_resources_of_an_equal_job_may_go():
+    stage = a_stage()
+    add_driver(stage, "first", 5, priority=100)
+    for number in range(3):
+        add_member(stage, "first", f"exec{number}", cpus=4)
+    add_driver(stage, "next", 9, priority=100)
+    stage.stays(lambda: True, "time passes", 60)
+    assert sorted(stage.core.evicted) == ["first-exec1", "first-exec2"]
+    assert stage.core.bound("next")

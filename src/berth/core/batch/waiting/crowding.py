@@ -4,9 +4,10 @@ For example, six Spark jobs ask for 10 CPUs each, 2 of them for the driver. Thei
 node has 64 more. Two drivers start, and so take a quarter of the 16. The others wait until one of these jobs has an
 executor. Otherwise all six drivers would start, and no executor would fit.
 
-So a job waits while drivers without late members take a quarter of the room on its driver's nodes, and it would not
-leave room for these members. The room is what is free, plus what these drivers take. A job does not count if its late
-members go to other nodes, fit on no node, or have not been created in time.
+So a job waits while drivers without late members crowd its driver's nodes, and it would not leave room for these
+members. They crowd the nodes if they take a quarter of the room, which is what is free plus what they take. They also
+do if they run on half of several nodes, because an executor may need a whole node. A job does not count if its
+late members go to other nodes, fit on no node, or have not been created in time.
 
 The job starts after a while in any case, because the others may be stuck. It does not wait for jobs that came after it,
 or a stream of small ones would starve it. A tenant could renew its drivers for ever, so the wait for other queues has
@@ -18,9 +19,8 @@ The rule reads only objects and the time, so a new leader and a replay follow it
 import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cache
 from typing import Final, NamedTuple
-
-import numpy as np
 
 from berth.api.pod import Pod
 from berth.api.requests import is_extended
@@ -29,7 +29,6 @@ from berth.core.batch.holds.late_members import LONGEST_S, awaited_until_s, may_
 from berth.core.batch.holds.suitable_nodes import SuitableNodes, node_wishes
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
-from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import Group, GroupKey
 from berth.core.cluster.min_resources import beyond_members, driver_of, has_late_members, requests_of, unused_by
 from berth.core.cluster.pod_ends import seconds_of
@@ -38,6 +37,7 @@ from berth.core.cluster.slots import free_amounts
 from berth.core.queueing.rooms.room_texts import name_for, time_text
 
 _SHARE: Final = 1 / 4  # with a half, drivers of 4 CPUs on nodes of 7 leave no node for an executor
+_SEVERAL_NODES: Final = 3  # on fewer, one driver is on half of them, and drivers would start only singly
 _MOST_DOUBLINGS: Final = 4  # each further short job doubles a turn, or a backlog's drivers would fill the room
 _LONGEST_FOR_OTHERS_S: Final = 8 * 3600.0  # from a driver's creation; the longest turn, and more than most backlogs
 
@@ -60,9 +60,25 @@ class _Wait(NamedTuple):
     """A job that waits for its turn on some *rows*, with the `_Short.until_s` of those that it waits for."""
 
     member: Pod
-    rows: Rows
+    rows: frozenset[int]
     until_s: float
     behind: Mapping[GroupKey, float]
+
+
+class _Pool:
+    """The *rows* that suit a driver, for one judgement."""
+
+    def __init__(self, suitable: SuitableNodes, rows: frozenset[int]) -> None:
+        self._suitable = suitable
+        self.rows = rows
+        self._by_spec: dict[bytes, bool] = {}
+
+    def may_take(self, late: PodInfo) -> bool:
+        """Say whether a late member could run at all, and one of these nodes suits it."""
+        if late.spec_template not in self._by_spec:
+            suits = not self.rows.isdisjoint(self._suitable.rows_for(late).tolist())
+            self._by_spec[late.spec_template] = suits and self._suitable.could_hold(late)
+        return self._by_spec[late.spec_template]
 
 
 class Crowding:
@@ -103,11 +119,10 @@ class Crowding:
 
         if leaves_room_for(rivals):  # saves the slow search below
             return ""
-        crowd = list(filter(None, (self._as_short(rival, rows, now_s) for rival in rivals)))
-        idle = requests_of(member for job in crowd for member in job.first)
-        is_crowded = any(idle[name] >= _SHARE * (idle[name] + free[name]) for name in rest if idle[name])
+        pool = _Pool(self._suitable, frozenset(rows.tolist()))
+        crowd = list(filter(None, (self._as_short(rival, unused, pool, now_s) for rival, unused in rivals.items())))
         short = self._ahead_of(driver, crowd, now_s, is_guaranteed=is_guaranteed)
-        if not is_crowded or leaves_room_for([job.group for job in short]):
+        if not _is_crowded(crowd, free, len(rows)) or leaves_room_for([job.group for job in short]):
             return ""
         newest = max(short, key=lambda job: (job.start_s, job.group.age))
         turn_end_s = newest.start_s + LONGEST_S * 2 ** min(len(short) - 1, _MOST_DOUBLINGS)
@@ -115,7 +130,7 @@ class Crowding:
             return ""
         if not self._cluster.in_question:
             behind = {job.group.key: job.until_s for job in short}
-            self._waits[group.key] = _Wait(driver.pod, rows, min(turn_end_s, *behind.values()), behind)
+            self._waits[group.key] = _Wait(driver.pod, pool.rows, min(turn_end_s, *behind.values()), behind)
         return (
             f"{driver.pod.metadata.name} would take the room of started jobs' late members, so it waits until the "
             f"{name_for(newest.group, group.namespace)} has them, or until {time_text(turn_end_s)} at the latest. "
@@ -139,25 +154,22 @@ class Crowding:
                 found.append(job)
         return found
 
-    def _as_short(self, group: Group, rows: Rows, now_s: float) -> _Short | None:
-        """Describe a group that runs on some *rows* without its late members, if these may still come there."""
+    def _as_short(self, group: Group, unused: Mapping[str, int], pool: _Pool, now_s: float) -> _Short | None:
+        """Describe a group that runs in a *pool* without its late members, if these may still come there."""
         if group.succeeded or not 0 < group.scheduled <= group.written.min_count or not may_have_late_members(group):
             return None
         table = self._cluster.table
         members = list(group.scheduled_members())
-        first = [member for member in members if table.row_of(member.pod.spec.node_name) in rows]
-        unused = unused_by(group, beyond_members(group, {}))
+        first = [member for member in members if table.row_of(member.pod.spec.node_name) in pool.rows]
         if not (first and unused) or any(map(is_extended, unused)) or _is_apart(group, members):
             return None
-        until_s = awaited_until_s(members, now_s)
         if waiting := {member.spec_template: member for member in map(self._cluster.info, group.waiting())}:
-            joining = (member for member in waiting.values() if self._may_use(member, rows))
+            joining = filter(pool.may_take, waiting.values())
             until_s = math.inf if has_late_members(group, joining) else -math.inf
+        else:
+            until_s = awaited_until_s(members, now_s)
         start_s = min(now_s, *(member.scheduled_at_s for member in members))
         return _Short(group, first, start_s, until_s) if until_s > now_s else None
-
-    def _may_use(self, member: PodInfo, rows: Rows) -> bool:
-        return self._suitable.could_hold(member) and bool(np.isin(self._suitable.rows_for(member), rows).any())
 
     def released_by(self, key: GroupKey, now_s: float) -> list[Pod]:
         """Follow a change of a group. Returns a member of each job whose wait for it may end sooner."""
@@ -166,12 +178,15 @@ class Crowding:
         group = self._cluster.groups.get(key)
         if group is None or group.scheduled or not group.pending:
             self._waits.pop(key, None)
-        released = []
-        for waiting, wait in self._waits.items():
-            if key in wait.behind:
-                job = self._as_short(group, wait.rows, now_s) if group else None
-                if job is None or job.until_s < wait.behind[key]:
-                    released.append(waiting)
+
+        @cache
+        def until_s(rows: frozenset[int]) -> float:
+            unused = unused_by(group, beyond_members(group, {})) if group else {}
+            job = group and self._as_short(group, unused, _Pool(self._suitable, rows), now_s)
+            return job.until_s if job else -math.inf
+
+        behind = ((waiting, wait) for waiting, wait in self._waits.items() if key in wait.behind)
+        released = [waiting for waiting, wait in behind if until_s(wait.rows) < wait.behind[key]]
         return [self._waits.pop(waiting).member for waiting in released]
 
     def turn_at_s(self, key: str) -> float:
@@ -179,6 +194,14 @@ class Crowding:
 
     def turns_at_s(self) -> list[float]:
         return [wait.until_s for wait in self._waits.values()]
+
+
+def _is_crowded(crowd: Sequence[_Short], free: Mapping[str, int], num_nodes: int) -> bool:
+    drivers = [member for job in crowd for member in job.first]
+    if 2 * len({member.pod.spec.node_name for member in drivers}) >= num_nodes >= _SEVERAL_NODES:
+        return True
+    idle = requests_of(drivers)
+    return any(idle[name] >= _SHARE * (idle[name] + amount) for name, amount in free.items() if idle[name])
 
 
 def _is_apart(group: Group, members: Iterable[PodInfo]) -> bool:

@@ -1,7 +1,9 @@
 """The unused `minResources` of running groups: how long they count against other jobs, and whose they are.
 
-For example, a Spark session asks for 62 of 64 CPUs, and its driver is ready at noon. It creates no executor, so the
-next job starts at 12:05. Executors that are created at 14:00, and find no node, keep new jobs out until 14:30.
+For example, a Spark session asks for 62 of 64 CPUs, and its driver starts at noon. It creates no executor, so the next
+job starts at 12:30. Executors that are created at 14:00, and find no node, keep new jobs out until 22:00.
+
+Each job that starts in this room may leave too little for both. So the times are longer than those for kept room.
 
 The rule reads only objects and the time, so a new leader and a replay follow it.
 """
@@ -9,23 +11,27 @@ The rule reads only objects and the time, so a new leader and a replay follow it
 import math
 from collections import Counter
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from berth.api.requests import quantity_text
-from berth.core.batch.holds.late_members import LONGEST_S, awaited_until_s
+from berth.core.batch.holds.late_members import LONGEST_S
 from berth.core.cluster.groups import Group, GroupKey, Groups
 from berth.core.cluster.min_resources import beyond_members, runs_with_min_resources, unused_by
 from berth.core.cluster.pod_ends import seconds_of
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.rooms.room_texts import name_for, time_text
 
+_FOR_KNOWN_MEMBERS_S: Final = 8 * 3600.0  # they may wait for hours behind other jobs, or for their leader's model
+
 
 def counts_until_s(groups: Groups, group: Group, now_s: float) -> float:
     """Return the time until which the unused `minResources` of a running group count against other jobs."""
     if not groups.has_job_rules:
         return math.inf
+    start_s = min(member.scheduled_at_s for member in group.scheduled_members())
+    until_s = min(start_s, now_s) + (_FOR_KNOWN_MEMBERS_S if group.job and group.job.size else LONGEST_S)
     created_s = (seconds_of(member.metadata.creation_timestamp, now_s) for member in group.waiting())
-    return max(awaited_until_s(list(group.scheduled_members()), now_s), min(created_s, default=-math.inf) + LONGEST_S)
+    return max(until_s, min(created_s, default=-math.inf) + _FOR_KNOWN_MEMBERS_S)
 
 
 class _Part(NamedTuple):
@@ -80,13 +86,17 @@ class UnusedEnds:
             self._changed.pop(key, None)
             self._ends.remove(key)
 
-    def review(self, now_s: float) -> None:
+    def follow_changes(self, now_s: float) -> None:
+        """Bring `next_s` up to date."""
         for key, group in self._changed.items():
             has_counted = self._ends.remove(key) is not None
             if runs_with_min_resources(group) and unused_by(group, beyond_members(group, {})):
                 until_s = counts_until_s(self._groups, group, now_s)
-                if has_counted or until_s > now_s:
-                    self._ends.put(key, _End(group, until_s), until_s)
+                if until_s < math.inf and (has_counted or until_s > now_s):
+                    self._ends.put(key, _End(group, math.ceil(until_s)), until_s)  # reviews run at whole seconds
         self._changed = {}
+
+    def review(self, now_s: float) -> None:
+        self.follow_changes(now_s)
         while self.next_s <= now_s and (end := self._ends.pop()):
             self._groups.releasing.append(next(end.group.scheduled_members()).pod)
