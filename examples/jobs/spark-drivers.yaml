@@ -4,5 +4,5 @@ metadata:
   name: vision-drivers  # must sort after the team's own queue, which takes the pods that name none
   annotations: {berth.dev/namespaces: vision}
 spec:
-  deserved: {cpu: 4}  # equal to the limit, so no driver is reclaimed
   capability: {cpu: 4}
+  reclaimable: false  # a job ends with its driver

@@ -83,7 +83,7 @@ def test_a_simulation_outlasts_the_delay_before_evictions(runs, delay, delay_s):
 def test_unused_min_resources_run_out_only_if_time_is_played(flags, next_s):
     objects = [node()]
     for name in ("idle", "next"):
-        spec = {"minMember": 1, "minResources": {GPU: "4"}}
+        spec = {"minMember": 1, "minResources": {GPU: "3"}}
         driver = pod(name, 1, schedulerName="volcano")
         objects.append(an_object("scheduling.volcano.sh/v1beta1", "PodGroup", name, namespace="default", spec=spec))
         objects.append(replaced(driver, ("metadata", "annotations"), {"scheduling.k8s.io/group-name": name}))

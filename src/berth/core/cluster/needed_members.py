@@ -47,11 +47,11 @@ def _first(group: Group, members: Sequence[PodInfo], ordered: Sequence[PodInfo],
             chosen.append(member)
     if group.unplaced_job_tasks and not group.scheduled:
         with suppress(QuantityError):  # the group's attempt reports that
-            chosen = _with_devices(group, ordered, chosen)
+            chosen = with_named_devices(group, ordered, chosen)
     return with_whole_segments(group, members, chosen or ordered[:1])
 
 
-def _with_devices(group: Group, members: Sequence[PodInfo], chosen: list[PodInfo]) -> list[PodInfo]:
+def with_named_devices(group: Group, members: Sequence[PodInfo], chosen: list[PodInfo]) -> list[PodInfo]:
     """Exchange the smallest *chosen* workers for larger ones, while `minResources` has devices left for these."""
     rest = beyond_members(group, devices_of(chosen))
     left = Counter({name: amount for name, amount in rest.items() if is_extended(name)})

@@ -14,6 +14,7 @@ from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import beyond_members
+from berth.core.cluster.needed_members import with_named_devices
 from berth.core.cluster.topology.segments import Segment, running_segments
 
 
@@ -24,7 +25,7 @@ def divide_gang(group: Group, charges: list[Charge], count: int) -> tuple[list[C
     segments = running_segments(group)
     segment_of = {pod.uid: segment for segment in segments for pod in segment.scheduled}
     units: dict[Segment | PodUid, list[Charge]] = {}
-    for charge in _tasks_first(_smaller_first(charges), group.spec.task_minimums):
+    for charge in _devices_first(_tasks_first(_smaller_first(charges), group.spec.task_minimums), group, count):
         units.setdefault(segment_of.get(charge.info.uid, charge.info.uid), []).append(charge)
     lacking = Counter({segment.rule: segment.rule.min_count for segment in segments if segment.rule})
     lacking_tasks = Counter(group.spec.task_minimums)
@@ -117,6 +118,15 @@ def _tasks_first(charges: list[Charge], task_minimums: Mapping[str, int]) -> lis
         lacking[task] -= 1
         is_spare[charge.info.uid] = lacking[task] < 0
     return sorted(charges, key=lambda charge: is_spare[charge.info.uid])
+
+
+def _devices_first(charges: list[Charge], group: Group, count: int) -> list[Charge]:
+    """Let the first *count* members of a Ray cluster have the devices that `minResources` names, as at its start."""
+    if not (group.job and group.job_kind.needed_task):
+        return charges
+    members = [charge.info for charge in charges]
+    chosen = {member.uid for member in with_named_devices(group, members, members[:count])}
+    return sorted(charges, key=lambda charge: charge.info.uid not in chosen)
 
 
 def last_to_go(needed: Sequence[Charge], further: Sequence[Charge]) -> list[PodUid]:
