@@ -56,7 +56,7 @@ class Unused:
         if (resource := next((name for name in lacking if self.amounts[name]), None)) is None:
             return ""
         group, amounts, until_s = max(self._parts, key=lambda part: (part.amounts[resource], part.group.key))
-        end = f", which count until {time_text(until_s)} at the latest" if until_s < math.inf else ""
+        end = f", which count until {time_text(until_s)}" if until_s < math.inf else ""
         amount = f"{quantity_text(resource, amounts[resource])} {resource:.100}"
         return f"; the {name_for(group, namespace)} has yet to use {amount} of its minResources{end}"
 
