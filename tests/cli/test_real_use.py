@@ -107,6 +107,8 @@ def test_a_waiting_replica_asks_for_no_less_than_the_others_use(berth, used, exp
 UNSTEADY = {
     "it is not ready": ({"conditions": [{"type": "Ready", "status": "False"}]}, "40Mi"),
     "it ran out of memory": ({"containerStatuses": [{"lastState": {"terminated": {"reason": "OOMKilled"}}}]}, "40Mi"),
+    "a sidecar did": ({"initContainerStatuses": [{"lastState": {"terminated": {"reason": "OOMKilled"}}}]}, "40Mi"),
+    "it has just done so": ({"containerStatuses": [{"state": {"terminated": {"reason": "OOMKilled"}}}]}, "40Mi"),
     "its sample is empty": ({}, "0"),
 }
 
@@ -116,6 +118,13 @@ def test_a_replica_does_not_count_as_idle_if(berth, status, used):
     running = merge_patch(pod("db-0", "n", of="db", main="15Gi"), {"status": status})
     objects = node("n", "16Gi"), running, pod("db-1", of="db", main="15Gi"), use("db-0", main=used)
     assert "What helps\n  1  one more node" in berth("explain", "db-1", objects=objects)
+
+
+def test_metrics_do_not_vouch_for_an_init_container_that_has_ended(berth):
+    restore = {"spec": {"initContainers": [{"name": "restore", "resources": {"requests": {"memory": "14Gi"}}}]}}
+    pods = (merge_patch(pod(name, on, of="db", main="1Gi"), restore) for name, on in (("db-0", "n"), ("db-1", "")))
+    objects = node("n", "16Gi"), *pods, use("db-0", main="512Mi")
+    assert not cuts(berth("explain", "db-1", "--all", "-ojson", objects=objects))
 
 
 def test_a_dump_has_only_the_amounts_of_the_metrics(berth, tmp_path):

@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
-from berth.tools.repairs.edits import exact_text, with_request
+from berth.tools.repairs.edits import exact_text, with_request, with_request_at_most
 
 _MILLI = st.integers(0, 20)
 
@@ -36,3 +36,12 @@ def test_a_limit_that_equals_the_request_follows_it() -> None:
 
 def test_amounts_are_never_rounded() -> None:
     assert (exact_text("memory", 2**30), exact_text("memory", 2**30 + 1)) == ("1Gi", "1073741825")
+
+
+def test_a_template_may_have_numbers_as_quantities():
+    container = {"name": "main", "resources": {"requests": {"cpu": 0.5, "a/gpu": 8}, "limits": {"a/gpu": 8}}}
+    spec = {"containers": [container], "volumes": [{"name": "shm", "emptyDir": {"sizeLimit": 1024}}]}
+    job = {"kind": "Job", "spec": {"template": {"spec": spec}}}
+    (cut,) = with_request_at_most(job, "a/gpu", 4)["spec"]["template"]["spec"]["containers"]
+    assert cut["resources"] == {"requests": {"cpu": 0.5, "a/gpu": "4"}, "limits": {"a/gpu": "4"}}
+    assert with_request_at_most(job, "cpu", 500) is job

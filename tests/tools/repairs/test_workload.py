@@ -170,3 +170,26 @@ def test_pods_are_resized_on_a_tainted_node_only_together_with_a_change_that_ope
     assert {"resize+toleration", "resize+untaint"} <= {each.kind for each in repairs_in(world, show_all=True)[0]}
     with_resize = ({kind for each in changes for kind in each.costs} for changes in attempts)
     assert all(each & {"toleration", "untaint"} for each in with_resize if "resize" in each)
+
+
+@pytest.mark.parametrize("sign", ["the label of Spark's driver", "a Service", None])
+def test_a_pod_that_owns_objects_is_not_recreated(sign):
+    labels = {"spark-role": "driver"} if sign and "label" in sign else {}
+    pod = replaced(a_pod("driver", cpu="5", labels=labels), ("metadata", "uid"), "driver")
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": "driver", "uid": "driver", "controller": True}
+    metadata = {"name": "driver", "namespace": "default", "ownerReferences": [owner] * (sign == "a Service")}
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"clusterIP": "None"}}
+    repairs, _ = repairs_in(ended(a_node("a", cpu="4"), pod, service), depth=1)
+    ((command,),) = (repair.commands for repair in repairs if repair.kind == "request")
+    assert ("kubectl replace --force" in command) is (sign is None)
+    assert command.startswith('# "pod driver" owns objects') is (sign is not None)
+
+
+def test_a_failed_search_for_one_remedy_costs_only_that_remedy(monkeypatch):
+    def broken(*_arguments):
+        raise KeyError("resources")
+
+    monkeypatch.setattr("berth.tools.repairs.commands._replacement", broken)
+    repairs, sentences = repairs_in(ended(a_node("a", cpu="4"), a_pod("p", cpu="5")), depth=1)
+    assert [repair.kind for repair in repairs] == ["node"]
+    assert "The search for a change of the kind request failed (KeyError: 'resources')." in sentences

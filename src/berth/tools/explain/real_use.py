@@ -76,7 +76,8 @@ class RealUse:
         """Say whether the samples of a workload show its need. A pod that starts again and again seems to be idle."""
         for each in self._by_workload[_workload(pod)]:
             status = section(self._world.get("Pod", each.metadata.namespace, each.metadata.name) or {}, "status")
-            ends = (section(section(it, "lastState"), "terminated") for it in items(status, "containerStatuses"))
+            containers = (*items(status, "containerStatuses"), *items(status, "initContainerStatuses"))
+            ends = (section(section(it, state), "terminated") for it in containers for state in ("state", "lastState"))
             is_unready = any((it.type, it.status) == ("Ready", "False") for it in each.status.conditions)
             if is_unready or any(end.get("reason") == "OOMKilled" for end in ends):
                 return False

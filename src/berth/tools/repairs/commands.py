@@ -6,7 +6,7 @@ Patches name only the changed fields, because a source may lack the others. All 
 import json
 import shlex
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, items, replaced, section, without
@@ -38,11 +38,16 @@ _STAND_INS: Final = {
 
 
 def commands_for(
-    members: Sequence[JsonObject], changes: Sequence[Change], get: Lookup, replicas: Sequence[JsonObject] = ()
+    members: Sequence[JsonObject],
+    changes: Sequence[Change],
+    get: Lookup,
+    replicas: Sequence[JsonObject] = (),
+    owners: Container[str] = (),
 ) -> list[str]:
     """Return the shell commands that make the *changes*: first to the cluster, then to the waiting *members*.
 
-    *replicas* are further waiting pods of the same controller.
+    *replicas* are further waiting pods of the same controller. A pod whose uid is among the *owners* of other objects
+    is not recreated.
     """
     created = [obj for change in changes for obj in change.created]
     lines = [text for kind, text in _STAND_INS.items() if any(each["kind"] == kind for each in created)]
@@ -64,7 +69,11 @@ def commands_for(
             lines.append(f"kubectl patch {_named(old)} {_patch(old, new)}")
         elif old["kind"] != "ResourceClaim" or not controller_of(old):
             immutable.append((old, new))
-    return [*lines, *_of_pods(members, replicas, changes, get, immutable)]
+    of_pods = _PodCommands(members, changes, get, immutable)
+    shared = changed_workload(members[0], changes, get) if replicas else None
+    for pod in (*members, *replicas):
+        of_pods.add(pod, shared or changed_workload(pod, changes, get), owners)
+    return [*lines, *of_pods.lines()]
 
 
 def _creation(obj: JsonObject) -> str:
@@ -109,64 +118,104 @@ def _operands(*words: str) -> str:
     return "-- " * any(each.startswith("-") for each in words) + shlex.join(words)
 
 
-def _of_pods(
-    members: Sequence[JsonObject],
-    replicas: Sequence[JsonObject],
-    changes: Sequence[Change],
-    get: Lookup,
-    anew: list[Pair],
-) -> list[str]:
-    """Return the commands that change the waiting pods, through their workload's template if that is known.
+class _PodCommands:
+    """The commands that change the waiting pods, through their workload's template if that is known.
 
     Otherwise a pod is patched, or recreated if the API forbids the patch. *anew* lists other objects to recreate.
     """
-    lines = list[str]()
-    deleted = list[JsonObject]()
-    given_up = [old for old, _ in anew if old["kind"] == _CLAIM and has_had_volume(old)]
-    anew = [each for each in anew if each[0] not in given_up]
-    lines += (
-        [f"kubectl delete {_named(*given_up)}  # the pod starts without the data of its volume"] if given_up else []
-    )
-    if given_up and (controller_of(members[0]) or {}).get("kind") != "StatefulSet":  # nobody else creates them again
-        lines += (_creation(as_new_claim(each)) for each in given_up)
-        given_up = []
-    renews = any(each.renews for each in changes)
-    restarts = renews or bool(given_up) or any(old["kind"] == "ResourceClaimTemplate" for old, _ in anew)
-    shared = changed_workload(members[0], changes, get) if replicas else None
-    for old in (*members, *replicas):
-        new = changed_pod(old, changes)
+
+    def __init__(
+        self, members: Sequence[JsonObject], changes: Sequence[Change], get: Lookup, anew: Sequence[Pair]
+    ) -> None:
+        self._members = members
+        self._changes = changes
+        self._get = get
+        self._anew = list(anew)
+        self._lines = list[str]()
+        self._deleted = list[JsonObject]()
+        self._renews = any(each.renews for each in changes)
+        has_new_template = any(old["kind"] == "ResourceClaimTemplate" for old, _ in anew)
+        self._restarts = self._give_up_claims() or self._renews or has_new_template
+
+    def _give_up_claims(self) -> bool:
+        """Delete the claims that have had a volume. Returns True if only a new pod gets them again."""
+        given_up = [old for old, _ in self._anew if old["kind"] == _CLAIM and has_had_volume(old)]
+        if not given_up:
+            return False
+        self._anew = [each for each in self._anew if each[0] not in given_up]
+        self._lines.append(f"kubectl delete {_named(*given_up)}  # the pod starts without the data of its volume")
+        if (controller_of(self._members[0]) or {}).get("kind") == "StatefulSet":
+            return True
+        self._lines += (_creation(as_new_claim(each)) for each in given_up)  # nobody else creates them again
+        return False
+
+    def add(self, old: JsonObject, workload: Pair | None, owners: Container[str]) -> None:
+        """Add the commands for one pod. *workload* has its template, if that is known."""
+        new = changed_pod(old, self._changes)
         owner = controller_of(old)
-        before, after = shared or changed_workload(old, changes, get) or ({}, {})
-        if not before and (of_operator := _of_custom_owner(old, new, changes, get)):
-            lines += of_operator[0]
-            deleted += of_operator[1]
+        before, after = workload or ({}, {})
+        is_same_template = before == after
+        if not before and (of_operator := _of_custom_owner(old, new, self._changes, self._get)):
+            self._lines += of_operator[0]
+            self._deleted += of_operator[1]
         elif before and before["spec"].get(_CLAIM_TEMPLATES) != after["spec"].get(_CLAIM_TEMPLATES):
-            lines.append(_replacement([(before, after)], _REPLACE_WITHOUT_PODS))
-            deleted += [*(each for each, _ in anew if each["kind"] == _CLAIM), old]
-            anew = [each for each in anew if each[0]["kind"] != _CLAIM]
-        elif not restarts and _is_allowed_update(old, new) and (before == after or _is_started_job(before)):
-            lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
-            lines += _of_cron_job(before, after) if before != after else []
+            self._replace_with_claims(old, (before, after))
+        elif not self._restarts and _is_allowed_update(old, new) and (is_same_template or _is_started_job(before)):
+            self._lines += [f"kubectl patch {_named(old)} {_patch(old, new)}"] if old != new else []
+            self._lines += [] if is_same_template else _of_cron_job(before, after)
+        elif owner is None and _owns_objects(old, owners):
+            self._lines.append(_submission(old, as_written(new)))
         elif owner is None:
-            anew.append((old, as_written(new)))
-        elif (old == new or (renews and before)) and before == after and owner["kind"] != "Job":
-            deleted.append(old)  # not for a Job, which counts a deleted pod as failed
+            self._anew.append((old, as_written(new)))
+        elif (old == new or (self._renews and before)) and is_same_template and owner["kind"] != "Job":
+            self._deleted.append(old)  # not for a Job, which counts a deleted pod as failed
         elif not before:
-            lines.append(_described(controllers_above(old, get)[-1], old, new))
-        elif before["kind"] == "Job":
-            anew.append((before, without_job_uid(after)))
-            lines += _of_cron_job(before, after)
+            self._lines.append(_described(controllers_above(old, self._get)[-1], old, new))
         else:
-            lines.append(f"kubectl patch {_named(before)} {_patch(before, after)}")
-            deleted += _stuck_replica_set(old, members, get) if before["kind"] == "Deployment" else [old]
-    # A StatefulSet uses the same names again, and kubectl may then wait for the new pods to go.
-    claims = [each for each in deleted if each["kind"] == _CLAIM]
-    of_jobs = [each for each in deleted_pods(changes) if full_kind(controller_of(each) or {}) == "Job"]
-    others = [each for each in (*deleted, *deleted_pods(changes)) if each["kind"] != _CLAIM and each not in of_jobs]
-    lines += _restart_of_jobs(of_jobs) if of_jobs else []
-    lines += [f"kubectl delete {_named(*claims)}  # no volume is bound, so no data is lost"] if claims else []
-    lines += [f"kubectl delete {_named(*others)} --ignore-not-found --wait=false"] if others else []
-    return [*([_replacement(anew, _REPLACE)] if anew else []), *dict.fromkeys(lines)]
+            self._change_template(old, before, after)
+
+    def _replace_with_claims(self, pod: JsonObject, stateful_set: Pair) -> None:
+        self._lines.append(_replacement([stateful_set], _REPLACE_WITHOUT_PODS))
+        self._deleted += [*(each for each, _ in self._anew if each["kind"] == _CLAIM), pod]
+        self._anew = [each for each in self._anew if each[0]["kind"] != _CLAIM]
+
+    def _change_template(self, pod: JsonObject, before: JsonObject, after: JsonObject) -> None:
+        if before["kind"] == "Job":
+            self._anew.append((before, without_job_uid(after)))
+            self._lines += _of_cron_job(before, after)
+            return
+        self._lines.append(f"kubectl patch {_named(before)} {_patch(before, after)}")
+        is_deployment = before["kind"] == "Deployment"
+        self._deleted += _stuck_replica_set(pod, self._members, self._get) if is_deployment else [pod]
+
+    def lines(self) -> list[str]:
+        """Return the replacements, then the patches, and then the deletions."""
+        ended = deleted_pods(self._changes)
+        claims = [each for each in self._deleted if each["kind"] == _CLAIM]
+        of_jobs = [each for each in ended if full_kind(controller_of(each) or {}) == "Job"]
+        others = [each for each in (*self._deleted, *ended) if each["kind"] != _CLAIM and each not in of_jobs]
+        lines = [*self._lines, *(_restart_of_jobs(of_jobs) if of_jobs else ())]
+        if claims:
+            lines.append(f"kubectl delete {_named(*claims)}  # no volume is bound, so no data is lost")
+        if others:  # a StatefulSet uses the same names again, and kubectl may then wait for the new pods to go
+            lines.append(f"kubectl delete {_named(*others)} --ignore-not-found --wait=false")
+        return [*([_replacement(self._anew, _REPLACE)] if self._anew else []), *dict.fromkeys(lines)]
+
+
+def owner_uids(objects: Iterable[JsonObject]) -> set[str]:
+    """Return the uids of the owners of some objects."""
+    return {owner["uid"] for obj in objects for owner in items(obj["metadata"], "ownerReferences") if "uid" in owner}
+
+
+def _owns_objects(pod: JsonObject, owners: Container[str]) -> bool:
+    """Spark's driver owns its ConfigMap and its Service, which a source may lack."""
+    return pod["metadata"].get("uid") in owners or section(pod["metadata"], "labels").get("spark-role") == "driver"
+
+
+def _submission(old: JsonObject, new: JsonObject) -> str:
+    change = f", so that its pod has this patch: {_operations(old, new)}" if old["spec"] != new["spec"] else ""
+    pod = _json(f"pod {old['metadata']['name']}")
+    return f"# {pod} owns objects that would be deleted with it: end its job, and submit that again{change}"
 
 
 def _described(owner: JsonObject, old: JsonObject, new: JsonObject) -> str:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, merge_patch, replaced, section, without
+from berth.api.json_objects import JsonObject, items, merge_patch, replaced, section, without, without_nulls
 from berth.api.node import Taint
 from berth.api.pod import Pod, PodSpec
 from berth.api.quantity import nano_value
@@ -105,7 +105,16 @@ def with_request(obj: JsonObject, resource: str, wanted: int) -> JsonObject:
 
 
 def with_request_at_most(obj: JsonObject, resource: str, most: int) -> JsonObject:
-    spec = msgspec.convert(without(pod_spec(obj), "overhead"), PodSpec)
+    """Lower the pod's total request, if it is above *most*. A custom object may have numbers as quantities."""
+
+    def requesting(holder: JsonObject) -> JsonObject:
+        requests = section(section(holder, "resources"), "requests")
+        texts = {resource: str(requests[resource])} if resource in requests else {}
+        return {"restartPolicy": holder.get("restartPolicy"), "resources": {"requests": texts}}
+
+    written = pod_spec(obj)
+    containers = {name: list(map(requesting, items(written, name))) for name in CONTAINER_LISTS}
+    spec = msgspec.convert(without_nulls(requesting(written) | containers), PodSpec)
     asked = amount(resource, pod_requests(Pod(spec=spec)).get(resource, 0))
     return with_request(obj, resource, most) if asked > most else obj
 

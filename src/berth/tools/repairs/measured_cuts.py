@@ -38,11 +38,22 @@ def above_use(offer: Offer, pod: Pod, use: RealUse) -> Iterator[Offer]:
 
 
 def _least(pod: Pod, resource: str, used: Mapping[str, int]) -> int:
-    """Return the least request of a pod. A cut lowers its largest containers to one level, which all must bear."""
-    containers = (*pod.spec.containers, *(each for each in pod.spec.init_containers if each.is_sidecar))
-    asked = {each.name: amount_in(each.resources.requests, resource) for each in containers}
+    """Return the least request of a pod. A cut lowers its largest containers to one level, which all must bear.
+
+    An init container has ended before the sample, so it keeps its request, like any container that was not measured.
+    """
+    asked = {each.name: amount_in(each.resources.requests, resource) for each in pod.spec.containers}
+    at_start = 0
+    sidecars = 0
+    for each in pod.spec.init_containers:
+        amount = amount_in(each.resources.requests, resource)
+        if each.is_sidecar:
+            asked[each.name] = amount
+            sidecars += amount
+        elif amount:
+            at_start = max(at_start, sidecars + amount)
     level = max((min(amount, ceil(_MARGIN * used.get(name, amount))) for name, amount in asked.items()), default=0)
-    return max(sum(min(amount, level) for amount in asked.values()), ceil(_MARGIN * sum(used.values())))
+    return max(sum(min(amount, level) for amount in asked.values()), ceil(_MARGIN * sum(used.values())), at_start)
 
 
 def _measured(offer: Offer, used: int, is_drastic: bool, size: int) -> Change:

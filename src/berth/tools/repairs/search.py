@@ -40,7 +40,7 @@ from berth.tools.explain.words import listed
 from berth.tools.repairs.announced_node import waits_for_node
 from berth.tools.repairs.changes import Change, Offer, added_nodes, deleted_pods
 from berth.tools.repairs.cluster_offers import offers_of_cluster, priority_offers, resizes_for_victims
-from berth.tools.repairs.commands import commands_for
+from berth.tools.repairs.commands import commands_for, owner_uids
 from berth.tools.repairs.daemon_sets import daemon_set_repairs
 from berth.tools.repairs.edits import with_spec
 from berth.tools.repairs.limit_ranges import breaks_limit_range
@@ -128,6 +128,7 @@ def find_repairs(
         sentences.append("The rollout is too large to be played: only the waiting pods were changed.")
     if own_plugins := sorted(search.rejecting & world.effective.user_plugins.keys()):
         sentences.append(f"Berth knows no changes for the plugin {listed(own_plugins)}, and tried none.")
+    sentences += (f"The search for {part} failed ({error})." for part, error in search.faults.items())
     if prover.left_out_moves:
         sentences.append("Not all moves were tried.")
     if prover.was_overtaken:
@@ -154,6 +155,7 @@ class _Search:
 
     Attributes:
         rejecting: the plugins that have rejected a node.
+        faults: the first error of each part of the search that has failed.
     """
 
     def __init__(
@@ -177,7 +179,9 @@ class _Search:
         self._harmed: dict[Offers, dict[str, Pod]] = {}  # the victims for whose sake a set was refused
         self._left_out_nodes = False
         self._surcharged: set[tuple[str, ...]] = set()  # keys of `best`
+        self._owners = owner_uids(prover.world.all("Service"))  # a waiting pod has had no time to create others
         self.rejecting: set[str] = set()
+        self.faults: dict[str, str] = {}
 
     def run(self, *, has_others: bool) -> str:
         """Fill `best` with repairs, and return a sentence on what was tried. *has_others*: some are known already."""
@@ -190,9 +194,10 @@ class _Search:
             try:
                 sets = self._extended(sets)
                 for offers in sets:
-                    self._try(offers)
-                    for fewer in self._with_fewer_labels(offers):
-                        self._try(fewer)
+                    with self._contained(f"a change of the kind {' and '.join(each.kind for each in offers)}"):
+                        self._try(offers)
+                        for fewer in self._with_fewer_labels(offers):
+                            self._try(fewer)
                     tried += 1
                     if covered and self._has_enough:
                         return _STOPPED
@@ -205,6 +210,16 @@ class _Search:
             return f"{' and '.join(covered).capitalize()} were tried{where}."
         sizes = ("", ", alone or in pairs", ", alone, in pairs or in triples")[len(covered) - 1]
         return f"None of the changes that Berth knows helps{sizes}{where}."
+
+    @contextmanager
+    def _contained(self, part: str) -> Iterator[None]:
+        """Note an error in one *part* of the search, and go on with the others."""
+        try:
+            yield
+        except OutOfTimeError:
+            raise
+        except Exception as error:  # noqa: BLE001 - custom objects may have any shape, and the other remedies still help
+            self.faults.setdefault(part, f"{type(error).__name__}: {error!s:.200}")
 
     @property
     def _has_enough(self) -> bool:
@@ -220,9 +235,10 @@ class _Search:
         """
         longer: dict[frozenset[Offer], Offers] = {}
         for offers in (each for each in sets if MOVE_OFFER not in each and self._may_win(each)):
-            for offer in self._offers_after(offers):
-                if all(offer.subject != each.subject for each in offers) and can_combine((*offers, offer)):
-                    longer.setdefault(frozenset((*offers, offer)), (*offers, offer))
+            with self._contained("further changes" if offers else "changes"):
+                for offer in self._offers_after(offers):
+                    if all(offer.subject != each.subject for each in offers) and can_combine((*offers, offer)):
+                        longer.setdefault(frozenset((*offers, offer)), (*offers, offer))
 
         def order(offers: Offers) -> tuple[bool, int, float, float]:
             changes = [self._smallest[each] for each in offers]
@@ -475,7 +491,7 @@ class _Search:
     def _keep(self, offers: Offers, changes: Sequence[Change], outcome: Outcome, price: float) -> None:
         kinds = tuple(sorted(each.kind for each in offers))
         workload = self._prover.workload
-        commands = commands_for(workload.members, changes, self._prover.world.get, workload.replicas)
+        commands = commands_for(workload.members, changes, self._prover.world.get, workload.replicas, self._owners)
         if outcome.moves:
             pod = decoded(workload.members[0], Pod)
             commands += move_commands(changes, pod, 1 + len(workload.alike))
