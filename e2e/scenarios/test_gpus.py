@@ -48,6 +48,7 @@ def teams(chart: Chart, warnings: Warnings) -> Iterator[None]:
         kubectl("create", "namespace", team)
     kubectl("apply", f"--filename={FILES / 'teams.yaml'}")
     yield
+    kubectl("delete", "jobs", "--all", namespace="vision")  # first, as the recipe warns
     kubectl("delete", "namespace", *TEAMS)
     kubectl("delete", f"--filename={FILES / 'teams.yaml'}")
     helm(*command)
