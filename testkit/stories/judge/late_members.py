@@ -60,7 +60,8 @@ def judge_stalled(snapshot: Snapshot, excuses: Excuses) -> Iterator[Violation]:
 
     def fits_beside(group: Group, others: Sequence[Group]) -> bool:
         gone = [pod for pod in snapshot.bound if pod.group is not group and pod.group not in others]
-        return could_start(snapshot, Waiting(stalled[group], total(stalled[group]), Amounts()), gone)
+        unit = Waiting(stalled[group], total(stalled[group]), Amounts())
+        return could_start(snapshot, unit, gone, beside_unused=False)  # they delay only jobs that have not started
 
     def is_deadlock(groups: Sequence[Group]) -> bool:
         waiting = [group for group in groups if fits_beside(group, ())]

@@ -186,9 +186,17 @@ def unused_room(snapshot: Snapshot, level: Queue | None, staying: Sequence[Pod],
 
 
 def could_start(
-    snapshot: Snapshot, unit: Waiting, without: Collection[Pod] = (), promised: Sequence[Promise] = ()
+    snapshot: Snapshot,
+    unit: Waiting,
+    without: Collection[Pod] = (),
+    promised: Sequence[Promise] = (),
+    *,
+    beside_unused: bool = True,
 ) -> bool:
-    """Say whether limits, reserves and nodes let a unit start beside the *promised*, and *without* some pods."""
+    """Say whether limits, reserves and nodes let a unit start beside the *promised*, and *without* some pods.
+
+    With *beside_unused*, the unused `minResources` of other groups count as taken.
+    """
     if any(pod.is_leaving or pod in without for pod in snapshot.sharers(unit.first)):
         return False  # a claim that is being freed takes no new user
     if any(promise.keeps_guarantee_from(snapshot, unit) for promise in promised):
@@ -200,7 +208,8 @@ def could_start(
     offered = sum((node.offered for node in snapshot.nodes.values()), Amounts())
     for level in (*snapshot.path(unit.first.queue), None):
         used = total(snapshot.below(level, staying)) + idle_reserves(snapshot, level, unit.first.queue, staying)
-        used += unused_room(snapshot, level, staying, unit.first.group)
+        if beside_unused:
+            used += unused_room(snapshot, level, staying, unit.first.group)
         for each in promised:
             used += each.in_queues.get(level.name if level else "", Amounts())
         if not fits(unit.demand, used, level.limit if level else {name: offered[name] for name in unit.demand}):
