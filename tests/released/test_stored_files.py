@@ -27,6 +27,9 @@ loses a pod to reclaim. A gang waits, and the leader changes as above. A pod end
 keeps room for its submitter. A pod waits for that room, and an annotated Job for GPUs. The leader changes as above. The
 submitter comes, the replica is deleted, and the Job starts.
 
+`9356af2` is 0.6.0. In its story, room is held for an annotated Job, and keeps two small pods out. Another Job is
+suspended. Two of four drivers wait for their turn. The leader changes as above. Two pods end, and the Job starts.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -65,7 +68,8 @@ WITH_RACKS = Path(__file__).with_name("3f2e8f1")
 WITH_AUTOSCALER = Path(__file__).with_name("425a0f4")
 WITH_MODELS = Path(__file__).with_name("245daa5")
 WITH_OPERATORS = Path(__file__).with_name("998333b")
-SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS)
+WITH_DRIVERS = Path(__file__).with_name("9356af2")
+SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS, WITH_DRIVERS)
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -223,6 +227,13 @@ def test_the_recorded_decisions_about_jobs_of_operators_are_repeated(berth):
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(7, 0), (9, 0)]
 
 
+def test_the_recorded_decisions_about_drivers_in_turn_are_repeated(berth):
+    found = berth("replay", str(WITH_DRIVERS / "held"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 5, "wait": 23}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("held/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(16, 0), (12, 0)]
+
+
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     monkeypatch.chdir(file.parent)
@@ -284,7 +295,7 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(WITH_OPERATORS, "jobs")]
+    + [(WITH_OPERATORS, "jobs"), (WITH_DRIVERS, "jobs")]
     + [(folder, kind) for folder in SINCE_RACKS for kind in ("queues", "simulate")]
     + [
         pytest.param(folder, kind, marks=pytest.mark.slow)
