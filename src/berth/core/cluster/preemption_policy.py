@@ -209,6 +209,9 @@ class PreemptionPolicy(Protocol):
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
         """Return choices of a group's *members* to seek victims for, the best first. The *needed* ones must fit."""
 
+    def keeps_rights(self, served: Sequence[PodInfo], placed: Sequence[PodInfo]) -> bool:
+        """Say whether the members that a plan has *placed* may evict what was offered for all *served* ones."""
+
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         """Say why the policy offered *preemptor* too few victims. There is no text if priorities are the cause."""
 
@@ -256,6 +259,10 @@ class PriorityPolicy:
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
         del needed
         return [members]
+
+    def keeps_rights(self, served: Sequence[PodInfo], placed: Sequence[PodInfo]) -> bool:
+        del served, placed
+        return True
 
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         del preemptor

@@ -105,6 +105,9 @@ class ProtectingPolicy:
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterable[Sequence[PodInfo]]:
         return self._base.served(members, needed)
 
+    def keeps_rights(self, served: Sequence[PodInfo], placed: Sequence[PodInfo]) -> bool:
+        return self._base.keeps_rights(served, placed)
+
     def explain_failure(self, preemptor: Preemptor) -> Obstacle:
         obstacle = self._base.explain_failure(preemptor)
         if obstacle.text and self._protected_class:

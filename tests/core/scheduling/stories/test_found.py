@@ -32,3 +32,18 @@ def test_a_job_that_sleeps_beside_free_room_is_caught(shape, monkeypatch):
     steps = Node("n", {GPU: 4}), Queue("team", {GPU: 1}), first, Rest(), second, Rest(), End("first"), Rest()
     violations = played(Story(Features(gangs="volcano"), steps)).judge.violations
     assert "missed turn" in {violation.rule for violation in violations}
+
+
+@pytest.mark.parametrize(
+    ("team_of_victim", "gpus", "is_evicted"), [("other", 2, True), ("other", 0, False), ("own", 0, True)]
+)
+def test_a_head_reclaims_only_if_a_worker_starts_with_it(team_of_victim, gpus, is_evicted):
+    nodes = Node("cpu", {"cpu": 2}), Node("gpu", {GPU: gpus, "cpu": 8}, is_tainted=True)
+    queues = Queue("own", {GPU: 2}), Queue("other", {GPU: 2})
+    victim = Job("victim", team_of_victim, {"cpu": 2})
+    ray = Job("ray", "own", {GPU: 1, "cpu": 2}, size=2, shape="rayjob", spare=2, priority=100)
+    player = played(Story(Features(gangs="volcano"), (*nodes, *queues, victim, Rest(), ray, Rest())))
+    assert (
+        any(isinstance(event, RecordEvent) and event.reason == "Preempted" for _, event in player.trace) == is_evicted
+    )
+    assert player.judge.violations == []

@@ -212,6 +212,17 @@ class QuotaPolicy(PriorityPolicy):
                 tried.append(coverage)
                 yield self._with_further(other, members)
 
+    def keeps_rights(self, served: Sequence[PodInfo], placed: Sequence[PodInfo]) -> bool:
+        """Deny that members reclaim by the guarantee of others that stay behind.
+
+        Say that only GPUs are guaranteed, and the workers of two Ray clusters fit nowhere. A head that runs alone is
+        borrowed. If it could reclaim by the right of its workers, the two heads would evict each other without end.
+        """
+        quotas = self._quotas
+        if len(placed) == len(served) or quotas.reclaim_levels(quotas.unit_of(placed)):
+            return True
+        return not quotas.reclaim_levels(quotas.unit_of(served))
+
     def _coverage(self, unit: Unit | None) -> object:
         """Return what the guarantees cover of a unit. Units that agree in this may evict the same pods."""
         return unit and (self._quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])

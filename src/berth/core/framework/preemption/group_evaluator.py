@@ -128,6 +128,10 @@ class GroupEvaluator:
         pods = self._ranking.placed_pods(group_priorities(self._cluster))
         plan = self._best(group, self._policy().rank_victims(preemptor, pods), awaited)
         if isinstance(plan, VictimPlan):
+            planned = {member.uid for member in plan.members}
+            placed = [member for member in members if member.uid in planned]
+            if placed and not self._policy().keeps_rights(members, placed):
+                return self._plan_for(group, placed, awaited)
             return _found(plan, whole_units(self._cluster, pods_of(plan.units)))
         if text := obstacle_text(self._cluster, self._policy(), preemptor):
             return GroupPostFilterResult(Status(plan.code, (*plan.reasons, text)), remark=text)
