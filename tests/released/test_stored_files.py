@@ -248,6 +248,7 @@ def test_each_value_of_the_config_map_of_past_use_is_read(file, tmp_path):
     """A command finds it by its label and its scheduler name. `test_accounts.py` lets a leader go on from it."""
     config_map = json.loads(file.read_text())
     config_map["metadata"] = without(config_map["metadata"], "uid", "resourceVersion", "creationTimestamp")
+    config_map["metadata"]["namespace"] = "kube-system"
     with EmbeddedCluster(tmp_path) as cluster:
         install_quota_crd(cluster.api)
         for each in (a_quota("default"), config_map):
