@@ -36,3 +36,9 @@ class LoopThread:
 
 async def _end_all() -> None:
     await end(*(asyncio.all_tasks() - {asyncio.current_task()}))
+
+
+async def accept_waiting_connections() -> None:
+    """Call this before a server closes. asyncio takes several turns to accept a connection, and would leak it."""
+    for _ in range(20):
+        await asyncio.sleep(0)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack
 from http.client import HTTPException
 from pathlib import Path
@@ -21,8 +22,8 @@ class RedundantPlane(ControlPlane):
     The members reach each other through proxies, which can cut the weak one off.
     """
 
-    def __init__(self, assets: Path) -> None:
-        super().__init__(assets)
+    def __init__(self, assets: Path, apiserver_flags: Sequence[str] = ()) -> None:
+        super().__init__(assets, apiserver_flags=apiserver_flags)
         (self._weak_port,) = free_ports(1)
         self.weak_server = f"https://{LOOPBACK}:{self._weak_port}"
         urls = (self.etcd_url, *(f"http://{LOOPBACK}:{port}" for port in free_ports(2)))
@@ -36,12 +37,15 @@ class RedundantPlane(ControlPlane):
         super().start()
         try:
             self._start_member(_WEAK)
-            flags = self._kube_apiserver_flags(self._urls[_WEAK], self._weak_port)
-            self._spawn("weak-apiserver", flags, "kube-apiserver")
-            self._wait_until_ready("weak-apiserver", self.weak_server)
+            self.start_weak_server()
         except BaseException:
             self.stop()
             raise
+
+    def start_weak_server(self) -> None:
+        flags = self._kube_apiserver_flags(self._urls[_WEAK], self._weak_port)
+        self._spawn("weak-apiserver", flags, "kube-apiserver")
+        self._wait_until_ready("weak-apiserver", self.weak_server)
 
     def stop(self) -> None:
         super().stop()
@@ -77,6 +81,7 @@ class RedundantPlane(ControlPlane):
         flags = [
             *self._etcd_flags(name, self._urls[name], self._peer_ports[name]),
             f"--name={name}",
+            "--watch-progress-notify-interval=5s",  # as kubeadm sets it
             f"--initial-advertise-peer-urls={self._proxies[name].url}",
             f"--initial-cluster={','.join(f'{member}={proxy.url}' for member, proxy in self._proxies.items())}",
         ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import random
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -11,7 +12,7 @@ from typing import Self
 from urllib.parse import urlsplit
 
 from testkit.servers.controlplane import LOOPBACK, free_ports
-from testkit.servers.loop_thread import LoopThread
+from testkit.servers.loop_thread import LoopThread, accept_waiting_connections
 
 _READ_BYTES = 1 << 16  # the size of asyncio's buffer
 
@@ -20,6 +21,11 @@ class TcpProxy:
     """A proxy for the server on loopback with the URL *upstream*, on a thread of its own; a context manager.
 
     It does not end TLS, so clients see the server's certificate, and can use HTTP/2.
+
+    Attributes:
+        dead_share: the share of new connections that are accepted, but get no answer.
+        refuses: if True, new connections are closed at once.
+        delay_s: of all data from the server.
     """
 
     def __init__(self, upstream: str) -> None:
@@ -32,6 +38,10 @@ class TcpProxy:
         self._frozen: set[asyncio.StreamWriter] = set()
         self._first_bytes: dict[asyncio.StreamWriter, bytes] = {}
         self._blocked_mark: bytes | None = None
+        self._chance = random.Random(0)
+        self.dead_share = 0.0
+        self.refuses = False
+        self.delay_s = 0.0
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -39,6 +49,7 @@ class TcpProxy:
         return self
 
     def __exit__(self, *exc_info: object) -> None:
+        self._thread.call(accept_waiting_connections())
         self._thread.loop.call_soon_threadsafe(self._server.close)
         self._thread.stop()
 
@@ -83,6 +94,7 @@ class TcpProxy:
 
     async def _serve(self, from_client: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         async def relay(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
+            late: asyncio.Task[None] | None = None
             with contextlib.closing(target), contextlib.suppress(ConnectionError):
                 while chunk := await source.read(_READ_BYTES):
                     first_bytes = self._first_bytes.setdefault(client, chunk)
@@ -91,14 +103,32 @@ class TcpProxy:
                     if client not in self._frozen:
                         self._used_at_s[client] = time.monotonic()
                         self._passed_bytes[client] += len(chunk)
-                        target.write(chunk)
+                        if target is client and (self.delay_s or late):
+                            late = asyncio.create_task(_write_later(target, chunk, self.delay_s, late))
+                        else:
+                            target.write(chunk)
                         await target.drain()
+                if late:
+                    await late
                 if target is client and client in self._frozen:
                     await asyncio.Event().wait()  # until the proxy stops
 
         # asyncio logs an error for a handler that ends as cancelled.
         with contextlib.closing(client), contextlib.suppress(ConnectionError, asyncio.CancelledError):
-            from_server, server = await asyncio.open_connection(LOOPBACK, self._upstream.port)
-            await asyncio.gather(relay(from_client, server), relay(from_server, client))
+            if self._chance.random() < self.dead_share:
+                await from_client.read()
+            elif not self.refuses:
+                from_server, server = await asyncio.open_connection(LOOPBACK, self._upstream.port)
+                await asyncio.gather(relay(from_client, server), relay(from_server, client))
         self._used_at_s.pop(client, None)
         self._first_bytes.pop(client, None)
+
+
+async def _write_later(
+    target: asyncio.StreamWriter, chunk: bytes, delay_s: float, earlier: asyncio.Task[None] | None
+) -> None:
+    await asyncio.sleep(delay_s)
+    if earlier:
+        await earlier
+    if not target.is_closing():
+        target.write(chunk)

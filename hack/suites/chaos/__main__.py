@@ -15,6 +15,7 @@ from pathlib import Path
 from e2e.controlplane import build
 from hack.suites.api_servers import cluster_named
 from hack.suites.chaos.gangs import GANG_SUITES
+from hack.suites.chaos.network import NETWORK_SUITES, play_table
 from hack.suites.chaos.production import CHECKOUT, PRODUCTION_SUITES, run_production_suite
 from hack.suites.chaos.scenarios import SUITES
 from hack.suites.chaos.stage import Figures, Stage
@@ -24,6 +25,7 @@ SUITES_BY_SERVER = {
     "embedded": [name for name in SUITES if name not in GANG_SUITES],
     "real": [*SUITES],
     "production": [*PRODUCTION_SUITES],
+    "network": [*NETWORK_SUITES],
 }
 
 
@@ -72,6 +74,8 @@ def _run_on(server: str, folder: Path, arguments: argparse.Namespace) -> Iterato
     if server == "production":
         for name, path in logs.items():
             yield name, run_production_suite(name, arguments.kubernetes, path, arguments.release)
+    elif server == "network" and logs:
+        yield from play_table(logs, build.ensure(arguments.kubernetes), arguments.beside).items()
     elif logs:
         with cluster_named(server, folder, arguments.kubernetes, groups=True) as cluster:
             for name, path in logs.items():
@@ -101,11 +105,17 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--server", action="append", choices=SUITES_BY_SERVER, help="all unless given")
     parser.add_argument(
-        "--suite", action="append", choices=sorted([*SUITES, *PRODUCTION_SUITES]), help="all unless given"
+        "--suite",
+        action="append",
+        choices=sorted([*SUITES, *PRODUCTION_SUITES, *NETWORK_SUITES]),
+        help="all unless given",
     )
     parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, help="minor version of the real API server")
     parser.add_argument(
         "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, to run on the production server"
+    )
+    parser.add_argument(
+        "--beside", type=Path, nargs="+", default=[], help="such folders, for more columns in the network's table"
     )
     return parser
 
