@@ -159,9 +159,9 @@ class EventHandlers:
     def _placed_elsewhere(self, pending: Pod, node_name: str) -> None:
         """Free the room of a nomination that a pod has not used.
 
-        Upstream relies on the next pod that ends, on any node. That does not wake the jobs of teams.
+        Upstream relies on the next pod that ends, on any node. That may take long, and wakes no job of a team.
         """
-        if pending.status.nominated_node_name not in ("", node_name) and self._cluster.preemptions.policy.has_queues:
+        if pending.status.nominated_node_name not in ("", node_name):
             self._nomination_ended(pending)
 
     def _bound_pod_updated(self, old: Pod, new: Pod) -> None:

@@ -59,6 +59,7 @@ def there(app: str, namespace: str = "default", **spec: Any) -> Pod:
 
 WEB = a_pod("web", labels={"app": "web"})
 NEAR_THEM = a_pod(spec=near("db", team="theirs"))
+NEAR_ITSELF = a_pod(labels={"app": "db"}, spec=near("db"))
 FAR_FROM_THEM = a_pod(spec=far_from("db", team="theirs"))
 IN_ZONE_A = a_node("n2", labels={"zone": "a"})
 IN_ZONE_B = a_node("n2", labels={"zone": "b"})
@@ -80,6 +81,10 @@ CASES: dict[str, tuple[Pod, Pod, ClusterEvent, Any, Any, bool]] = {
         there("db", "other"),
         True,
     ),
+    "the end of its last peer": (NEAR_ITSELF, there("x"), DELETE, there("db"), None, True),
+    "a new label of its last peer": (NEAR_ITSELF, there("x"), RELABEL, there("db"), there("x"), True),
+    "the end of one that is no peer": (NEAR_ITSELF, there("db"), DELETE, there("x"), None, False),
+    "the end of one that is wanted": (NEAR_THEM, there("x"), DELETE, there("db", "other"), None, False),
     "the end of one in the way": (FAR_FROM_THEM, there("x"), DELETE, there("db", "other"), None, True),
     "the end of one elsewhere": (FAR_FROM_THEM, there("x"), DELETE, there("db"), None, False),
     "the end of one that kept it away": (

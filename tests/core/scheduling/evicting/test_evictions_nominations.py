@@ -99,6 +99,15 @@ def test_the_room_is_free_once(end: Callable[[DrivenCluster, Pod], object]) -> N
     assert world.bound().node_name == "n1"
 
 
+@pytest.mark.parametrize(("node", "sleeping"), [("n1", 1), ("n2", 0)])
+def test_a_nominated_pod_that_is_bound_elsewhere_wakes_the_pods_behind_it(node, sleeping):
+    world = world_of("n1")
+    pod = foreign()
+    world.add(pod, high()).reported()
+    world.bind(pod, node)
+    assert world.queue.counts()["unschedulable"] == sleeping
+
+
 def test_another_schedulers_nomination_may_come_later_and_move() -> None:
     world = world_of("n1", "n2")
     pod = foreign(nominated="")

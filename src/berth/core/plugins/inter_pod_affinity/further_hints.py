@@ -1,7 +1,7 @@
 """Hints of InterPodAffinity for helpful events that upstream ignores. Without them, a pod may wait five minutes.
 
 A new or relabelled node helps a pod that only the anti-affinity of other pods rejected. And a term also matches pods in
-namespaces that it selects by label.
+namespaces that it selects by label. A pod with affinity to itself may go anywhere once the last matching pod is gone.
 """
 
 from collections.abc import Iterable, Sequence
@@ -46,15 +46,14 @@ class FurtherHints:
         before = optional(Pod, old)
         after = optional(Pod, new)
         terms = pod.affinity_terms
-        now_matches = (
-            after is not None
-            and self._matches_all(terms.required, after)
-            and not self._matches_all(terms.required, before)
-        )
+        matched = self._matches_all(terms.required, before)
+        matches = self._matches_all(terms.required, after)
+        if matches and not matched:
+            return Hint.QUEUE
+        if matched and not matches and self._matches_all(terms.required, pod.pod):
+            return Hint.QUEUE
         left = self._matches_any(terms.required_anti, before) and not self._matches_any(terms.required_anti, after)
-        return (
-            Hint.QUEUE if now_matches or left or (after is None and self._was_excluded_by(pod, before)) else Hint.SKIP
-        )
+        return Hint.QUEUE if left or (after is None and self._was_excluded_by(pod, before)) else Hint.SKIP
 
     def _matches_all(self, terms: Sequence[AffinityTerm], other: Pod | None) -> bool:
         return bool(terms) and other is not None and all(self._selects(term, other) for term in terms)
