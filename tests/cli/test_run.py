@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -83,6 +85,35 @@ def test_a_bug_is_not_dressed_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(run_module, "run_scheduler", Ran(RuntimeError("a bug")))
     with pytest.raises(RuntimeError, match="a bug"):
         run([])
+
+
+WITH_A_HUNG_THREAD = """
+import asyncio, concurrent.futures, sys, threading
+from berth.cli import run
+
+async def scheduler(*_):
+    hang = threading.Event().wait
+    {start}
+    {end}
+
+run.run_scheduler = scheduler
+run._THREADS_END_WITHIN_S = 0.01
+sys.exit(run.run([]))
+"""
+IN_THE_LOOPS_POOL = "asyncio.get_running_loop().run_in_executor(None, hang)"
+HUNG = {
+    "after SIGTERM": (IN_THE_LOOPS_POOL, "return 0", 0, "asyncio_0"),
+    "in a pool of the plugin": ("concurrent.futures.ThreadPoolExecutor().submit(hang)", "return 0", 0, "still run"),
+    "after a lost lease": ("threading.Thread(target=hang).start()", "raise run.KubeError('lost')", 1, "Error: lost"),
+    "after a bug": (IN_THE_LOOPS_POOL, "1 / 0", 1, "ZeroDivisionError"),
+}
+
+
+@pytest.mark.parametrize(("start", "end", "code", "text"), HUNG.values(), ids=HUNG)
+def test_a_hung_thread_does_not_stop_the_exit(start, end, code, text):
+    command = [sys.executable, "-c", WITH_A_HUNG_THREAD.format(start=start, end=end)]
+    result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+    assert (result.returncode, text in result.stderr) == (code, True), result.stderr
 
 
 def test_help_goes_to_stdout_and_ends_well(capsys: pytest.CaptureFixture[str]) -> None:
