@@ -100,8 +100,7 @@ class ClusterApi:
         return json.dumps(self._answer(method, path, content)).encode()
 
     @asynccontextmanager
-    async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
-        del idle_timeout_s
+    async def stream(self, path: str, **_: object) -> AsyncIterator[AsyncIterator[bytes]]:
         if "watch=1" not in path:
             yield in_chunks(await self.request("GET", path))
             return

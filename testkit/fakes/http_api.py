@@ -1,7 +1,7 @@
 """A fake API server on real HTTP. It sends scripted responses, and records the requests.
 
 Each method and path has a queue of responses, whose last one repeats. A response is a status with a body, a stream of
-chunks, a dropped connection, or a hang.
+chunks, a dropped connection, or a hang. Probes of new connections are answered, and not recorded.
 """
 
 from __future__ import annotations
@@ -17,8 +17,10 @@ from typing import Any
 
 from aiohttp import web
 from multidict import CIMultiDict
+from testkit.servers.loop_thread import accept_waiting_connections
 
 from berth.kube.credentials import CredentialKeeper, Credentials, InCluster
+from berth.kube.request_pool import PROBE_PATH
 
 
 @dataclass(frozen=True)
@@ -89,6 +91,8 @@ class FakeServer:
         return [seen for seen in self.seen if seen.method == method and (not path or seen.path == path)]
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        if request.path_qs == PROBE_PATH:
+            return _respond(Answer())
         raw = await request.read()
         self.seen.append(
             Seen(
@@ -154,6 +158,7 @@ class FakeServer:
             yield self
         finally:
             self._closing.set()
+            await accept_waiting_connections()
             await runner.cleanup()
 
 

@@ -13,6 +13,7 @@ from testkit.builders.kube import RecordingHandler, SkippedTime, Thing, a_bookma
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer, status_body
 
 from berth.kube import reflector as reflector_module
+from berth.kube import stream_pool
 from berth.kube.errors import GoneError, KubeError
 from berth.kube.list_watch_json import LineSplitter, early_token
 from berth.kube.reflector import ListWatch, Reflector
@@ -20,6 +21,13 @@ from berth.kube.session import ApiSession
 
 PATH = "/apis/test/v1/things"
 STAY = Answer(chunks=[], stay=True)
+
+
+@pytest.fixture(autouse=True)
+def no_answer_is_late(monkeypatch: pytest.MonkeyPatch) -> None:
+    """On a busy machine, a second request would take the next answer of the script."""
+    monkeypatch.setattr(stream_pool, "_PATIENCE_S", 60.0)
+    monkeypatch.setattr(stream_pool, "_ENDS_WITHIN_S", 0.01)
 
 
 class Scene:
@@ -239,7 +247,14 @@ async def test_after_410_only_the_difference_is_delivered(gone: Answer) -> None:
             ("updated", "new", "7"),
             ("deleted", "gone", "1"),
         ]
-        assert isinstance(it.problems[0][1], GoneError)
+        assert it.problems == []
+
+
+async def test_a_410_is_no_problem_if_a_watch_has_worked_since_the_last() -> None:
+    works_and_expires = Answer(chunks=[a_bookmark(7)]), status_answer(410, "Expired")
+    async with scene(*[Answer(body=a_list()), *works_and_expires] * 2, Answer(body=a_list()), STAY) as it:
+        await until(lambda: it.lists() == 3)
+        assert it.problems == []
 
 
 async def test_pages_that_expire_are_read_again_in_one_piece() -> None:
@@ -354,6 +369,7 @@ async def test_lists_that_work_do_not_end_the_backoff_while_every_watch_is_refus
     async with scene(listed, gone, listed, gone, listed, gone, listed, STAY) as it:
         await until(lambda: len(it.watches()) == 4)
         assert it.time.slept_s == [0.4, 0.8, 1.6]
+        assert [type(error) for _, error in it.problems] == [GoneError] * 2
 
 
 async def test_a_server_that_forgot_while_it_was_away_is_listed_soon_after_it_is_back() -> None:
@@ -403,6 +419,7 @@ async def test_a_server_restored_from_an_older_snapshot_is_listed_again_after(en
         await until(lambda: it.watches() == ["30", "20"])
         assert it.names().keys() == {"b", "c"}
         assert it.questions() == 1
+        assert "lies before 40" in str(it.problems[-1][1])
 
 
 async def test_a_server_that_lost_nothing_is_asked_once_and_not_listed_again() -> None:

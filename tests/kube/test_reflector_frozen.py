@@ -29,7 +29,7 @@ class Server:
         self.is_frozen = False
 
     @asynccontextmanager
-    async def stream(self, path, *, idle_timeout_s):
+    async def stream(self, path, *, idle_timeout_s, **_):
         query = dict(parse_qsl(urlsplit(path).query))
         self.requests.append({"1": "check", "500": "list"}.get(query.get("limit")) or query["resourceVersion"])
         await self._be_silent(self.delay_s, idle_timeout_s)

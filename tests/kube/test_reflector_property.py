@@ -112,7 +112,7 @@ class ModelServer:
         return json.dumps(listed, separators=(",", ":")).encode()  # as Go writes it, so that pages overlap
 
     @asynccontextmanager
-    async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
+    async def stream(self, path: str, *, idle_timeout_s: float, **_) -> AsyncIterator[AsyncIterator[bytes]]:
         assert idle_timeout_s > 0
         if "watch=1" not in path:
             yield in_chunks(await self.request("GET", path, timeout_s=idle_timeout_s))

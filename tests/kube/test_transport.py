@@ -14,9 +14,10 @@ from contextlib import asynccontextmanager
 import pytest
 from testkit.builders.kube import RecordingHandler, SkippedTime, Thing, a_list, until
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for
+from testkit.servers.loop_thread import accept_waiting_connections
 from testkit.servers.tcp_proxy import TcpProxy
 
-from berth.kube import curl_transport
+from berth.kube import curl_transport, request_pool
 from berth.kube import session as session_module
 from berth.kube.errors import ServerError, TooManyRequestsError, TransportError
 from berth.kube.reflector import ListWatch, Reflector
@@ -31,6 +32,11 @@ def transport(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
     if request.param == "aiohttp":
         monkeypatch.setattr(session_module, "cheapest_transport", lambda: None)
     return str(request.param)
+
+
+@pytest.fixture(autouse=True)
+def requests_wait_for_the_probe(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(request_pool, "_HEAD_START_S", 60.0)
 
 
 class RawServer:
@@ -54,7 +60,7 @@ class RawServer:
         number = self.connections
         with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
             while True:
-                await self._read(reader, number)
+                await self._read(reader, writer, number)
                 answer = self._script.popleft() if self._script else FINE
                 if answer is None:
                     break
@@ -69,8 +75,9 @@ class RawServer:
             await writer.wait_closed()
         self.lost += 1
 
-    async def _read(self, reader: asyncio.StreamReader, number: int) -> None:
-        head = await reader.readuntil(b"\r\n\r\n")
+    async def _read(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, number: int) -> None:
+        while request_pool.PROBE_PATH.encode() in (head := await reader.readuntil(b"\r\n\r\n")):
+            writer.write(FINE)
         length = next(
             (int(line[15:]) for line in head.lower().split(b"\r\n") if line.startswith(b"content-length:")), 0
         )
@@ -91,6 +98,7 @@ class RawServer:
         try:
             async with ApiSession(keeper_for(self.url)) as session:
                 yield session
+            await accept_waiting_connections()
             await until(lambda: self.lost == self.connections)
         finally:
             self._ending.set()
@@ -214,7 +222,7 @@ async def test_a_timeout_of_one_session_moves_another_one() -> None:
         with pytest.raises(TransportError):
             await post(election, timeout_s=0.5)
         await post(writes)
-    assert [number for number, _ in server.seen] == [1, 2, 3]
+    assert [number for number, _ in server.seen] in ([1, 2, 3], [1, 2, 4]), "both sessions move"
 
 
 @pytest.mark.usefixtures("transport")
@@ -337,17 +345,14 @@ async def test_after_silence_others_get_a_new_connection() -> None:
     assert [number for number, _ in server.seen] == [1, 2]
 
 
-async def test_if_no_request_is_answered_new_ones_use_new_connections(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(curl_transport, "_PATIENCE_S", 0.05)
+@pytest.mark.usefixtures("transport")
+async def test_if_no_request_is_answered_new_ones_use_new_connections() -> None:
     server = RawServer(FINE, FINE, b"")
     async with server.session() as session:
         await asyncio.gather(post(session), post(session))
         opened = server.connections
         hanging = asyncio.create_task(post(session))
-        await until(lambda: len(server.seen) == 3)
-        await asyncio.sleep(0.1)
+        await until(lambda: session._retiring)
         assert await post(session) == b"fine"
         assert server.seen[-1][0] == opened + 1
         assert not hanging.done()

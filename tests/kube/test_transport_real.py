@@ -58,8 +58,8 @@ async def test_a_server_that_sends_us_to_another_connection_costs_doubt_at_worst
                     await create(name)
 
         await asyncio.gather(*(create_all() for _ in range(32)))
-        assert isinstance(session._transport, CurlTransport)
-        assert session._transport._may_multiplex, "this is about HTTP/2"
+        assert isinstance(session._requests.transport, CurlTransport)
+        assert session._requests.transport._may_multiplex, "this is about HTTP/2"
     made = {item["metadata"]["name"] for item in goaway_plane.client().items(CONFIG_MAPS)}
     assert made >= set(names)
 

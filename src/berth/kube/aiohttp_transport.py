@@ -5,17 +5,23 @@ Importing aiohttp takes a fifth of the CPU of the scheduler's start. Only the se
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
-from typing import Any
+import asyncio
+import itertools
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Any, TypeVar
 
 import aiohttp
 from aiohttp.abc import AbstractStreamWriter
+from aiohttp.client_reqrep import ConnectionKey
+from aiohttp.connector import Connection
 from yarl import URL
 
 from berth.kube.aiohttp_routes import ProxyConnector, ProxyError, without_redirects
 from berth.kube.credentials import Credentials
 from berth.kube.errors import TransportError, error_from_response
 from berth.kube.proxy import usable_proxy
+from berth.kube.race import race
 from berth.kube.sockets import Sockets
 from berth.kube.transport import (
     CONNECT_TIMEOUT_S,
@@ -30,8 +36,12 @@ from berth.kube.transport import (
 
 _KEEPALIVE_S = 60.0  # API servers close idle connections after 90 s; close ours earlier
 _MAX_CONNECTIONS = 512  # one per running request
+_PATIENCE_S = 0.5  # with a connection that does not open; ample for a TLS handshake within a continent
+_CONNECT_ATTEMPTS = 4  # the last begins after 3.5 s
 _STREAM_BUFFER_BYTES = 1 << 20  # a large list is then read in few pieces
 _CUT_WITHIN_S = 5.0  # ample: the loop only has to notice that its connections closed
+
+T = TypeVar("T")
 
 
 class AiohttpTransport:
@@ -46,19 +56,20 @@ class AiohttpTransport:
         self._server = server
         self._server_hostname = credentials.tls_server_name or None
         self._sockets = Sockets()
-        self._streams: set[_Stream] = set()
+        self.stream_connections: set[_StreamConnection] = set()
+        self._numbers = itertools.count()
         proxy = usable_proxy(server, credentials.proxy)
         tls = credentials.ssl_context() if server.startswith("https:") else True
         headers = base_headers(user_agent, credentials.authorization, accepts_gzip=credentials.accepts_gzip)
 
-        def new_client(**reuse: Any) -> aiohttp.ClientSession:
-            connector = ProxyConnector(
+        def new_client(connector_class: type[ProxyConnector], **options: Any) -> aiohttp.ClientSession:
+            connector = connector_class(
                 lambda _: proxy,
                 self._sockets.adopt,
                 limit=_MAX_CONNECTIONS,
                 ssl=tls,
                 socket_factory=self._sockets.open,
-                **reuse,
+                keepalive_timeout=_KEEPALIVE_S,
             )
             return aiohttp.ClientSession(
                 connector=connector,
@@ -66,10 +77,11 @@ class AiohttpTransport:
                 cookie_jar=aiohttp.DummyCookieJar(),
                 auto_decompress=credentials.accepts_gzip,
                 middlewares=[without_redirects],  # for WebSockets, which have no `allow_redirects`
+                **options,
             )
 
-        self._http = new_client(keepalive_timeout=_KEEPALIVE_S)
-        self._streaming = new_client(force_close=True)
+        self._http = new_client(_RacingConnector)
+        self._streaming = new_client(ProxyConnector, request_class=_PinnedRequest)
 
     async def exchange(
         self,
@@ -100,22 +112,18 @@ class AiohttpTransport:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise _failure(method, path, error) from error
 
-    async def open(self, path: str, *, idle_timeout_s: float) -> _Stream:
-        try:
-            async with idle_timeout(max(CONNECT_TIMEOUT_S, idle_timeout_s)):
-                answer = await self._streaming.get(
-                    URL(self._server + path, encoded=True),
-                    timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
-                    read_bufsize=_STREAM_BUFFER_BYTES,
-                    allow_redirects=False,
-                    middlewares=(),
-                    server_hostname=self._server_hostname,
-                )
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise _failure("GET", path, error) from error
-        stream = _Stream(answer, path, idle_timeout_s, self._streams)
-        self._streams.add(stream)
-        return stream
+    def stream_connection(self) -> _StreamConnection:
+        return _StreamConnection(partial(self._get, next(self._numbers)), self.stream_connections)
+
+    async def _get(self, connection_number: int, path: str) -> aiohttp.ClientResponse:
+        return await self._streaming.get(
+            URL(f"{self._server}{path}#{connection_number}", encoded=True),
+            timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
+            read_bufsize=_STREAM_BUFFER_BYTES,
+            allow_redirects=False,
+            middlewares=(),
+            server_hostname=self._server_hostname,
+        )
 
     async def websocket(self, path: str, protocol: str) -> aiohttp.ClientWebSocketResponse:
         """Open a WebSocket. `close` ends it.
@@ -136,11 +144,6 @@ class AiohttpTransport:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise _failure("GET", path, error) from error
 
-    def end_streams(self) -> None:
-        """End each open stream, so that its reader wakes up. Closing the connections would not do that."""
-        for stream in tuple(self._streams):
-            stream.end()
-
     def authorize(self, authorization: str) -> None:
         for client in (self._http, self._streaming):
             if authorization:
@@ -150,10 +153,27 @@ class AiohttpTransport:
 
     async def close(self) -> None:
         """Close all connections, including those of abandoned requests, and wait until they are closed."""
-        self.end_streams()
+        for connection in tuple(self.stream_connections):  # closing the clients would wake no reader
+            connection.close()
         await self._http.close()
         await self._streaming.close()
         await self._sockets.cut(timeout_s=_CUT_WITHIN_S)
+
+
+class _RacingConnector(ProxyConnector):
+    """Tries again while a connection does not open. Another request may have ended meanwhile, and left its own."""
+
+    async def connect(self, *arguments: Any, **named: Any) -> Connection:
+        attempt = partial(super().connect, *arguments, **named)
+        return await race([attempt] * _CONNECT_ATTEMPTS, _PATIENCE_S, Connection.release)
+
+
+class _PinnedRequest(aiohttp.ClientRequest):
+    """Shares a connection only with requests whose URLs have the same number as their fragment, which is not sent."""
+
+    @property
+    def connection_key(self) -> ConnectionKey:
+        return super().connection_key._replace(proxy_headers_hash=int(self.original_url.fragment))
 
 
 class _DroppedError(Exception):
@@ -173,35 +193,51 @@ class _CheckedBody(aiohttp.BytesPayload):
         await super().write_with_length(writer, content_length)
 
 
-class _Stream:
+class _StreamConnection:
     def __init__(
-        self, answer: aiohttp.ClientResponse, path: str, idle_timeout_s: float, open_ones: set[_Stream]
+        self, get: Callable[[str], Awaitable[aiohttp.ClientResponse]], open_ones: set[_StreamConnection]
     ) -> None:
-        self._answer = answer
+        self.is_idle = False
+        self._get = get
+        self._open_ones = open_ones
+        self._answer: aiohttp.ClientResponse | None = None
+        self._socket: asyncio.Transport | None = None  # unknown after a short answer; `_KEEPALIVE_S` then closes it
+        self._path = ""
+        self._idle_timeout_s = 0.0
+        open_ones.add(self)
+
+    async def begin(self, path: str, idle_timeout_s: float) -> HttpResponse:
+        self.is_idle = False
         self._path = path
         self._idle_timeout_s = idle_timeout_s
-        self._open_ones = open_ones
-        self.status = answer.status
-        self.retry_after = answer.headers.get("Retry-After")
+        answer = self._answer = await self._wait(self._get(path), max(CONNECT_TIMEOUT_S, idle_timeout_s))
+        if answer.connection is not None:
+            self._socket = answer.connection.transport
+        return HttpResponse(answer.status, b"", answer.headers.get("Retry-After"))
 
-    async def chunks(self) -> AsyncIterator[bytes]:
-        try:
-            while chunk := await self._next_chunk():
-                yield chunk
-        # aiohttp raises a RuntimeError if the session was closed just as the answer began.
-        except (aiohttp.ClientError, TimeoutError, OSError, RuntimeError) as error:
-            raise _failure("GET", self._path, error) from error
+    async def read(self) -> bytes:
+        if self._answer is None or self not in self._open_ones:
+            raise no_answer("GET", self._path, "the stream was closed", may_be_applied=True)
+        chunk = await self._wait(self._answer.content.readany(), self._idle_timeout_s)
+        self.is_idle = not chunk
+        return chunk
 
-    async def _next_chunk(self) -> bytes:
-        async with idle_timeout(self._idle_timeout_s):
-            return await self._answer.content.readany()
-
-    def end(self) -> None:
+    def close(self) -> None:
         """Abort the connection, without the TLS closing handshake that a hanging server would delay."""
+        self.is_idle = False
         self._open_ones.discard(self)
-        if self._answer.connection is not None and self._answer.connection.transport is not None:
-            self._answer.connection.transport.abort()
-        self._answer.close()
+        if self._socket is not None and not self._socket.is_closing():
+            self._socket.abort()
+        if self._answer is not None:
+            self._answer.close()
+
+    async def _wait(self, work: Awaitable[T], timeout_s: float) -> T:
+        try:
+            async with idle_timeout(timeout_s):
+                return await work
+        # aiohttp raises a RuntimeError if the session was closed.
+        except (aiohttp.ClientError, TimeoutError, OSError, RuntimeError) as error:
+            raise no_answer("GET", self._path, f"{error}" or type(error).__name__, may_be_applied=True) from error
 
 
 def _failure(method: str, path: str, error: Exception) -> TransportError:

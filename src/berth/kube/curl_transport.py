@@ -2,12 +2,11 @@
 
 Requests use HTTP/2 if the server offers it. Each stream has its own connection, so streams do not block each other.
 
-libcurl owns connections, TLS and HTTP. This module prepares its handles and converts its errors. It changes three
+libcurl owns connections, TLS and HTTP. This module prepares its handles and converts its errors. It changes two
 defaults of libcurl:
 
 - libcurl resends a request if a reused connection breaks before the answer. Here a body can be read only once, so a
   resend becomes an error.
-- libcurl keeps using a connection that no longer answers. Here new requests get new connections after a timeout.
 - libcurl reads the CAs from its own build's path. Here it reads Python's.
 
 If pycurl is missing or too old, importing this module fails, and the session uses aiohttp.
@@ -21,8 +20,7 @@ import asyncio
 import socket
 import ssl
 import sys
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Callable
 from io import BytesIO
 from typing import Any
 from urllib.parse import urlsplit
@@ -51,10 +49,6 @@ _PROBE_AFTER_S = 10  # of silence; keepalive probes then find a vanished server 
 _PROBE_EVERY_S = 5
 _UNACKNOWLEDGED_MS = 15_000  # a lost connection of HTTP/2 holds up every request
 
-_PATIENCE_S = 1.0  # if no request is answered for this long, new ones get new connections; doubles each time
-_LONGEST_PATIENCE_S = 32.0  # a server that is merely slow then gets few new connections
-_LONGEST_RESOLUTION_S = 30.0  # glibc asks up to three name servers twice, for 5 s each
-
 _Kind = tuple[str, str, str, bool]  # method, content type, Accept header, whether there is a body
 
 
@@ -77,14 +71,10 @@ class CurlTransport:
         self._authorization = credentials.authorization
         self._user_agent = user_agent
         self._address = _Address.of(server, credentials)
-        self._multi = _new_multi()
-        self._streaming = _new_multi()
-        self._streams: set[_Stream] = set()
-        self._waiting = 0  # requests that `_multi` has not answered
-        self._silent_since_s = 0.0
-        self._patience_s = _PATIENCE_S
+        self._multi: Any = AsyncCurlMulti()
+        self._multi.setopt(pycurl.M_MAX_HOST_CONNECTIONS, _MAX_CONNECTIONS)
+        self.stream_connections: set[_StreamConnection] = set()
         self._idle: dict[_Kind, list[_Handle]] = {}
-        self._retiring: set[asyncio.Task[None]] = set()
         self._may_multiplex = server.startswith("https:")  # until an answer has shown that it does not
         self._closed = False
 
@@ -105,28 +95,20 @@ class CurlTransport:
             idle = self._idle[kind] = []
         handle = idle.pop() if idle else self._new_handle(*kind)
         curl = handle.curl
-        multi = self._live_multi()
         curl.setopt(pycurl.URL, self._address.base + path)
         curl.setopt(pycurl.TIMEOUT_MS, max(1, int(timeout_s * 1000)))
         if body is not None:
             curl.setopt(pycurl.POSTFIELDSIZE, len(body))
             curl.setopt(pycurl.READFUNCTION, _reader(body, may_send))
-        self._waiting += 1
         try:
-            await multi.add_handle(curl)
-            if multi is self._multi:
-                self._silent_since_s = time.monotonic()
-                self._patience_s = _PATIENCE_S
+            await self._multi.add_handle(curl)
         except pycurl.error as error:
-            raise self._failure(method, path, curl, multi, error) from error
+            raise _failure(method, path, curl, error) from error
         except asyncio.CancelledError as error:
             # Do not reuse the handle: the loop removes it from libcurl only a moment later.
             if self._closed and not _is_being_cancelled():
                 raise no_answer(method, path, "the session was closed", may_be_applied=_was_sent(curl)) from error
             raise
-        finally:
-            if multi is self._multi:
-                self._waiting -= 1
         status = curl.getinfo(pycurl.RESPONSE_CODE)
         retry_after = _retry_after(curl) if status >= FIRST_ERROR_STATUS else None
         content = b"".join(handle.chunks)
@@ -137,23 +119,8 @@ class CurlTransport:
             self._idle = {}
         return HttpResponse(status, content, retry_after)
 
-    async def open(self, path: str, *, idle_timeout_s: float) -> _Stream:
-        curl = self._new_handle("GET", JSON, "", has_body=False).curl
-        curl.setopt(pycurl.URL, self._address.base + path)
-        curl.setopt(pycurl.HTTP_VERSION, pycurl.CURL_HTTP_VERSION_1_1)
-        curl.setopt(pycurl.PIPEWAIT, 0)
-        curl.setopt(pycurl.FORBID_REUSE, 1)
-        stream = _Stream(curl, path, idle_timeout_s, self._streams)
-        try:
-            await stream.begin(self._streaming)
-        except BaseException:
-            stream.end()
-            raise
-        return stream
-
-    def end_streams(self) -> None:
-        for stream in tuple(self._streams):
-            stream.end()
+    def stream_connection(self) -> _StreamConnection:
+        return _StreamConnection(self._multi, self._new_stream_handle, self.stream_connections)
 
     def authorize(self, authorization: str) -> None:
         """Use a new Authorization header, and discard the cached handles that have the old one."""
@@ -162,45 +129,16 @@ class CurlTransport:
 
     async def close(self) -> None:
         self._closed = True
-        for task in self._retiring:
-            task.cancel()
-        await asyncio.gather(*self._retiring, return_exceptions=True)
-        self.end_streams()
-        await self._streaming.aclose()
+        for connection in tuple(self.stream_connections):
+            connection.close()
         await self._multi.aclose()
 
-    def _live_multi(self) -> Any:
-        """Return libcurl's connection pool for the next request, or a new pool if earlier requests get no answers.
-
-        A connection can die silently. Over HTTP/2 it would block all requests.
-        """
-        now_s = time.monotonic()
-        if not self._waiting:
-            self._silent_since_s = now_s
-        elif now_s - self._silent_since_s > self._patience_s:
-            self._replace_multi()
-            self._silent_since_s = now_s
-            self._patience_s = min(2 * self._patience_s, _LONGEST_PATIENCE_S)
-        return self._multi
-
-    def _replace_multi(self) -> None:
-        """Use new connections for new requests. Old connections close when their requests have ended."""
-        task = asyncio.get_running_loop().create_task(_retire(self._multi))
-        self._retiring.add(task)
-        task.add_done_callback(self._retiring.discard)
-        self._multi = _new_multi()
-        self._waiting = 0
-
-    def _failure(self, method: str, path: str, curl: Any, multi: Any, error: Any) -> TransportError:
-        code, reason = error.args
-        if code == pycurl.E_ABORTED_BY_CALLBACK:
-            return no_answer(method, path, DROPPED, may_be_applied=False)
-        sent = _was_sent(curl)
-        if code == pycurl.E_OPERATION_TIMEDOUT and sent and multi is self._multi:
-            self._replace_multi()
-        if code == pycurl.E_SEND_FAIL_REWIND:  # libcurl would have sent it again, had we let it
-            reason = "the connection was lost before an answer came"
-        return no_answer(method, path, reason, may_be_applied=sent)
+    def _new_stream_handle(self, path: str) -> Any:
+        curl = self._new_handle("GET", JSON, "", has_body=False).curl
+        curl.setopt(pycurl.URL, self._address.base + path)
+        curl.setopt(pycurl.HTTP_VERSION, pycurl.CURL_HTTP_VERSION_1_1)
+        curl.setopt(pycurl.PIPEWAIT, 0)
+        return curl
 
     def _new_handle(self, method: str, content_type: str, accept: str, has_body: bool) -> _Handle:
         headers = base_headers(self._user_agent, self._authorization, accepts_gzip=self._credentials.accepts_gzip)
@@ -231,70 +169,79 @@ class CurlTransport:
         return handle
 
 
-class _Stream:
-    """A `Stream`. libcurl fills a buffer that `chunks` empties."""
+class _StreamConnection:
+    """A `StreamConnection`. libcurl fills a buffer that `read` empties."""
 
-    def __init__(self, curl: Any, path: str, idle_timeout_s: float, open_ones: set[_Stream]) -> None:
-        self._curl = curl
-        self._path = path
-        self._idle_timeout_s = idle_timeout_s
+    def __init__(self, multi: Any, new_handle: Callable[[str], Any], open_ones: set[_StreamConnection]) -> None:
+        self.is_idle = False
+        self._multi = multi
+        self._new_handle = new_handle
         self._open_ones = open_ones
+        self._pool = pycurl.CurlShare()  # libcurl can keep a connection apart from others only in a pool of its own
+        self._pool.setopt(pycurl.SH_SHARE, pycurl.LOCK_DATA_CONNECT)
+        self._curl: Any = None
+        self._path = ""
+        self._idle_timeout_s = 0.0
         self._arrived: list[bytes] = []
         self._bytes = 0
         self._is_paused = False
         self._news = asyncio.Event()
-        self._multi: Any = None
         self._transfer: asyncio.Future[Any] | None = None
         self._has_headers = False
-        self.status = 0
-        self.retry_after: str | None = None
+        open_ones.add(self)
+
+    async def begin(self, path: str, idle_timeout_s: float) -> HttpResponse:
+        self._end_transfer()
+        self._path = path
+        self._idle_timeout_s = idle_timeout_s
+        if self not in self._open_ones or self._multi.closed:
+            raise self._failure("the stream was closed")
+        curl = self._curl = self._new_handle(path)
+        curl.setopt(pycurl.SHARE, self._pool)
         curl.setopt(pycurl.HEADERFUNCTION, self._take_header)
         curl.setopt(pycurl.WRITEFUNCTION, self._take)
-
-    async def begin(self, multi: Any) -> None:
-        """Send the request over *multi*, and wait for the response headers.
-
-        Raises:
-            TransportError: no headers came.
-        """
-        self._open_ones.add(self)
-        self._multi = multi
-        self._transfer = multi.add_handle(self._curl)
-        self._transfer.add_done_callback(self._finished)
+        transfer = self._transfer = self._multi.add_handle(curl)
+        transfer.add_done_callback(self._finished)
         while not self._has_headers:
-            if not await self._wait(max(CONNECT_TIMEOUT_S, self._idle_timeout_s)):
+            if not await self._wait(max(CONNECT_TIMEOUT_S, idle_timeout_s)):
                 raise self._failure("the answer has no headers")
-        if self not in self._open_ones:  # `end` came between the headers and this turn of the loop
-            raise self._failure("the stream was closed")
-        self.status = self._curl.getinfo(pycurl.RESPONSE_CODE)
-        self.retry_after = _retry_after(self._curl) if self.status >= FIRST_ERROR_STATUS else None
+        status = curl.getinfo(pycurl.RESPONSE_CODE)
+        return HttpResponse(status, b"", _retry_after(curl) if status >= FIRST_ERROR_STATUS else None)
 
-    async def chunks(self) -> AsyncIterator[bytes]:
-        while True:
-            if self._arrived:
-                chunk = b"".join(self._arrived)
-                self._arrived.clear()
-                self._bytes = 0
-                if self._is_paused:
-                    self._is_paused = False
-                    self._curl.pause(pycurl.PAUSE_CONT)
-                yield chunk
-            elif not await self._wait(self._idle_timeout_s):
-                return
+    async def read(self) -> bytes:
+        while not self._arrived:
+            if not await self._wait(self._idle_timeout_s):
+                self.is_idle = True
+                return b""
+        chunk = b"".join(self._arrived)
+        self._arrived.clear()
+        self._bytes = 0
+        if self._is_paused:
+            self._is_paused = False
+            self._curl.pause(pycurl.PAUSE_CONT)
+        return chunk
 
-    def end(self) -> None:
+    def close(self) -> None:
         if self in self._open_ones:
             self._open_ones.remove(self)
-            self._is_paused = False
-            if self._transfer is not None and not self._transfer.done():
+            self._end_transfer()
+            self._pool.close()
+
+    def _end_transfer(self) -> None:
+        self.is_idle = False
+        self._has_headers = False
+        self._is_paused = False
+        if self._transfer is not None:
+            if not self._transfer.done():
                 self._multi.remove_handle(self._curl)
             self._curl.close()  # drops its references to our methods, and so to this object
+            self._transfer = None
 
     async def _wait(self, timeout_s: float) -> bool:
         """Wait for data. False if the response has ended.
 
         Raises:
-            TransportError: the stream broke, `end` was called, or nothing came in time.
+            TransportError: the stream broke, `close` was called, or nothing came in time.
         """
         transfer = self._transfer
         if transfer is None or transfer.cancelled():
@@ -410,23 +357,13 @@ def _set_tcp_timeout(descriptor: int, _purpose: int) -> int:
     return int(pycurl.SOCKOPT_OK)
 
 
-def _new_multi() -> Any:
-    multi = AsyncCurlMulti()
-    multi.setopt(pycurl.M_MAX_HOST_CONNECTIONS, _MAX_CONNECTIONS)
-    return multi
-
-
-async def _retire(multi: Any, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
-    """Close the connections of *multi* when the requests on them have ended.
-
-    A request may have ended because a name server does not answer. libcurl's thread still waits for that server then,
-    and closing would block the event loop until the thread has ended.
-    """
-    try:
-        await asyncio.gather(*multi.futures(), return_exceptions=True)
-        await sleep(_LONGEST_RESOLUTION_S)
-    finally:
-        await multi.aclose()
+def _failure(method: str, path: str, curl: Any, error: Any) -> TransportError:
+    code, reason = error.args
+    if code == pycurl.E_ABORTED_BY_CALLBACK:
+        return no_answer(method, path, DROPPED, may_be_applied=False)
+    if code == pycurl.E_SEND_FAIL_REWIND:  # libcurl would have sent it again, had we let it
+        reason = "the connection was lost before an answer came"
+    return no_answer(method, path, reason, may_be_applied=_was_sent(curl))
 
 
 def _is_being_cancelled() -> bool:

@@ -6,7 +6,7 @@ the server no longer has that version (410), it lists again and delivers only th
 Proxies cut idle connections. So a watch that breaks after it has been open for a while is no failure, and opens again
 at once. If the server is away, that attempt fails, and is reported.
 
-Watches are short, and each has a new connection. An API server that has lost its etcd sends no events and no error.
+Watches are short, and each prefers a new connection. An API server that has lost its etcd sends no events and no error.
 The next watch leaves it behind, as soon as the balancer has noticed: within 10 s for an *urgent* kind, and else 30 s.
 
 A connection can also freeze: it stays open, and passes nothing. A quiet server is just as silent, but it ends a watch
@@ -61,6 +61,7 @@ from berth.kube.list_watch_json import (
     partial_metadata,
 )
 from berth.kube.session import Api
+from berth.kube.stream_pool import Resend
 
 _LOG = logging.getLogger(__name__)
 
@@ -78,6 +79,10 @@ _BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
 _BACKOFF_CAP_S = 10.0  # so that watches resume soon after a long outage
 _INITIALIZING = "storage is (re)initializing"  # the server fills its cache: for a new CRD, and after its start
 _INITIALIZING_S = 30.0  # that takes a moment, or seconds in a large cluster; after this time it is a problem
+
+
+class _RestoredError(GoneError):
+    """The server has lost versions that it had sent. Unlike an expired version, that deserves a warning."""
 
 
 class Metadata(Protocol):
@@ -196,7 +201,7 @@ class Reflector(Generic[T]):
             on_left_out: called for each object that could not be decoded or that made a handler raise. Gets the path
                 of the collection, the namespace and name if known, and the error. If not given, the object is logged.
             on_problem: called with the name and the error of each failed list or watch. If not given, it is logged.
-                A server that fills its cache is no problem, unless that takes long.
+                A server that fills its cache is no problem, unless that takes long. Neither is a single 410.
             on_recovery: called with the name of a list or watch that works again.
             page_limit: the most objects of a list's first page.
         """
@@ -212,7 +217,7 @@ class Reflector(Generic[T]):
         self._initializing_since_s: float | None = None  # None since a watch has worked
         self._page_limit = page_limit
         self._backoff = Backoff(initial_s=_BACKOFF_FIRST_S, cap_s=_BACKOFF_CAP_S, clock=clock)
-        self._was_gone = False  # True if the last error was a 410
+        self._was_gone = False  # True if the last error was a 410, and no watch has worked since
         self._resource_version = ""  # where to watch from; empty when a list is due
         self._in_doubt = False  # True if the server may have lost versions that it had sent us
         self._confirmed_s = 0.0  # when the server last showed that it has our version
@@ -296,6 +301,9 @@ class Reflector(Generic[T]):
 
     def _report_problem(self, verb: str, error: KubeError) -> None:
         what = f"{verb} {self._resource.path}"
+        if isinstance(error, GoneError) and not self._was_gone and not isinstance(error, _RestoredError):
+            _LOG.info("%s: listing again: %s", what, error)
+            return
         if isinstance(error, TooManyRequestsError) and _INITIALIZING in error.message:
             if self._initializing_since_s is None:
                 self._initializing_since_s = self._clock.monotonic()
@@ -307,6 +315,7 @@ class Reflector(Generic[T]):
 
     def _watch_worked(self) -> None:
         self._backoff.reset()
+        self._was_gone = False
         self._initializing_since_s = None
         self._failing_since_s = math.inf
         self._report_recovery("watch")
@@ -418,15 +427,16 @@ class Reflector(Generic[T]):
         started_from = self._resource_version
         path = self._resource.watch_path(started_from, timeout_s)
         trial_s = 0.0 if self._has_ended_on_time else _SHORT_WATCH_S
+        resend = Resend.IF_REFUSED if self._has_ended_on_time else Resend.IF_LATE
         self._has_ended_on_time = False
         works_from_s = math.inf
         try:
             if self._in_doubt:
                 self._behind_until_s = math.inf  # until the stream is open, since the server may hang
-                await self._check_server_version()
+                await self._check_server_version(resend)
             started_s = self._clock.monotonic()
             self._in_doubt = True  # until the stream ends properly
-            async with self._session.stream(path, idle_timeout_s=self._silence_s) as chunks:
+            async with self._session.stream(path, idle_timeout_s=self._silence_s, resend=resend) as chunks:
                 works_from_s = self._clock.monotonic() + trial_s
                 self._behind_until_s = min(behind_until_s, works_from_s)
                 await self._take_stream(chunks)
@@ -480,20 +490,23 @@ class Reflector(Generic[T]):
             raise error
         self._watch_worked()
 
-    async def _check_server_version(self) -> None:
+    async def _check_server_version(self, resend: Resend) -> None:
         """Detect a server whose version is older than ours, which requires a new list.
 
         This happens after etcd was restored from an older snapshot. A watch from our version would then stay open and
         silent, without bookmarks, until the server has caught up.
 
         Raises:
-            GoneError: the server's version is older.
+            _RestoredError: the server's version is older.
         """
-        async with self._session.stream(self._resource.list_path(1, ""), idle_timeout_s=self._silence_s) as chunks:
+        path = self._resource.list_path(1, "")
+        async with self._session.stream(path, idle_timeout_s=self._silence_s, resend=resend) as chunks:
             body = b"".join([chunk async for chunk in chunks])
         version = self._raw_page(body).metadata.resource_version
         if is_older(version, self._resource_version):
-            raise GoneError(410, "Expired", f"the server is at {version}, which lies before {self._resource_version}")
+            raise _RestoredError(
+                410, "Expired", f"the server is at {version}, which lies before {self._resource_version}"
+            )
         self._confirm_version()
 
     def _confirm_version(self) -> None:
@@ -547,7 +560,7 @@ class Reflector(Generic[T]):
     def _take_bookmark(self, resource_version: str) -> None:
         """Move on to *resource_version*. If it is older than ours, etcd was restored."""
         if is_older(resource_version, self._resource_version):
-            raise GoneError(410, "Expired", f"bookmark {resource_version} lies before {self._resource_version}")
+            raise _RestoredError(410, "Expired", f"bookmark {resource_version} lies before {self._resource_version}")
         self._resource_version = resource_version or self._resource_version
 
     # -- store --------------------------------------------------------------------------------------------------

@@ -4,8 +4,8 @@ An `ApiSession` uses the cheapest `Transport` that is available, because each po
 the credentials and retries once, which is safe: a refused request changes nothing. It raises all other errors,
 unless it was told to retry reads.
 
-After a 5xx or a lost answer, it uses new connections. That server may have lost its etcd, and a balancer keeps old
-connections on it.
+After a 5xx or a lost answer, it moves to new connections. That server may have lost its etcd, and a balancer keeps old
+connections on it. `RequestPool` and `StreamPool` give up a connection only once its successor works.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import math
 import platform
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from http import HTTPStatus
 from typing import Protocol, Self, TypeAlias
 from urllib.parse import urlsplit
@@ -36,19 +36,23 @@ from berth.kube.errors import (
 )
 from berth.kube.proxy import usable_proxy
 from berth.kube.read_retries import retried
+from berth.kube.request_pool import RequestPool
+from berth.kube.stream_pool import Resend, StreamPool
 from berth.kube.transport import (
     FIRST_ERROR_STATUS,
     JSON,
     HttpResponse,
     MaySend,
-    Stream,
+    StreamConnection,
     Transport,
 )
 from berth.kube.urls import basic_authorization, login_of, server_url, without_login
 
 READ_TIMEOUT_S = 30.0  # a server that needs longer for one object is considered dead
 WRITE_TIMEOUT_S = 65.0  # webhooks may be slow; the API server itself gives up after 60 s and returns an error
-_RETIRE_AFTER_S = WRITE_TIMEOUT_S  # old connections stay open this long; no request or watch may take longer
+# Old connections stay open this long. No request or watch may take longer, and neither does a name server: while
+# libcurl waits for one, closing would block the event loop.
+_RETIRE_AFTER_S = WRITE_TIMEOUT_S
 _LEAVE_EVERY_S = 10.0  # at most; a broken webhook also causes a 5xx, on each server and for each request
 
 _LOG = logging.getLogger(__name__)
@@ -103,7 +107,9 @@ class Api(Protocol):
         may_send: MaySend = None,
     ) -> bytes: ...
 
-    def stream(self, path: str, *, idle_timeout_s: float) -> AbstractAsyncContextManager[AsyncIterator[bytes]]: ...
+    def stream(
+        self, path: str, *, idle_timeout_s: float, resend: Resend = Resend.IF_LOST
+    ) -> AbstractAsyncContextManager[AsyncIterator[bytes]]: ...
 
     def reconnect(self) -> None: ...
 
@@ -176,7 +182,9 @@ class ApiSession:
         self._server_override = server
         self._used = _for_server(keeper.current, server)
         self._host = urlsplit(self._used.server).netloc
-        self._transport = _connect(self._used, self._user_agent)
+        self._transports: set[Transport] = set()  # all that are not retired
+        self._requests = RequestPool(self._new_transport, self._retire)
+        self._streams: StreamPool | None = None  # until the first stream
         self._retiring: dict[Transport, asyncio.Task[None]] = {}
         self._running = 0  # requests
         self._latest_s = 0.0
@@ -207,10 +215,11 @@ class ApiSession:
         """Close all connections; streams end with a `TransportError`."""
         self._keeper.unsubscribe(self._renewed)
         self._left_server_s = math.inf  # so that a late answer opens nothing
+        await self._requests.stop()
         for task in self._retiring.values():
             task.cancel()
         await asyncio.gather(*self._retiring.values(), return_exceptions=True)
-        for transport in (*self._retiring, self._transport):
+        for transport in (*self._retiring, *self._transports):
             await transport.close()
         self._retiring.clear()
 
@@ -268,11 +277,11 @@ class ApiSession:
         raise error_from_response(answer.status, answer.body, answer.retry_after)
 
     def leave_server(self) -> None:
-        """Use new connections for further requests. Running requests and streams go on."""
+        """Move further requests to new connections, once one works. Running requests and streams go on."""
         now_s = time.monotonic()
         if now_s >= self._left_server_s + _LEAVE_EVERY_S:
             self._left_server_s = now_s
-            self._replace_transport(self._used)
+            self._requests.move()
             if self._on_leaving is not None:
                 self._on_leaving()
 
@@ -288,9 +297,10 @@ class ApiSession:
     ) -> HttpResponse:
         began_s = time.monotonic()
         code = None
+        transport = await self._requests.acquire()
         self._running += 1
         try:
-            answer = await self._transport.exchange(
+            answer = await transport.exchange(
                 method, path, body, content_type=content_type, accept=accept, timeout_s=limit_s, may_send=may_send
             )
         except TransportError as error:
@@ -304,10 +314,13 @@ class ApiSession:
             return answer
         finally:
             self._running -= 1
+            self._requests.release(transport, is_answered=code is not None)
             self._record(method, path, code, began_s)
 
     @asynccontextmanager
-    async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
+    async def stream(
+        self, path: str, *, idle_timeout_s: float, resend: Resend = Resend.IF_LOST
+    ) -> AsyncIterator[AsyncIterator[bytes]]:
         """Open a streaming GET, and yield an iterator over its chunks, which may be cut anywhere.
 
         The iterator ends when the server ends the stream properly.
@@ -315,29 +328,39 @@ class ApiSession:
         Args:
             path: path and query, percent-encoded.
             idle_timeout_s: give up when nothing at all arrives for that long.
+            resend: see `Resend`.
 
         Raises:
             ApiError: the server refused the stream.
             TransportError: the stream could not be opened, or broke (raised by the iterator).
         """
         generation = self._generation()
-        transport = self._transport
-        try:
-            stream = await self._open(transport, path, idle_timeout_s)
-        except UnauthorizedError:
-            if not await self._keeper.renew(generation):
-                raise
-            stream = await self._open(self._transport, path, idle_timeout_s)
-        try:
-            yield stream.chunks()
-        finally:
-            stream.end()
+        async with AsyncExitStack() as stack:
+            try:
+                chunks = await stack.enter_async_context(self._stream(path, idle_timeout_s, resend))
+            except UnauthorizedError:
+                if not await self._keeper.renew(generation):
+                    raise
+                chunks = await stack.enter_async_context(self._stream(path, idle_timeout_s, resend))
+            yield chunks
+
+    def _stream(
+        self, path: str, idle_timeout_s: float, resend: Resend
+    ) -> AbstractAsyncContextManager[AsyncIterator[bytes]]:
+        if self._streams is None:
+            self._streams = StreamPool(self._new_transport())
+        send = functools.partial(self._begin_stream, path, idle_timeout_s)
+        return self._streams.stream(path.partition("?")[0], send, resend)
 
     def reconnect(self) -> None:
-        """End all streams, and use new connections from now on. Running requests go on, since they may be writes."""
-        for transport in (*self._retiring, self._transport):
-            transport.end_streams()
-        self._replace_transport(self._used)
+        """Give up all connections, once a new one works. Running requests go on, since they may be writes."""
+        old = [each for transport in (*self._retiring, *self._transports) for each in transport.stream_connections]
+
+        def end_streams(_: object) -> None:
+            for connection in old:
+                connection.close()
+
+        self._requests.move().add_done_callback(end_streams)
 
     def _generation(self) -> int:
         """The generation of the credentials for the next request.
@@ -349,21 +372,19 @@ class ApiSession:
             raise CredentialsPendingError(self._keeper.lacking)
         return self._keeper.generation
 
-    async def _open(self, transport: Transport, path: str, idle_timeout_s: float) -> Stream:
+    async def _begin_stream(self, path: str, idle_timeout_s: float, connection: StreamConnection) -> None:
         began_s = time.monotonic()
-        code = None
         try:
-            stream = await transport.open(path, idle_timeout_s=idle_timeout_s)
-            code = stream.status
-            if code < FIRST_ERROR_STATUS:
-                return stream
-            try:
-                body = b"".join([chunk async for chunk in stream.chunks()])
-            finally:
-                stream.end()
-            raise error_from_response(code, body, stream.retry_after)
-        finally:
-            self._record("GET", path, code, began_s)
+            answer = await connection.begin(path, idle_timeout_s)
+        except TransportError:
+            self._record("GET", path, None, began_s)
+            raise
+        self._record("GET", path, answer.status, began_s)
+        if answer.status >= FIRST_ERROR_STATUS:
+            body = b""
+            while chunk := await connection.read():
+                body += chunk
+            raise error_from_response(answer.status, body, answer.retry_after)
 
     def _record(self, method: str, path: str, code: int | None, began_s: float) -> None:
         seconds = self._latest_s = time.monotonic() - began_s
@@ -375,20 +396,26 @@ class ApiSession:
         """Take over new credentials: a new token at once, new certificates on new connections."""
         credentials = _for_server(credentials, self._server_override)
         if self._used.same_connection(credentials):
-            self._used = credentials
-            self._transport.authorize(credentials.authorization)
-            return
-        self._replace_transport(credentials)
-
-    def _replace_transport(self, credentials: Credentials) -> None:
-        fresh = _connect(credentials, self._user_agent)  # raises before anything has changed
-        retired = self._transport
-        self._transport = fresh
+            for transport in self._transports:
+                transport.authorize(credentials.authorization)
+        else:
+            self._requests.replace(self._new_transport(credentials))  # raises before anything has changed
+            if self._streams is not None:
+                self._retire(self._streams.transport)
+                self._streams = None
         self._used = credentials
         self._host = urlsplit(credentials.server).netloc
-        self._retiring[retired] = asyncio.get_running_loop().create_task(self._retire(retired))
 
-    async def _retire(self, replaced: Transport) -> None:
+    def _new_transport(self, credentials: Credentials | None = None) -> Transport:
+        transport = _connect(credentials or self._used, self._user_agent)
+        self._transports.add(transport)
+        return transport
+
+    def _retire(self, transport: Transport) -> None:
+        self._transports.remove(transport)
+        self._retiring[transport] = asyncio.get_running_loop().create_task(self._close_later(transport))
+
+    async def _close_later(self, replaced: Transport) -> None:
         """Close a replaced transport once its requests and watches have ended."""
         await asyncio.sleep(_RETIRE_AFTER_S)
         await replaced.close()

@@ -3,14 +3,12 @@
 A transport owns its connections and uses one set of credentials. It returns every HTTP status as it came; only a
 missing response is an error. The session prefers `curl_transport`, which needs less CPU, to `aiohttp_transport`, which
 works everywhere.
-
-Each stream gets a new connection. If an API server loses its etcd, a balancer sends only new connections to another.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
 from typing import NamedTuple, Protocol, TypeAlias
 
@@ -38,26 +36,44 @@ class HttpResponse(NamedTuple):
     retry_after: str | None
 
 
-class Stream(Protocol):
-    """A response whose body is read while it arrives."""
+class StreamConnection(Protocol):
+    """A connection for one stream after the other. A stream is a response whose body is read while it arrives.
 
-    status: int
-    retry_after: str | None
+    Attributes:
+        is_idle: True if the last body was read to its end, so that another stream may begin.
+    """
 
-    def chunks(self) -> AsyncIterator[bytes]:
-        """The body in chunks of any size, until the server ends it properly.
+    is_idle: bool
+
+    async def begin(self, path: str, idle_timeout_s: float) -> HttpResponse:
+        """Send a GET, and return the response without its body, whatever the status. Connects if necessary.
+
+        Args:
+            path: path and query, percent-encoded.
+            idle_timeout_s: the longest time without any data.
 
         Raises:
-            TransportError: the stream broke, or `end` was called. If nothing came in time, its cause is a
+            TransportError: no response came.
+        """
+
+    async def read(self) -> bytes:
+        """Return the next chunk of the body, of any size. It is empty once the server has ended the body properly.
+
+        Raises:
+            TransportError: the stream broke, or `close` was called. If nothing came in time, its cause is a
                 `TimeoutError`.
         """
 
-    def end(self) -> None:
-        """Close the connection. Unless the body is complete, `chunks` then raises."""
+    def close(self) -> None:
+        """Close the connection, and wake its reader."""
 
 
 class Transport(Protocol):
     """Carries requests and streams."""
+
+    @property
+    def stream_connections(self) -> Collection[StreamConnection]:
+        """The connections for streams that have not been closed."""
 
     async def exchange(
         self,
@@ -85,19 +101,8 @@ class Transport(Protocol):
             TransportError: no complete answer came; it says whether the request may have reached the server.
         """
 
-    async def open(self, path: str, *, idle_timeout_s: float) -> Stream:
-        """Send a GET on a new connection, and return the response once its headers have come, whatever the status.
-
-        Args:
-            path: path and query, percent-encoded.
-            idle_timeout_s: the longest time without any data.
-
-        Raises:
-            TransportError: no response came.
-        """
-
-    def end_streams(self) -> None:
-        """End all open streams."""
+    def stream_connection(self) -> StreamConnection:
+        """Make a new connection for streams."""
 
     def authorize(self, authorization: str) -> None:
         """Use this Authorization header from the next request on; none if it is empty."""

@@ -24,8 +24,8 @@ class RestartedApi(ClusterApi):
     has_forgotten = False
 
     @asynccontextmanager
-    async def stream(self, path, *, idle_timeout_s):
-        async with super().stream(path, idle_timeout_s=idle_timeout_s) as chunks:
+    async def stream(self, path, **options):
+        async with super().stream(path, **options) as chunks:
             yield self._expired() if self.has_forgotten and path.startswith(f"{PODS}?watch") else chunks
 
     async def _expired(self):

@@ -127,8 +127,7 @@ class Cluster(FakeApi):
         return config_map(client_ca_file=A)
 
     @asynccontextmanager
-    async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
-        del idle_timeout_s
+    async def stream(self, path: str, **_: object) -> AsyncIterator[AsyncIterator[bytes]]:
         yield _silence() if "watch=1" in path else in_chunks(await self.request("GET", path))
 
 
