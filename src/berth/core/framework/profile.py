@@ -316,10 +316,11 @@ def _weights(
     kind = "score" if point == "score" else "placement score"
     weights: dict[str, int] = {}
     total = 0
-    for entry in (*sets[point].enabled, *sets[MULTI_POINT].enabled):
+    implied = (PluginEntry(name=name) for name in plugins if point in traits[name].implied_points)
+    for entry in (*sets[point].enabled, *sets[MULTI_POINT].enabled, *implied):
         if entry.name in weights or not _extends(plugins[entry.name], traits[entry.name], point):
             continue
-        weights[entry.name] = entry.weight or 1
+        weights[entry.name] = entry.weight or traits[entry.name].default_weight
         room = MAX_TOTAL_SCORE - total
         # If the sum is negative, upstream's room overflows 64 bits and is negative, too.
         if weights[entry.name] * MAX_SCORE > (room if total >= 0 else room - 2**64):

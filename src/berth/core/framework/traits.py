@@ -49,6 +49,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         caches_scores: the plugin keeps its own cache of scores, so the core must not keep one.
         scores_preferences: its score stands for preferences that are written in pods.
         after_preferences: it scores only the nodes that those plugins together rank highest.
+        default_weight: that of its score, unless the configuration sets one.
         preempts: its PostFilter only looks for victims, as that of DefaultPreemption does.
         for_resizes: the plugin also runs for the deferred resize of a bound pod. All others are left out then.
         admits_resizes: a profile with this plugin at Filter and Bind queues deferred resizes.
@@ -71,6 +72,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     caches_scores: bool = False
     scores_preferences: bool = False
     after_preferences: bool = False
+    default_weight: int = 1
     preempts: bool = False
     for_resizes: bool = False
     admits_resizes: bool = False

@@ -86,6 +86,52 @@ def test_within_its_guarantee_a_job_waits_only_for_its_own_queue():
     assert len(starts_in_minutes(submit(stage, OF_SPEECH, OF_SPEECH))) == 2
 
 
+@pytest.mark.parametrize(("team", "starts"), [("speech", True), ("vision", False)])
+def test_a_job_that_fits_on_one_node_waits_only_for_its_own_queue(team, starts):
+    assert bool(with_jobs(LARGE, SMALL._replace(team=team)).core.bound("job1")) is starts
+
+
+def test_it_stops_waiting_for_another_queue_once_it_fits_on_one_node():
+    stage = with_jobs(LARGE)
+    stage.add_pod("busy", cpus=10, team="web")
+    submit(stage, SMALL._replace(team="speech"))
+    assert not stage.core.bound("job1")
+    stage.remove("busy")
+    stage.core.run(2)
+    assert stage.core.bound("job1")
+
+
+def test_a_backlog_starts_about_one_driver_for_each_node_and_stops_no_other_queue():
+    stage = with_jobs(cpus=(16,) * 3)
+    stage.image_s = 600
+    order = SMALL._replace(workers=10)
+    submit(stage, *[order] * 6, order._replace(team="speech"))
+    assert [number for number in range(7) if stage.core.bound(f"job{number}")] == [0, 1, 2, 3, 6]
+
+
+_IS_EMPTIEST = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["cpu-0"]}]}
+_PREFERS = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": _IS_EMPTIEST}]}
+NODES_OF_DRIVERS = {  # the job's CPUs, a patch of the driver, the configuration; its node
+    "the emptiest of the fuller half": (20, {}, {}, "cpu-2"),
+    "the whole job fits on the emptiest": (16, {}, {}, "cpu-0"),
+    "it has no late members": (1, {}, {}, "cpu-0"),
+    "they go elsewhere": (20, ELSEWHERE, {}, "cpu-0"),
+    "it has a preference": (20, {"spec": {"affinity": {"nodeAffinity": _PREFERS}}}, {}, "cpu-0"),
+    "the cluster grows": (20, {}, {"autoscaler": {"clusterGrows": True}}, "cpu-0"),
+    "the rules are those of 0.4": (20, {}, {"jobRules": "v0.4"}, "cpu-0"),
+}
+
+
+@pytest.mark.parametrize(("cpus", "patch", "config", "node"), NODES_OF_DRIVERS.values(), ids=NODES_OF_DRIVERS)
+def test_the_node_of_a_driver(cpus, patch, config, node):
+    stage = with_jobs(cpus=(16, 8, 4, 2), **config)
+    stage.create(a_pod_group("vision", "job", 1, cpus))
+    driver = merge_patch(stage.a_pod("driver"), {"metadata": {"annotations": {GROUP: "job"}}})
+    stage.create(merge_patch(driver, patch))
+    stage.core.run(2)
+    assert [pod["spec"].get("nodeName") for pod in stage.listed("pods")] == [node]
+
+
 def test_a_tenant_that_renews_its_driver_delays_another_queue_for_eight_hours_at_most():
     stage = with_jobs()
     stage.image_s = 10**6

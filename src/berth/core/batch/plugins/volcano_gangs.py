@@ -10,7 +10,7 @@ What a group could take back from other teams, within its guarantee, counts as f
 the limits of its queue count, because nodes come only for pods that exist.
 
 These sums have all nodes, because executors may tolerate what their driver does not. `Crowding` has the rule for the
-driver's own nodes.
+driver's own nodes, and the score keeps the driver off those that its executors need.
 """
 
 from collections import Counter, defaultdict
@@ -18,8 +18,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, Final, NamedTuple
 
+import numpy as np
+
 from berth.api.pod import Pod
-from berth.api.requests import quantity_text
+from berth.api.requests import is_extended, quantity_text
+from berth.core.batch.holds.late_members import has_known_members
 from berth.core.batch.holds.suitable_nodes import SuitableNodes
 from berth.core.batch.quotas.limits import QuotaChecks, Refusal
 from berth.core.batch.quotas.ownership import is_covered
@@ -27,28 +30,31 @@ from berth.core.batch.quotas.quotas import Excess, quotas_of
 from berth.core.batch.quotas.tally import Load
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.batch.reclaim.loans import reclaimable_now
-from berth.core.batch.waiting.crowding import Crowding
+from berth.core.batch.waiting.crowding import Crowding, is_apart
 from berth.core.batch.waiting.unused_resources import Unused, counts_until_s
+from berth.core.cluster.columns import Rows
 from berth.core.cluster.group_kinds import OWNER_KINDS, PRIORITY_CLASS
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.kinds import DEVICE_CLASS
-from berth.core.cluster.min_resources import runs_with_min_resources, unused_by
+from berth.core.cluster.min_resources import rest_of_min_resources, runs_with_min_resources, unused_by
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
+from berth.core.cluster.slots import free_amounts, slots_on_nodes
 from berth.core.cluster.stand_ins import is_for_late_members, is_for_lost_member
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
 from berth.core.framework.handle import Handle
-from berth.core.framework.interface import SKIP_FILTER, PreFilterResult
+from berth.core.framework.interface import MAX_NODE_SCORE, SKIP_FILTER, PreFilterResult, Scope, Scores
 from berth.core.framework.preemption.eligibility import NEVER
-from berth.core.framework.status import SUCCESS, Code, Status, unresolvable, unschedulable
+from berth.core.framework.status import SKIP, SUCCESS, Code, Status, unresolvable, unschedulable
 from berth.core.framework.traits import Traits
 from berth.core.plugins.custom_gangs import CustomGangs, gap_message, least_requests
 from berth.core.plugins.helpers.hints import before_and_after
 from berth.core.plugins.helpers.volcano_owners import awaited_group_status, owner_registrations
 
 _QUEUE_CHANGED: Final = ClusterEvent(VOLCANO_QUEUE.event_resource, Action.ALL)
+_WEIGHT: Final = 3  # as much as the default scores for free room, balance and images together
 
 _ByQueue = defaultdict[QuotaQueue | None, Unused]
 """The key None stands for the whole cluster."""
@@ -66,6 +72,7 @@ class VolcanoGangs(CustomGangs):
     """Enforces the minimum of Volcano's PodGroups."""
 
     name = "VolcanoGangs"
+    scope = Scope.CLUSTER
 
     def __init__(self, handle: Handle) -> None:
         super().__init__(handle)
@@ -75,7 +82,12 @@ class VolcanoGangs(CustomGangs):
         self._clock = handle.clock or float
         self._short: list[_Short] = []
         self._short_version: object = None
-        self.traits = Traits(implied_points=("preFilter", "placementFeasible"), gang_forms=(Form.VOLCANO,))
+        self.traits = Traits(
+            implied_points=("preFilter", "preScore", "score", "placementFeasible"),
+            gang_forms=(Form.VOLCANO,),
+            after_preferences=True,
+            default_weight=_WEIGHT,
+        )
 
     def kinds(self) -> Sequence[Kind[Any]]:
         return (*super().kinds(), PRIORITY_CLASS, *OWNER_KINDS.values())
@@ -84,16 +96,39 @@ class VolcanoGangs(CustomGangs):
         of_queues = Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True)
         return (*super().events_to_register(), of_queues, *owner_registrations())
 
-    def sign(self, pod: PodInfo) -> tuple[()]:
-        """Return a constant, because no result of PreFilter is cached."""
-        del pod
-        return ()
-
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         """Refuse a pod whose group is yet to come. Unlike a gate, a refusal shows in the pod's status and events."""
         del state
         status = awaited_group_status(self._cluster, pod.pod, self._clock())
         return SKIP_FILTER if status.ok else PreFilterResult(status)
+
+    def pre_score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Status:
+        del state, rows
+        return SUCCESS if self._for_executors(pod) else SKIP
+
+    def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
+        """Prefer the fuller half of the nodes, and those that hold the whole job. The other scores choose among them.
+
+        For example, executors will need 8 CPUs in all, and nodes have 5, 5, 3, 3 and 2 free. The driver avoids the
+        first two. If drivers took only the fullest node, its failure would end all jobs.
+        """
+        del state
+        table = self._cluster.table
+        rest = self._for_executors(pod)
+        shares = np.min([free_amounts(table, name, rows) / amount for name, amount in rest.items()], axis=0)
+        holds_job = slots_on_nodes(table, rows, rest, taken=pod.asked) > 0
+        return np.where(holds_job | (shares <= np.median(shares)), MAX_NODE_SCORE, 0)
+
+    def _for_executors(self, pod: PodInfo) -> Mapping[str, int]:
+        """Return what a driver's executors may need of its nodes. That is nothing for any other pod."""
+        groups = self._cluster.groups
+        group = groups.of(pod.pod)
+        if group is None or group.form is not Form.VOLCANO or group.written.min_count != 1 or len(group.pending) > 1:
+            return {}
+        if not groups.has_job_rules or self._cluster_grows() or has_known_members(group) or is_apart(group, [pod]):
+            return {}
+        rest = rest_of_min_resources(group, [pod], lambda: pod.asked)
+        return {} if any(map(is_extended, (*rest, *pod.asked))) else rest
 
     def check_resources(self, group: Group, members: Sequence[PodInfo], wanted: Mapping[str, int]) -> Status:
         if not members or all(amount <= least_requests(group, members, name) for name, amount in wanted.items()):

@@ -5,13 +5,15 @@ node has 64 more. Two drivers start, and so take a quarter of the 16. The others
 executor. Otherwise all six drivers would start, and no executor would fit.
 
 So a job waits while drivers without late members crowd its driver's nodes, and it would not leave room for these
-members. They crowd the nodes if they take a quarter of the room, which is what is free plus what they take. They also
-do if they run on half of several nodes, because an executor may need a whole node. A job does not count if its
-late members go to other nodes, fit on no node, or have not been created in time.
+members. They crowd the nodes if they take a quarter of the room, which is what is free plus what they take. A job
+does not count if its late members go to other nodes, fit on no node, or have not been created in time.
+
+A job also waits if its own queue has more such drivers than there are nodes. In a long backlog, they would else idle on
+a quarter of the room.
 
 The job starts after a while in any case, because the others may be stuck. It does not wait for jobs that came after it,
 or a stream of small ones would starve it. A tenant could renew its drivers for ever, so the wait for other queues has
-a limit of its own. Within its guarantee, a job waits only for its own queue.
+a limit of its own. Within its guarantee, or if it fits whole on one node, a job waits only for its own queue.
 
 The rule reads only objects and the time, so a new leader and a replay follow it.
 """
@@ -34,11 +36,11 @@ from berth.core.cluster.min_resources import beyond_members, driver_of, has_late
 from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.room_texts import name_for, time_text
-from berth.core.cluster.slots import free_amounts
+from berth.core.cluster.slots import free_amounts, slots_on_nodes
 from berth.core.cluster.wait_causes import Wait, WaitCause
 
 _SHARE: Final = 1 / 4  # with a half, drivers of 4 CPUs on nodes of 7 leave no node for an executor
-_SEVERAL_NODES: Final = 3  # on fewer, one driver is on half of them, and drivers would start only singly
+_SEVERAL_NODES: Final = 3  # on fewer, as in a small pool for drivers, they would start almost singly
 _MOST_DOUBLINGS: Final = 4  # each further short job doubles a turn, or a backlog's drivers would fill the room
 _LONGEST_FOR_OTHERS_S: Final = 8 * 3600.0  # from a driver's creation; the longest turn, and more than most backlogs
 
@@ -104,7 +106,7 @@ class Crowding:
         """Return why a group with *wanted* amounts must wait, or an empty text. *rivals* have their unused ones."""
         rest = Counter(wanted) - requests_of(members)
         # The sum over all nodes is right for members with devices.
-        if not (rest and may_have_late_members(group)) or any(map(is_extended, rest)) or _is_apart(group, members):
+        if not (rest and may_have_late_members(group)) or any(map(is_extended, rest)) or is_apart(group, members):
             return ""
         driver = driver_of(group, members)
         table = self._cluster.table
@@ -122,8 +124,12 @@ class Crowding:
             return ""
         pool = _Pool(self._suitable, frozenset(rows.tolist()))
         crowd = list(filter(None, (self._as_short(rival, unused, pool, now_s) for rival, unused in rivals.items())))
-        short = self._ahead_of(driver, crowd, now_s, is_guaranteed=is_guaranteed)
-        if not _is_crowded(crowd, free, len(rows)) or leaves_room_for([job.group for job in short]):
+        is_crowded = _is_crowded(crowd, free)
+        fits_one_node = bool(slots_on_nodes(table, rows, rest + requests_of(members)).any())
+        passes_others = is_guaranteed or fits_one_node or not is_crowded
+        short = self._ahead_of(driver, crowd, now_s, passes_others=passes_others)
+        is_backlog = len(short) > len(rows) >= _SEVERAL_NODES
+        if not (is_crowded or is_backlog) or leaves_room_for([job.group for job in short]):
             return ""
         newest = max(short, key=lambda job: (job.start_s, job.group.age))
         turn_end_s = newest.start_s + LONGEST_S * 2 ** min(len(short) - 1, _MOST_DOUBLINGS)
@@ -138,7 +144,7 @@ class Crowding:
             f'If its own late members use other nodes, give it the annotation {ELSEWHERE_ANNOTATION}: "true"'
         )
 
-    def _ahead_of(self, driver: PodInfo, crowd: Iterable[_Short], now_s: float, *, is_guaranteed: bool) -> list[_Short]:
+    def _ahead_of(self, driver: PodInfo, crowd: Iterable[_Short], now_s: float, *, passes_others: bool) -> list[_Short]:
         """Return the jobs for which a driver waits: older ones, unless it outranks them in its own queue."""
         quotas = self._quotas
         queue = quotas.queue_of(driver.pod)
@@ -150,7 +156,7 @@ class Crowding:
             if quotas.queue_of(pod) is queue:
                 counts = quotas.priority_of(pod) >= priority
             else:
-                counts = not is_guaranteed and now_s < created_s + _LONGEST_FOR_OTHERS_S
+                counts = not passes_others and now_s < created_s + _LONGEST_FOR_OTHERS_S
             if counts and job.group.spec.created_s <= created_s:
                 found.append(job)
         return found
@@ -162,7 +168,7 @@ class Crowding:
         table = self._cluster.table
         members = list(group.scheduled_members())
         first = [member for member in members if table.row_of(member.pod.spec.node_name) in pool.rows]
-        if not (first and unused) or any(map(is_extended, unused)) or _is_apart(group, members):
+        if not (first and unused) or any(map(is_extended, unused)) or is_apart(group, members):
             return None
         if waiting := {member.spec_template: member for member in map(self._cluster.info, group.waiting())}:
             joining = filter(pool.may_take, waiting.values())
@@ -197,14 +203,11 @@ class Crowding:
         return [wait.until_s for wait in self._waits.values()]
 
 
-def _is_crowded(crowd: Sequence[_Short], free: Mapping[str, int], num_nodes: int) -> bool:
-    drivers = [member for job in crowd for member in job.first]
-    if 2 * len({member.pod.spec.node_name for member in drivers}) >= num_nodes >= _SEVERAL_NODES:
-        return True
-    idle = requests_of(drivers)
+def _is_crowded(crowd: Sequence[_Short], free: Mapping[str, int]) -> bool:
+    idle = requests_of(member for job in crowd for member in job.first)
     return any(idle[name] >= _SHARE * (idle[name] + amount) for name, amount in free.items() if idle[name])
 
 
-def _is_apart(group: Group, members: Iterable[PodInfo]) -> bool:
+def is_apart(group: Group, members: Iterable[PodInfo]) -> bool:
     """Say whether an annotation declares that a job's late members use other nodes than its first *members*."""
     return group.spec.has_late_members_elsewhere or any(has_late_members_elsewhere(it.pod.metadata) for it in members)

@@ -1,0 +1,38 @@
+"""A short form of the benchmark of drivers. A mend for one set-up has often broken another."""
+
+import math
+
+import pytest
+from hack.bench import drivers
+from hack.bench.drivers import Burst, Ray, Spark
+
+
+@pytest.mark.parametrize("burst", drivers.TIGHT)
+@pytest.mark.parametrize(("teams", "by_memory"), [(1, False), (4, True)])
+def test_tight_pools_do_not_deadlock(burst, teams, by_memory):
+    assert burst.played(teams, by_memory=by_memory) < math.inf
+
+
+def test_the_benchmark_sees_a_deadlock():
+    assert Burst([16], [], 16, 1, jobs=1).played() == math.inf
+
+
+def test_the_hold_of_a_ray_job_keeps_no_executor_out_of_its_own_room():
+    assert Burst([8], [4.3], 2, 1).played(1, (Spark, Ray)) < 600
+
+
+def test_a_small_job_passes_the_backlog_of_another_team():
+    assert drivers.small_jobs_wait_s() < 1
+
+
+def test_drivers_spread_if_there_is_plenty_of_room():
+    assert (drivers.most_drivers_on_a_node(), drivers.most_drivers_on_a_node(24, executors=6)) == (2, 1)
+
+
+@pytest.mark.slow
+def test_backlogs_finish_in_time(capsys):
+    assert drivers.main(["teams", "starts"]) == 0
+    teams, starts = capsys.readouterr().out.splitlines()
+    assert "0 of 5 deadlock" in teams
+    assert starts.endswith("42 s, 42 s, 21 s")
+    assert drivers.LONG.played() <= 430
