@@ -109,6 +109,13 @@ HUNG = {
 }
 
 
+@pytest.mark.slow
+def test_an_idle_daemon_thread_cuts_no_handler_short():
+    start = "threading.Thread(target=hang, daemon=True).start(); run.atexit.register(lambda: print(hang(3)))"
+    script = WITH_A_HUNG_THREAD.format(start=start, end="return 0").replace("0.01", "2")
+    assert subprocess.check_output([sys.executable, "-c", script], text=True) == "False\n"
+
+
 @pytest.mark.parametrize(("start", "end", "code", "text"), HUNG.values(), ids=HUNG)
 def test_a_hung_thread_does_not_stop_the_exit(start, end, code, text):
     command = [sys.executable, "-c", WITH_A_HUNG_THREAD.format(start=start, end=end)]

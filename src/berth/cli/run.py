@@ -1,6 +1,7 @@
 """`berth run`: the scheduler."""
 
 import asyncio
+import atexit
 import logging
 import os
 import sys
@@ -60,3 +61,4 @@ def _exit_despite(threads: set[threading.Thread], code: int) -> None:
     timer = threading.Timer(_THREADS_END_WITHIN_S, exit_if_one_hangs)
     timer.daemon = True
     timer.start()
+    atexit.register(timer.cancel)  # Python's wait is over then, and the handlers of plugins may take their time

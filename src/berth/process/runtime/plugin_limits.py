@@ -26,9 +26,8 @@ _START_S: Final = 30.0  # for `__init__`, as for the imports of a reload
 _ALARM_EVERY_S: Final = 0.01  # the alarm repeats, because a plugin may catch the exception
 # For this long after a timeout, a plugin gets a tenth of its time, but at least four times its slowest answer.
 _PROBATION_S: Final = 60.0
-# With this, a plugin that has used up its memory can still answer ordinary pods. Each further leak halves it.
-_SPARE_BYTES: Final = 32 << 20
-_LEAST_SPARE_BYTES: Final = 2 << 20  # lets Python's allocator grow, also for other threads
+# With this, a plugin that has used up its memory can still answer ordinary pods. Much less would starve other threads.
+_LEAST_BYTES: Final = 32 << 20
 # The kernel's limit also counts the stacks of threads, 8 MiB each, which stay almost unused. A model's library starts a
 # thread for each core. With the default limit, this is enough for 192 cores, and stays far below the chart's 4Gi.
 _FOR_STACKS_BYTES: Final = 1280 << 20
@@ -68,6 +67,8 @@ class ProcessLimits(Limits):
     def call_at_start(self, work: Callable[[], Any]) -> Any:
         if threading.current_thread() is not threading.main_thread():
             return work()
+        if self._memory is not None:
+            self._memory.leaked_bytes = 0  # the new code may be mended
         with self._memory or nullcontext():
             return _Alarm(max(self._timeout_s, _START_S)).call(work) if self._timeout_s < math.inf else work()
 
@@ -188,7 +189,7 @@ class _MemoryLimit:
 
     def __init__(self, most_bytes: int) -> None:
         self._most_bytes = most_bytes
-        self._spare_bytes = _SPARE_BYTES
+        self.leaked_bytes = 0  # kept by calls that began above the limit
         self._used = _Size()
         self._reserved = _Size()
         self._container_bytes = _container_limit_bytes()
@@ -205,8 +206,10 @@ class _MemoryLimit:
         soft, hard = self._usual
         has_memory_left = self._kept_bytes < self._most_bytes
         if has_memory_left:
-            self._spare_bytes = min(self._most_bytes, _SPARE_BYTES)
-        left_bytes = max(self._most_bytes - self._kept_bytes, self._spare_bytes)
+            self.leaked_bytes = 0
+        elif self.leaked_bytes >= self._most_bytes:
+            raise MemoryError(f"the plugin leaks, and is not called until it is reloaded {self._note}")
+        left_bytes = max(self._most_bytes - self._kept_bytes, min(self._most_bytes, _LEAST_BYTES))
         stacks_bytes = _FOR_STACKS_BYTES if has_memory_left else 0
         unused_bytes = self._container_bytes * _USABLE_SHARE - self._used.total_bytes
         limit = self._reserved.total_bytes + int(max(left_bytes, min(left_bytes + stacks_bytes, unused_bytes)))
@@ -216,8 +219,8 @@ class _MemoryLimit:
         resource.setrlimit(resource.RLIMIT_DATA, self._usual)
         before_bytes = self._kept_bytes
         self._measure(is_by_plugin=True)
-        if self._kept_bytes > before_bytes >= self._most_bytes:
-            self._spare_bytes = max(self._spare_bytes // 2, _LEAST_SPARE_BYTES)
+        if before_bytes >= self._most_bytes:
+            self.leaked_bytes += self._kept_bytes - before_bytes
         if isinstance(fault, MemoryError):
             fault.add_note(self._note)
         elif self._kept_bytes > max(before_bytes, self._most_bytes):
