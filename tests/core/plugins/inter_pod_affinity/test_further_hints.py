@@ -83,6 +83,7 @@ CASES: dict[str, tuple[Pod, Pod, ClusterEvent, Any, Any, bool]] = {
     ),
     "the end of its last peer": (NEAR_ITSELF, there("x"), DELETE, there("db"), None, True),
     "a new label of its last peer": (NEAR_ITSELF, there("x"), RELABEL, there("db"), there("x"), True),
+    "the end of one of two peers": (NEAR_ITSELF, there("db"), DELETE, there("db"), None, False),
     "the end of one that is no peer": (NEAR_ITSELF, there("db"), DELETE, there("x"), None, False),
     "the end of one that is wanted": (NEAR_THEM, there("x"), DELETE, there("db", "other"), None, False),
     "the end of one in the way": (FAR_FROM_THEM, there("x"), DELETE, there("db", "other"), None, True),

@@ -15,6 +15,7 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Resource, Topic
 from berth.core.plugins.helpers.hints import before_and_after, changed_node_labels, optional
 from berth.core.plugins.inter_pod_affinity.affinity_hints import POD_LABELS
+from berth.core.plugins.inter_pod_affinity.required_terms import required_state
 from berth.core.plugins.inter_pod_affinity.term_namespaces import Namespaces
 
 _MANY: Final = 500  # terms; a user may write thousands, and compiling them for each waiting pod takes too long
@@ -50,10 +51,17 @@ class FurtherHints:
         matches = self._matches_all(terms.required, after)
         if matches and not matched:
             return Hint.QUEUE
-        if matched and not matches and self._matches_all(terms.required, pod.pod):
+        if matched and not matches and self._is_without_peers(pod):
             return Hint.QUEUE
         left = self._matches_any(terms.required_anti, before) and not self._matches_any(terms.required_anti, after)
         return Hint.QUEUE if left or (after is None and self._was_excluded_by(pod, before)) else Hint.SKIP
+
+    def _is_without_peers(self, pod: PodInfo) -> bool:
+        """True if *pod* has affinity to itself, and no placed pod matches it."""
+        if not self._matches_all(pod.affinity_terms.required, pod.pod):
+            return False
+        state = required_state(self._table, self._namespaces, pod)
+        return state is not None and not any(sums.any() for sums in state.affinity.values())
 
     def _matches_all(self, terms: Sequence[AffinityTerm], other: Pod | None) -> bool:
         return bool(terms) and other is not None and all(self._selects(term, other) for term in terms)
