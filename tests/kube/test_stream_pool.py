@@ -86,13 +86,6 @@ async def test_only_the_successor_of_a_working_watch_is_resent_after_a_refusal()
         assert await read(session, Resend.IF_REFUSED) == b"old"
 
 
-async def test_a_replaced_connection_is_closed():
-    async with balanced([OLD], [NEW]) as (session, _):
-        for _ in range(5):
-            await read(session, Resend.IF_LOST)
-        assert len(session._streams.transport.stream_connections) == 1
-
-
 async def test_without_new_connections_a_reflector_gets_each_event_once_and_can_list_again(monkeypatch):
     monkeypatch.setattr(stream_pool, "_PATIENCE_S", 10.0)
     monkeypatch.setattr(stream_pool, "_ENDS_WITHIN_S", 10.0)

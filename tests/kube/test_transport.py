@@ -196,6 +196,7 @@ async def test_each_stream_has_a_new_connection() -> None:
             async with session.stream("/x", idle_timeout_s=60) as chunks:
                 assert [chunk async for chunk in chunks] == [b"fine"]
         await post(session)
+        await until(lambda: server.lost == 1)
     assert server.seen == [(1, "POST"), (2, "GET"), (3, "GET"), (1, "POST")]
 
 
@@ -383,13 +384,16 @@ async def test_a_task_that_is_cancelled_while_its_session_closes_is_cancelled() 
             await task
 
 
-async def test_requests_under_way_outlive_the_silence_of_another() -> None:
+async def test_requests_under_way_outlive_the_silence_of_another(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(session_module, "_RETIRE_AFTER_S", 0.001)
     server = RawServer(b"", b"")
     async with server.session() as session:
         patient = asyncio.create_task(post(session))
         await until(lambda: len(server.seen) == 1)
         with pytest.raises(TransportError):
             await post(session, timeout_s=0.05)
+        await post(session)
+        await asyncio.sleep(0.02)
         assert not patient.done()
         server._ending.set()
         with pytest.raises(TransportError, match=r"lost before an answer|Empty reply"):

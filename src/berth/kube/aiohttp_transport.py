@@ -9,7 +9,7 @@ import asyncio
 import itertools
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import aiohttp
 from aiohttp.abc import AbstractStreamWriter
@@ -36,8 +36,7 @@ from berth.kube.transport import (
 
 _KEEPALIVE_S = 60.0  # API servers close idle connections after 90 s; close ours earlier
 _MAX_CONNECTIONS = 512  # one per running request
-_PATIENCE_S = 0.5  # with a connection that does not open; ample for a TLS handshake within a continent
-_CONNECT_ATTEMPTS = 4  # the last begins after 3.5 s
+_PATIENCE_S = 0.25  # with a connection that does not open, as in RFC 8305
 _STREAM_BUFFER_BYTES = 1 << 20  # a large list is then read in few pieces
 _CUT_WITHIN_S = 5.0  # ample: the loop only has to notice that its connections closed
 
@@ -81,7 +80,7 @@ class AiohttpTransport:
             )
 
         self._http = new_client(_RacingConnector)
-        self._streaming = new_client(ProxyConnector, request_class=_PinnedRequest)
+        self._streaming = new_client(ProxyConnector, request_class=_PinnedRequest, response_class=_Response)
 
     async def exchange(
         self,
@@ -161,11 +160,36 @@ class AiohttpTransport:
 
 
 class _RacingConnector(ProxyConnector):
-    """Tries again while a connection does not open. Another request may have ended meanwhile, and left its own."""
+    """While a new connection does not open, takes one that another request has freed, as Go's client does."""
 
-    async def connect(self, *arguments: Any, **named: Any) -> Connection:
-        attempt = partial(super().connect, *arguments, **named)
-        return await race([attempt] * _CONNECT_ATTEMPTS, _PATIENCE_S, Connection.release)
+    async def connect(self, req: aiohttp.ClientRequest, *arguments: Any, **named: Any) -> Connection:
+        connect = partial(super().connect, req, *arguments, **named)
+        has_ended = asyncio.Event()
+
+        async def opened() -> Connection:
+            try:
+                return await connect()
+            finally:
+                has_ended.set()
+
+        async def freed() -> Connection:
+            while not self._conns.get(req.connection_key):
+                if has_ended.is_set():
+                    raise aiohttp.ClientConnectionError("no connection is free")
+                await asyncio.sleep(_PATIENCE_S)
+            return await connect()
+
+        return await race([opened, freed], _PATIENCE_S, Connection.release)
+
+
+class _Response(aiohttp.ClientResponse):
+    """Remembers its socket, which aiohttp forgets as soon as the body has arrived."""
+
+    socket: asyncio.Transport | None = None
+
+    async def start(self, connection: Connection) -> aiohttp.ClientResponse:
+        self.socket = connection.transport
+        return await super().start(connection)
 
 
 class _PinnedRequest(aiohttp.ClientRequest):
@@ -201,7 +225,7 @@ class _StreamConnection:
         self._get = get
         self._open_ones = open_ones
         self._answer: aiohttp.ClientResponse | None = None
-        self._socket: asyncio.Transport | None = None  # unknown after a short answer; `_KEEPALIVE_S` then closes it
+        self._socket: asyncio.Transport | None = None
         self._path = ""
         self._idle_timeout_s = 0.0
         open_ones.add(self)
@@ -211,8 +235,7 @@ class _StreamConnection:
         self._path = path
         self._idle_timeout_s = idle_timeout_s
         answer = self._answer = await self._wait(self._get(path), max(CONNECT_TIMEOUT_S, idle_timeout_s))
-        if answer.connection is not None:
-            self._socket = answer.connection.transport
+        self._socket = cast("_Response", answer).socket
         return HttpResponse(answer.status, b"", answer.headers.get("Retry-After"))
 
     async def read(self) -> bytes:

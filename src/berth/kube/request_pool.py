@@ -24,7 +24,7 @@ PROBE_PATH: Final = "/version?timeout=10s"  # each account may read it
 _PROBE_S: Final = 1.0  # the first probe's time, so that a dead machine costs little; it doubles, for a slow server
 _PROBE_PAUSE_S: Final = 0.5  # after a failed probe
 _HEAD_START_S: Final = 0.5  # of the probe; ample for a TLS handshake within a continent
-_PATIENCE_S: Final = 1.0  # requests move if none is answered for this long; doubles each time
+_PATIENCE_S: Final = 1.0  # requests move if none is answered for this long; doubles while the server is slow
 _LONGEST_PATIENCE_S: Final = 32.0  # a server that is merely slow then gets few new connections
 
 
@@ -58,8 +58,9 @@ class RequestPool:
         if transport is self.transport:
             self._waiting -= 1
             if is_answered:
-                self._silent_since_s = time.monotonic()
-                self._patience_s = _PATIENCE_S
+                silence_s = time.monotonic() - self._silent_since_s
+                self._silent_since_s += silence_s
+                self._patience_s = max(_PATIENCE_S, min(self._patience_s, 2 * silence_s))
 
     def move(self) -> asyncio.Task[None]:
         """Look for new connections. The returned task ends when they are in use."""

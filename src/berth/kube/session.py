@@ -16,6 +16,7 @@ import logging
 import math
 import platform
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from http import HTTPStatus
@@ -50,7 +51,7 @@ from berth.kube.urls import basic_authorization, login_of, server_url, without_l
 
 READ_TIMEOUT_S = 30.0  # a server that needs longer for one object is considered dead
 WRITE_TIMEOUT_S = 65.0  # webhooks may be slow; the API server itself gives up after 60 s and returns an error
-# Old connections stay open this long. No request or watch may take longer, and neither does a name server: while
+# Old connections stay open this long. No watch takes longer, and neither does a name server: while
 # libcurl waits for one, closing would block the event loop.
 _RETIRE_AFTER_S = WRITE_TIMEOUT_S
 _LEAVE_EVERY_S = 10.0  # at most; a broken webhook also causes a 5xx, on each server and for each request
@@ -186,7 +187,7 @@ class ApiSession:
         self._requests = RequestPool(self._new_transport, self._retire)
         self._streams: StreamPool | None = None  # until the first stream
         self._retiring: dict[Transport, asyncio.Task[None]] = {}
-        self._running = 0  # requests
+        self._running = Counter[Transport]()  # requests
         self._latest_s = 0.0
         self._left_server_s = -math.inf
         keeper.subscribe(self._renewed)
@@ -209,7 +210,7 @@ class ApiSession:
     @property
     def latency_s(self) -> float | None:
         """The time that the latest request took, as a guess for the running ones. None if no request runs."""
-        return self._latest_s if self._running else None
+        return self._latest_s if self._running.total() else None
 
     async def close(self) -> None:
         """Close all connections; streams end with a `TransportError`."""
@@ -298,7 +299,7 @@ class ApiSession:
         began_s = time.monotonic()
         code = None
         transport = await self._requests.acquire()
-        self._running += 1
+        self._running[transport] += 1
         try:
             answer = await transport.exchange(
                 method, path, body, content_type=content_type, accept=accept, timeout_s=limit_s, may_send=may_send
@@ -313,7 +314,7 @@ class ApiSession:
                 self._observer.bodies_exchanged(method, self._host, len(body or b""), len(answer.body))
             return answer
         finally:
-            self._running -= 1
+            self._running[transport] -= 1
             self._requests.release(transport, is_answered=code is not None)
             self._record(method, path, code, began_s)
 
@@ -418,5 +419,7 @@ class ApiSession:
     async def _close_later(self, replaced: Transport) -> None:
         """Close a replaced transport once its requests and watches have ended."""
         await asyncio.sleep(_RETIRE_AFTER_S)
+        while self._running[replaced]:  # noqa: ASYNC110 - only with a very long `--request-timeout`
+            await asyncio.sleep(_RETIRE_AFTER_S)
         await replaced.close()
-        del self._retiring[replaced]
+        del self._retiring[replaced], self._running[replaced]

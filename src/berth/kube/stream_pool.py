@@ -26,7 +26,7 @@ from berth.kube.transport import StreamConnection, Transport
 _LOG = logging.getLogger(__name__)
 
 _PATIENCE_S: Final = 0.25  # as in RFC 8305; twice the usual time of an answer is added, to spare a slow server
-_TIMED_ANSWERS: Final = 4  # the fastest of so many is the usual time, since a lost packet can delay any one of them
+_TIMED_ANSWERS: Final = 3  # the fastest of so many is the usual time, since a lost packet can delay any one of them
 _ENDS_WITHIN_S: Final = 0.25  # the end of a failed watch comes in the next packet
 _WARN_EVERY: Final = 50  # streams in a row without a new connection, which is about a minute
 
@@ -48,7 +48,7 @@ class StreamPool:
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
         self._kept = defaultdict[str, list[StreamConnection]](list)  # by collection; two reflectors may share one
-        self._answer_times_s = deque[float](maxlen=_TIMED_ANSWERS)
+        self._answer_times_s = defaultdict[str, deque[float]](partial(deque, maxlen=_TIMED_ANSWERS))  # by collection
         self._reuses = 0  # in a row
 
     @contextlib.asynccontextmanager
@@ -57,8 +57,10 @@ class StreamPool:
         idle = self._kept[collection]
         kept = idle.pop() if idle else None
         connection = kept
+        times_s = self._answer_times_s[collection]
+        patience_s = _PATIENCE_S + 2 * min(times_s, default=0.0)
         try:
-            connection, head = await self._begin(kept, send, resend)
+            connection, head = await self._begin(kept, partial(_timed, send, times_s), resend, patience_s)
             self._note_reuse(is_reused=connection is kept)
             if kept is not None and kept is not connection:
                 kept.close()
@@ -75,44 +77,44 @@ class StreamPool:
             elif connection is not None:
                 connection.close()
 
-    async def _begin(self, kept: StreamConnection | None, send: _Send, resend: Resend) -> _Begun:
+    async def _begin(self, kept: StreamConnection | None, send: _Send, resend: Resend, patience_s: float) -> _Begun:
         untried = [kept] if kept is not None and kept.is_idle else []
         on_new = partial(self._on_new, send)
 
         async def on_kept() -> _Begun:
             connection = untried.pop()
-            await self._timed(send, connection)
+            await send(connection)
             return connection, await connection.read()
 
         try:
             if resend is Resend.IF_LOST:
                 return await on_new()
-            patience_s = _PATIENCE_S + 2 * min(self._answer_times_s, default=0.0)
             return await race([on_new, on_kept if untried else on_new, on_new], patience_s, lambda it: it[0].close())
         except (ApiError, TransportError) as error:
             if not untried or (isinstance(error, ApiError) and resend is not Resend.IF_REFUSED):
                 raise
-        await self._timed(send, untried[0])
+        await send(untried[0])
         return untried[0], b""
 
     async def _on_new(self, send: _Send) -> _Begun:
         connection = self.transport.stream_connection()
         try:
-            await self._timed(send, connection)
+            await send(connection)
         except BaseException:
             connection.close()
             raise
         return connection, b""
 
-    async def _timed(self, send: _Send, connection: StreamConnection) -> None:
-        began_s = time.monotonic()
-        await send(connection)
-        self._answer_times_s.append(time.monotonic() - began_s)
-
     def _note_reuse(self, *, is_reused: bool) -> None:
         self._reuses = self._reuses + 1 if is_reused else 0
         if is_reused and self._reuses % _WARN_EVERY == 0:
             _LOG.warning("new connections to the API server fail; the watches go on over the open ones")
+
+
+async def _timed(send: _Send, times_s: deque[float], connection: StreamConnection) -> None:
+    began_s = time.monotonic()
+    await send(connection)
+    times_s.append(time.monotonic() - began_s)
 
 
 async def _chunks(head: bytes, connection: StreamConnection) -> AsyncIterator[bytes]:
