@@ -2,11 +2,13 @@
 
     python -m hack.bench full --size 500 100 2000 --seeds 1 2 3 --release build/released/9339464
     python -m hack.bench full --size 150 30 600 --real --volcano --phases ends
+    python -m hack.bench full --size 20 2 0 --sweep 10000 --no-volumes --phases ends
 
+Of ten jobs, seven mount their team's claim, and two have one of their own. That of a single pod is in one zone.
 The configuration is that of the guide for GPUs. After the start, these phases follow each other:
 
     quiet      nothing changes
-    ends       a job ends every ten seconds, and another one arrives; the figures are for one end
+    ends       for ten minutes, a job ends every ten seconds, and another one arrives; the figures are for one end
     cpu-ends   the same for a small pod on a node without GPUs
     reclaim    a gang of an idle team asks 12 % of the nodes back
     restart    a new scheduler takes over
@@ -76,8 +78,9 @@ def with_core_alone(scheduler: str, settings: Settings, options: argparse.Namesp
 
 
 def print_run() -> None:
-    settings, phases = json.loads(sys.argv[1])
-    print(json.dumps(played(Scene(CoreAlone(takes_time=True), Settings(**settings)), phases)))
+    fields, phases = json.loads(sys.argv[1])
+    settings = Settings(**fields)
+    print(json.dumps(played(Scene(CoreAlone(takes_time=True, plugins=settings.plugins), settings), phases)))
 
 
 def _python_of(scheduler: str, options: argparse.Namespace) -> str:
@@ -110,12 +113,24 @@ def arguments(words: Sequence[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--ends", type=int, default=Settings.ends, help="in the phase of that name")
     parser.add_argument("--phase-s", type=int, default=Settings.phase_s, help="the length of a phase without ends")
     parser.add_argument("--age-s", type=int, default=Settings.age_s, help="of the oldest waiting job")
+    parser.add_argument("--no-volumes", action="store_true", help="no job mounts a volume")
+    parser.add_argument("--claims", action="store_true", help="each pod gets its GPUs through a ResourceClaim")
+    parser.add_argument(
+        "--sweep", type=int, default=0, metavar="PODS", help="so many equal pods also wait; such pods end and arrive"
+    )
+    parser.add_argument("--short-pods", type=int, default=0, metavar="RATE", help="CPU pods a second, during the ends")
+    parser.add_argument("--closed-by", choices=("filter", "cordon"), help="add an empty node; the filter has a timer")
+    parser.add_argument("--protect", action="store_true", help="preempt with a user's plugin that spares nothing")
     parser.add_argument("--release", type=Path, help="also measure the Berth in this folder's .venv")
     parser.add_argument("--real", action="store_true", help="use a real API server")
     parser.add_argument("--volcano", action="store_true", help="with --real, also measure Volcano's scheduler")
     options = parser.parse_args(words)
     if min(*options.size[:2], options.ends, options.phase_s) < 1:
         parser.error("the numbers of nodes, queues, ends and seconds must be at least 1")
+    if min(options.sweep, options.short_pods) < 0:
+        parser.error("--sweep and --short-pods must be at least 0")
+    if options.real and (options.claims or options.protect or options.closed_by == "filter"):
+        parser.error("--claims, --protect and --closed-by filter need the core alone: leave out --real")
     if options.volcano and not options.real:
         parser.error("--volcano needs --real")
     if len(set(options.phases)) < len(options.phases):
@@ -137,6 +152,12 @@ def main() -> int:
             ends=options.ends,
             phase_s=options.phase_s,
             seed=seed,
+            volumes=not options.no_volumes,
+            claims=options.claims,
+            sweep=options.sweep,
+            short_pods=options.short_pods,
+            closed_by=options.closed_by,
+            protect=options.protect,
         )
         for scheduler in schedulers:
             try:

@@ -3,8 +3,10 @@
 import contextlib
 import gc
 import itertools
+import json
 import queue
 import subprocess
+import tempfile
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -16,8 +18,8 @@ from typing import Final, NamedTuple, Protocol
 from hack.bench.batch import stored_writes
 from hack.bench.drain import MeasurementError
 from hack.bench.full_jobs import GRACE_S
+from hack.bench.full_plugins import config_with
 from testkit.live.background import Watch
-from testkit.operators.stage import GUIDE
 from testkit.servers.client import ApiClient, ApiError, object_path
 from testkit.servers.controlplane import ControlPlane
 from testkit.servers.usage import usage_of
@@ -30,13 +32,13 @@ from berth.core.extending.plugin_class import describe
 from berth.core.registry import IN_TREE
 from berth.core.scheduler import Scheduler
 from berth.core.scheduling.core_events import Answered, CoreEvent, ScheduleOne, Tick
-from berth.core.scheduling.instructions import DeletePod, RecordEvent, Write
+from berth.core.scheduling.instructions import CallPlugin, DeletePod, RecordEvent, Write
 from berth.core.scheduling.observer import Observer
 from berth.simulated.worlds.core_link import SimulatedInformers
 from berth.testing.world_api import ObjectKey, ObjectStore, key_of
+from berth.v1 import Plugin
 
 _FIRST_S: Final = 1_800_000_000.0
-_PLUGINS: Final = {"DevicePacking": describe(DevicePacking)}
 _TICK_S: Final = 1e-5  # of the stopwatch at each reading, if work takes no time; searches need it to move
 _YOUNG_OBJECTS: Final = 100_000  # before the garbage collector runs, as in Berth's process
 
@@ -82,7 +84,8 @@ class CoreAlone(Observer):
     If work *takes_time*, the clock moves by the core's CPU time. Otherwise a run can be repeated exactly.
     """
 
-    def __init__(self, *, takes_time: bool) -> None:
+    def __init__(self, *, takes_time: bool, plugins: Sequence[type[Plugin]] = ()) -> None:
+        self._plugins = plugins
         self.on_pod: Callable[[JsonObject], None] = lambda _pod: None
         self.stopwatch = time.thread_time if takes_time else itertools.count(0.0, _TICK_S).__next__
         self._takes_time = takes_time
@@ -121,9 +124,13 @@ class CoreAlone(Observer):
             self._store.delete(key)
 
     def start_scheduler(self) -> None:
-        loaded = ConfigLoader(RunOptions(config=str(GUIDE)), IN_TREE, lambda _: _PLUGINS).for_server(None)
+        plugins = {plugin.__name__: describe(plugin) for plugin in (DevicePacking, *self._plugins)}
+        with tempfile.TemporaryDirectory() as folder:
+            config = Path(folder, "scheduler.yaml")
+            config.write_text(json.dumps(config_with(self._plugins)), encoding="utf-8")
+            loaded = ConfigLoader(RunOptions(config=str(config)), IN_TREE, lambda _: plugins).for_server(None)
         self._scheduler = Scheduler(
-            loaded.config, loaded.row, loaded.features, registry={**IN_TREE, **_PLUGINS}, observer=self
+            loaded.config, loaded.row, loaded.features, registry={**IN_TREE, **plugins}, observer=self
         )
         self._informers = SimulatedInformers(self._scheduler)
         self._events.clear()
@@ -157,6 +164,8 @@ class CoreAlone(Observer):
         for instruction in instructions:
             if isinstance(instruction, RecordEvent):
                 self._writes += 1
+            elif isinstance(instruction, CallPlugin):
+                self._events.append(Answered(instruction.id, object=instruction.call.work()))
             elif isinstance(instruction, Write):
                 answer = self._write(instruction)
                 self._events.extend([answer] * bool(instruction.id))

@@ -7,7 +7,7 @@ from hack.bench.full_scene import Figures, Scene, Settings
 
 
 def started(**settings):
-    scene = Scene(CoreAlone(takes_time=False), Settings(nodes=24, queues=12, waiting=96, **settings))
+    scene = Scene(CoreAlone(takes_time=False), Settings(nodes=24, queues=12, waiting=96, volumes=False, **settings))
     return scene, scene.play("start")
 
 
@@ -27,6 +27,20 @@ def test_the_holds_of_a_young_backlog_stay_put_while_nothing_changes():
     assert quiet.writes == 0
 
 
+@pytest.mark.parametrize(
+    "variant",
+    [
+        pytest.param({"claims": True, "closed_by": "cordon"}, id="claims and a cordon"),
+        pytest.param({"closed_by": "filter", "protect": True, "short_pods": 1}, id="plugins and short pods"),
+    ],
+)
+def test_a_pod_of_a_sweep_starts_only_when_another_ends(variant):
+    settings = Settings(nodes=1, queues=1, waiting=0, sweep=2, ends=1, phase_s=2, **variant)
+    scene = Scene(CoreAlone(takes_time=False, plugins=settings.plugins), settings)
+    assert scene.play("start").started_jobs == 0
+    assert scene.play("ends").started_jobs == 1
+
+
 def test_the_table_has_the_means_of_the_seeds():
     runs = [{"ends": Figures(1, 10, None, 0.5, None, 3)}, {"ends": Figures(2, 30, None, 1.5, 0.25, 5)}]
     assert report({THIS: runs}).splitlines()[2:] == ["| ends | Berth | 1.50 | 20 |  | 1.0 | 0.25 | 4 |"]
@@ -34,7 +48,13 @@ def test_the_table_has_the_means_of_the_seeds():
 
 @pytest.mark.parametrize(
     ("flags", "message"),
-    [("--size 0 1 1", "at least 1"), ("--volcano", "needs --real"), ("--phases ends ends", "want each phase once")],
+    [
+        ("--size 0 1 1", "at least 1"),
+        ("--volcano", "needs --real"),
+        ("--phases ends ends", "want each phase once"),
+        ("--sweep -1", "at least 0"),
+        ("--real --claims", "need the core alone"),
+    ],
 )
 def test_a_scene_that_cannot_be_played_is_refused(flags, message, capsys):
     with pytest.raises(SystemExit):
