@@ -45,6 +45,7 @@ class JobController:
         groups = [api.manifests.group(job, self._group, self._plan)] if self._group else []
         claims = api.manifests.claims(job, self._plan.roles[0], job.name)
         owners = api.manifests.owners(job, self._plan)
+        api.put(*(each for each in api.manifests.volume(job) if not api.exists(each)))
         self._create("", *owners, *groups, *claims, *([api.manifests.budget(job)] if job.has_budget else []))
         self._add_pods()
 

@@ -14,10 +14,12 @@ from testkit.stories.streams import a_stream_story
 from testkit.stories.tellings import (
     MODEL_PERIOD,
     OPERATOR_PERIOD,
+    POLICY_PERIOD,
     STREAM_PERIOD,
     has_services,
     in_parts,
     operator_story,
+    policy_story,
     service_story,
     with_launchers,
 )
@@ -28,6 +30,7 @@ PART_SEEDS: Final = FIXED_SEEDS[1::7]
 SERVICE_SEEDS: Final = list(filter(has_services, FIXED_SEEDS))
 MODEL_SEEDS: Final = FIXED_SEEDS[::MODEL_PERIOD]
 OPERATOR_SEEDS: Final = [seed * OPERATOR_PERIOD for seed in FIXED_SEEDS]
+POLICY_SEEDS: Final = FIXED_SEEDS[:: 2 * POLICY_PERIOD]
 STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS]
 FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
@@ -47,6 +50,7 @@ def tested_stories() -> Iterator[tuple[str, Story]]:
     yield from ((f"seed {seed} as a stream", a_stream_story(seed)) for seed in STREAM_SEEDS)
     yield from ((f"seed {seed} on racks", story_of(seed, has_racks=True)) for seed in RACK_SEEDS)
     yield from ((f"seed {seed} with models", with_models(a_story(seed), seed)) for seed in MODEL_SEEDS)
+    yield from ((f"seed {seed} with policies", policy_story(seed)) for seed in POLICY_SEEDS)
     for seed in PART_SEEDS:
         yield f"seed {seed} in parts", story_of(seed, has_parts=True)
         yield f"seed {seed} on racks, in parts", story_of(seed, has_racks=True, has_parts=True)

@@ -12,7 +12,8 @@ from testkit.stories.judge.judge import Judge
 from testkit.stories.judge.violation import Violation
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
 from testkit.stories.models import MODELS
-from testkit.stories.story import Features, KillLeader
+from testkit.stories.plugins import ByAnnotation, HealthMonitor, SparesNothing
+from testkit.stories.story import Features, KillLeader, NodeHealth
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section
 from berth.api.pod import Pod
@@ -55,7 +56,10 @@ class Picky(Plugin):
         return "node(s) were not good enough" if is_refused else None
 
 
-_USERS: Final = {each.__name__: describe(each) for each in (Picky, DevicePacking, NodeResourceTopologyMatch)}
+_USERS: Final = {
+    each.__name__: describe(each)
+    for each in (Picky, ByAnnotation, SparesNothing, DevicePacking, NodeResourceTopologyMatch)
+}
 
 
 class _KilledError(Exception):
@@ -81,6 +85,10 @@ class Leader(GroupSimulation):
         self.back_at_s: float | None = None
         self.busy_at_s = math.inf
         self._answers_s: dict[int, float] = {}  # by the id of the extender's call
+        self._monitor = HealthMonitor()
+        self._has_new_health = False
+        if features.health:
+            self.registry = {**self.registry, "Health": describe(self._monitor.plugin)}
         super().__init__("1.37", *self.manifests.racks.gates, config=self.manifests.configuration())
         self.put(*self.manifests.racks.hyper_nodes())
         self.objects = self._store.objects
@@ -107,6 +115,11 @@ class Leader(GroupSimulation):
         settings = SchedulerSettings(shares_nodes=shares, placeholder_namespace=PLACEHOLDERS if shares else "")
         return parts_of(self._config(), gates=self._gates, settings=settings, registry=self.registry)
 
+    def report_health(self, step: NodeHealth) -> None:
+        self._monitor.report(step)
+        self.put(self._monitor.manifest())
+        self._has_new_health = True
+
     # -- time -----------------------------------------------------------------------------------------------------
 
     @property
@@ -126,6 +139,11 @@ class Leader(GroupSimulation):
             self.judge.leader_began()
         try:
             self.settle()
+            if self._has_new_health:  # the core takes the notice of `changed()` with its next event
+                self._has_new_health = False
+                self.busy_at_s = self.now_s
+                self.send(Tick())
+                self.settle()
             for call_id in [call_id for call_id, at_s in self._answers_s.items() if at_s <= self.now_s]:
                 if self._answers_s.pop(call_id, None):
                     names = [node.metadata.name for node in self.calls.pop(call_id).nodes]

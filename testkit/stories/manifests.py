@@ -8,9 +8,11 @@ from testkit.live.pod_groups import BuiltInGroups, CustomGroups, VolcanoGroups
 from testkit.live.quotas import a_gpu_node, a_quota, a_team_pod, in_namespace, quantities
 from testkit.operators.orders import of_kuberay
 from testkit.stories.numa import ZONES
+from testkit.stories.plugins import FRAGILE_LABEL, KEY_ANNOTATION
 from testkit.stories.rack_manifests import RackManifests
 from testkit.stories.shapes import Plan, Role
 from testkit.stories.story import GPU, NO_QUEUE, Counts, Features, Job, Node, Queue
+from testkit.stories.volumes import SHARED_CLAIM, ZONE_LABEL, a_csi_node, bound_volume, mounting
 
 from berth.api import volcano
 from berth.api.json_objects import JsonObject, merge_patch, rfc3339
@@ -29,6 +31,11 @@ _GANG_PLUGINS: Final = {"built-in": [], "custom": ["Coscheduling"], "volcano": [
 _SOON: Final = {"forGangsAfter": "4s", "forPodsAfter": "8s", "giveUpAfter": "25s"}  # within the time of a story
 _PACKING: Final = {"DevicePacking": {"onlyPodsWithDevices": True, "respectPreferences": True}}
 _WEIGHTS: Final = {"DevicePacking": {"weight": 100}}  # as in the chart
+_REPLACED: Final = {
+    "Coscheduling": "PrioritySort",
+    "ByAnnotation": "PrioritySort",
+    "SparesNothing": "DefaultPreemption",
+}
 _NEVER: Final = {"forGangsAfter": "0s", "forPodsAfter": "0s"}
 
 
@@ -67,6 +74,8 @@ class Manifests:
         gangs = _GANG_PLUGINS[features.gangs]
         quotas = [] if features.quotas == "none" else ["CapacityScheduling"]
         users = ["Picky"] * features.plugin + ["NodeResourceTopologyMatch"] * bool(features.numa_lag_s)
+        users += ["Health"] * features.health + ["ByAnnotation"] * features.sorts
+        users += ["SparesNothing"] * features.protects
         strategy = {"type": "MostAllocated" if packs else "LeastAllocated"}
         args = {"NodeResourcesFit": {"scoringStrategy": strategy}}
         if features.packs_devices:
@@ -93,11 +102,13 @@ class Manifests:
         labels = {PICKY_LABEL: "true"} if node.name == "n0" else {}
         labels |= {ZONED_LABEL: "true"} if self._features.numa_lag_s and node.offered.get(GPU) in ZONES else {}
         labels |= {MODEL_LABEL: node.model} if node.model else {}
+        labels |= {ZONE_LABEL: node.zone} if node.zone else {}
         made = self.racks.node(a_gpu_node(node.name, self._requests(node.offered), labels=labels))
         if node.is_tainted:
             made = merge_patch(made, {"spec": {"taints": [{"key": GPU, "effect": "NoSchedule"}]}})
         devices = (f"gpu-{number}" for number in range(node.offered.get(GPU, 0)))
-        return [a_device_class(), a_slice(node.name, *devices), made] if self._features.claims else [made]
+        needed = [a_device_class(), a_slice(node.name, *devices)] if self._features.claims else []
+        return [*needed, *[a_csi_node(node.name)] * self._features.volumes, made]
 
     def queue(self, queue: Queue, *, is_leaf: bool) -> JsonObject:
         guarantee, limit, reserved = map(self._quota, (queue.guarantee, queue.limit, queue.reserved))
@@ -155,7 +166,25 @@ class Manifests:
             pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-set")
         if self._has_claim(role):
             pod = merge_patch(pod, self._use_of_claim(job, name))
+        pod = self._with_policies(pod, job)
         return self._form.join(pod, group) if group and group != owners_group_of(job) else pod
+
+    def _with_policies(self, pod: JsonObject, job: Job) -> JsonObject:
+        if job.is_fragile:
+            pod = merge_patch(pod, {"metadata": {"labels": {FRAGILE_LABEL: "true"}}})
+        if self._features.sorts:
+            pod = merge_patch(pod, {"metadata": {"annotations": {KEY_ANNOTATION: str(job.sort_key)}}})
+        if self._features.volumes and job.volume:
+            pod = mounting(pod, job.name if job.volume == "own" else SHARED_CLAIM)
+        return pod
+
+    def volume(self, job: Job) -> list[JsonObject]:
+        """The volume and the claim that a job mounts. They outlast it."""
+        if not (self._features.volumes and job.volume):
+            return []
+        if job.volume == "own":
+            return bound_volume(job.team, job.name, job.zone)
+        return bound_volume(job.team, SHARED_CLAIM)
 
     def _use_of_claim(self, job: Job, pod: str) -> JsonObject:
         named = [{"name": "gpu", "resourceClaimName": job.name if job.shares_claim else pod}]
@@ -212,7 +241,9 @@ def _owned(obj: JsonObject, kind: str, name: str) -> JsonObject:
 
 def _profile(name: str, plugins: list[str], args: JsonObject) -> JsonObject:
     points: JsonObject = {"multiPoint": {"enabled": [{"name": each, **_WEIGHTS.get(each, {})} for each in plugins]}}
-    if "Coscheduling" in plugins:
-        points = merge_patch(points, {"multiPoint": {"disabled": [{"name": "PrioritySort"}]}})
+    if replaced := sorted({_REPLACED[each] for each in plugins if each in _REPLACED}):
+        points["multiPoint"]["disabled"] = [{"name": each} for each in replaced]
+    if "Coscheduling" in plugins and "ByAnnotation" in plugins:
+        points["queueSort"] = {"disabled": [{"name": "Coscheduling"}]}
     config = [{"name": plugin, "args": each} for plugin, each in args.items()]
     return {"schedulerName": name, "plugins": points, "pluginConfig": config}

@@ -1,4 +1,4 @@
-"""Asks whether a job that sleeps for lack of room could start or evict.
+"""Asks whether a job that sleeps for lack of room, or behind another job, could start or evict.
 
 The judge waits for a rest, and excuses all held room. By then a timer may have hidden a missed turn. This check comes
 as soon as the scheduler has nothing to do. It runs a real cycle, which shares no code with the proof of a shortage.
@@ -35,7 +35,7 @@ class Turns:
         """A question calls no extender, so nothing is asked if there is one."""
         questions = scheduler.questions()
         for entry in () if scheduler.config.extenders else list(questions.queue.sub_queues.unschedulable):
-            if entry.shortage is None:
+            if entry.shortage is None and entry not in questions.queue.parked:
                 continue
             attempt = questions.attempt(entry.pod)
             # A pod that is being deleted needs no eviction. The job's turn comes when that pod is gone.

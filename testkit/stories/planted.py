@@ -229,6 +229,7 @@ FAULTS: Final = (
         "releases = self._log[index:]",
         "releases = self._log[index : index + 1]",
     ),
+    Fault("a job sleeps behind a larger one", "batch/waiting/backlog.py", "all(map(le, size, job.size))", "True"),
     Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),
     Fault(
         "a deleted job wakes no sleeper",

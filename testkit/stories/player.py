@@ -25,6 +25,7 @@ from testkit.stories.story import (
     KillLeader,
     Node,
     NodeGoes,
+    NodeHealth,
     PodFails,
     Queue,
     Reload,
@@ -78,6 +79,8 @@ class Player(Leader):
                 self.put(*self.manifests.of_node(step))
             case NodeGoes(name) if name in self._nodes:
                 self._remove_node(self._nodes.pop(name))
+            case NodeHealth() if self.features.health:
+                self.report_health(step)
             case Queue():
                 self.replace(self.manifests.queue(step, is_leaf=step.name.startswith("team")))
             case Job():

@@ -45,6 +45,10 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         models: True if quotas tell the models of GPUs apart.
         by_owner: True if the pods of a plain gang name no PodGroup, but join that of their StatefulSet.
         old_job_rules: True for the rules of 0.4, which the judge does not accept.
+        volumes: True if nodes have a CSI driver, and jobs mount their volumes.
+        health: True if a user's filter follows the steps `NodeHealth`.
+        sorts: True if a user's plugin orders the jobs of one priority by their keys.
+        protects: True if a user's plugin preempts, whose `protect` spares nothing.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -68,6 +72,10 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     models: bool = False
     by_owner: bool = False
     old_job_rules: bool = False
+    volumes: bool = False
+    health: bool = False
+    sorts: bool = False
+    protects: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
@@ -81,6 +89,14 @@ class Node(_Step, frozen=True):
     offered: Counts
     model: str = ""
     is_tainted: bool = False
+    zone: str = ""
+
+
+class NodeHealth(_Step, frozen=True):
+    """The data of the user's filter changes. A broken node takes no more pods, and a degraded one no fragile ones."""
+
+    name: str
+    state: Literal["healthy", "degraded", "broken"]
 
 
 class NodeGoes(_Step, frozen=True):
@@ -122,6 +138,9 @@ class Job(_Step, frozen=True):
         late_after_s: the time from the start of its first pods until it creates the late ones.
         pod_run_s: makes the job a *stream*: each pod ends within this time, and another follows. It needs *run_s*.
         model: the GPU model that its pods with GPUs select.
+        volume: the bound claim that its pods mount: that of their namespace, or its own, which may be in one *zone*.
+        is_fragile: True if the user's filter keeps the pods off degraded nodes.
+        sort_key: the lowest goes first, in a story that sorts.
     """
 
     name: str
@@ -150,6 +169,10 @@ class Job(_Step, frozen=True):
     late_after_s: int = 0
     pod_run_s: int = 0
     model: str = ""
+    volume: Literal["", "shared", "own"] = ""
+    zone: str = ""
+    is_fragile: bool = False
+    sort_key: int = 0
 
 
 class End(_Step, frozen=True):
@@ -199,7 +222,21 @@ class Rest(_Step, frozen=True):
     """Time passes until nothing moves. Then the judge looks at what waits."""
 
 
-Step = Node | NodeGoes | Queue | Job | End | PodFails | EditGroups | EditPods | Reload | KillLeader | Wait | Rest
+Step = (
+    Node
+    | NodeHealth
+    | NodeGoes
+    | Queue
+    | Job
+    | End
+    | PodFails
+    | EditGroups
+    | EditPods
+    | Reload
+    | KillLeader
+    | Wait
+    | Rest
+)
 
 
 class Story(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -8,6 +8,7 @@ from testkit.stories.drawing import a_story
 from testkit.stories.models import with_models
 from testkit.stories.numa import with_zones
 from testkit.stories.operators import with_operators
+from testkit.stories.policies import with_policies
 from testkit.stories.racks import on_racks
 from testkit.stories.services import with_services
 from testkit.stories.story import Job, Step, Story
@@ -17,6 +18,7 @@ STREAM_PERIOD: Final = 7  # a stream costs as much as three other stories
 MODEL_PERIOD: Final = 3  # such a story has twice the nodes, and is judged once for each model
 OPERATOR_PERIOD: Final = 2
 OWNER_PERIOD: Final = 5
+POLICY_PERIOD: Final = 2  # the odd seeds, which have no story with operators
 _WITHOUT_LAUNCHER: Final = ("batch", "deployment", "master")
 
 
@@ -47,6 +49,10 @@ def operator_story(seed: int) -> Story:
 def owner_story(seed: int) -> Story:
     story = a_story(seed)
     return replace(story, features=replace(story.features, gangs="volcano", by_owner=True))
+
+
+def policy_story(seed: int) -> Story:
+    return with_policies(a_story(seed), seed)
 
 
 def has_services(seed: int) -> bool:
@@ -86,5 +92,7 @@ def _with_own_draws(seed: int) -> Iterator[tuple[str, Story]]:
         yield f"{seed}-owners", owner_story(seed)
     if seed % MODEL_PERIOD == 1:
         yield f"{seed}-models", with_models(a_story(seed), seed)
+    if seed % POLICY_PERIOD == 1:
+        yield f"{seed}-policies", policy_story(seed)
     if seed % STREAM_PERIOD == 0:
         yield f"{seed}-stream", a_stream_story(seed)

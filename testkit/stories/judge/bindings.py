@@ -15,7 +15,9 @@ def judge_node(snapshot: Snapshot, pod: Pod, node_name: str) -> Iterator[Violati
     others = [each for each in snapshot.bound if each.node == node_name]
     if not total([pod, *others]) <= node.offered:
         yield Violation("overfilled", f"{pod.name} does not fit on {node_name}")
-    if pod.is_picky and node.refuses_picky:
+    if not node.reaches_volume(pod):
+        yield Violation("volume", f"{pod.name} is bound to {node_name}, and its volume is in the zone {pod.zone}")
+    if not node.suits_plugins(pod):
         yield Violation("plugin", f"{pod.name} is bound to {node_name}, which the user's plugin refuses")
     if node.is_tainted and not pod.tolerates:
         yield Violation("taint", f"{pod.name} is bound to {node_name}, whose taint it does not tolerate")

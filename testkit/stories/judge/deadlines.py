@@ -14,7 +14,7 @@ queue's streams have ended. The exceptions:
 
 - holds are off;
 - it would borrow even then, and other teams have pods, which may go first;
-- a stream has a higher priority;
+- a stream has a higher priority, or may still pass it by a lower `sort_key`;
 - another unit of its queue waits that is not of a stream, and may have the hold.
 
 A change from outside or a new leader starts both times anew. Neither rule applies with a slow extender. The stories do
@@ -79,7 +79,9 @@ class Deadlines:
         for unit in large if self._has_holds else ():
             first = unit.first
             small = [pod for pod in snapshot.pods.values() if pod.run_s and pod.queue == first.queue]
-            if not small or any(pod.priority > first.priority for pod in small):
+            if not small or any(
+                pod.priority > first.priority or self._promises.passes_by_key(pod, unit) for pod in small
+            ):
                 continue
             has_rival = any(other is not unit and other.first.queue == first.queue for other in large)
             is_alone = all(pod.queue == first.queue for pod in snapshot.pods.values())

@@ -93,7 +93,8 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
     """Say whether the manual may give a pod a right to what is held."""
     holder = hold.unit.first
     group = pod.group
-    if pod.owner == holder.owner or pod.priority > holder.priority or pod.has_deadline or pod.was_promised:
+    goes_first = pod.priority > holder.priority or (hold.yields_to_keys and pod.sorts_before(holder))
+    if pod.owner == holder.owner or goes_first or pod.has_deadline or pod.was_promised:
         return True
     if pod.runs_with_others and (
         group.is_short or (hold.at and group.min_resources) or _is_needed(hold, pod, bound_with)

@@ -19,7 +19,7 @@ The rules of *quality* say that no better order or plan exists. They may fail at
 
 Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
 
-Besides, the gangs of one queue start by priority and age, and no pod borrows the free room that a due pod waits for.
+Besides, the gangs of one queue start by priority, key and age. No pod borrows the free room that a due pod waits for.
 A hold keeps out no pod that fits beside it. Less important pods go first, and no other placement would spare a victim.
 A due gang finds the owned pods that may go in place of borrowed ones. A gang ends alike, whole or in parts.
 

@@ -73,7 +73,7 @@ def _taken_by(snapshot: Snapshot, pod: Pod, node: str) -> Promise:
 
 
 class GangStarts:
-    """The rule of age: no gang takes the place of one in its queue that is older or more important."""
+    """The rule of age: no gang takes the place of one in its queue that goes first by priority, key and age."""
 
     def __init__(self, promises: Promises) -> None:
         self._promises = promises
@@ -84,7 +84,8 @@ class GangStarts:
         if not (group and pod.queue):
             return
         if not group.running:
-            ahead = () if pod.was_promised else (it for it in waiting_units(snapshot) if _goes_first(snapshot, it, pod))
+            others = () if pod.was_promised else waiting_units(snapshot)
+            ahead = (it for it in others if _goes_first(snapshot, it, pod, self._promises))
             fitting = (it for it in ahead if could_start(snapshot, it, promised=self._promises.against(snapshot, it)))
             self._passed[group.uid] = {each.first.owner for each in fitting}
         if len(group.running) + 1 == group.minimum and (passed := self._passed.pop(group.uid, None)):
@@ -97,13 +98,17 @@ class GangStarts:
         self._passed.clear()
 
 
-def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod) -> bool:
+def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod, promises: Promises) -> bool:
     """A gang is surely older if its PodGroup and all its members are."""
     first = unit.first
     if first.queue != pod.queue or first.group in (None, pod.group) or first.runs_with_others:
         return False
     if first.priority != pod.priority:
         return first.priority > pod.priority
+    if promises.passes_by_key(pod, unit):
+        return False
+    if promises.passes_by_key(first, Waiting([pod], pod.demand, Amounts())):
+        return True
     groups = list(snapshot.groups.values())
     has_older_members = max(it.created for it in first.group.members) < min(it.created for it in pod.group.members)
     return has_older_members and groups.index(first.group) < groups.index(pod.group)

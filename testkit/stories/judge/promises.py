@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from typing import Final
 
 from testkit.stories.judge.insight import Held, Seat
@@ -13,6 +14,7 @@ _CREATED_S: Final = 10.0  # the manual's time for the new pods of a gang that re
 _TRIED_S: Final = 10.0  # the longest backoff of these pods
 _WITHOUT_GROUP_S: Final = 2.0  # the manual's time for a new PodGroup
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
+_PASSED_S: Final = 1800.0  # the manual's time for which lower keys pass an older job
 
 
 @dataclass(eq=False)
@@ -24,6 +26,7 @@ class Hold:
         demand: the sum of what is held.
         uids: the pods that it is held for. Another member of a running group may have a hold of its own.
         awaited: the uids of the pods for whose end it waits.
+        yields_to_keys: True while a job with a lower `sort_key` may pass it.
     """
 
     unit: Waiting
@@ -34,12 +37,18 @@ class Hold:
     uids: frozenset[str]
     is_of_guarantee: bool = False
     awaited: frozenset[str] = frozenset()
+    yields_to_keys: bool = False
 
     @property
     def members(self) -> list[Pod]:
         """The waiting pods from which Berth chooses those that it holds for."""
         group = self.unit.first.group
         return [pod for pod in group.members if not pod.node] if group else self.unit.pods
+
+
+def yields_to_keys(unit: Waiting, now_s: float) -> bool:
+    """Say whether younger jobs with a lower `sort_key` may still pass a unit."""
+    return now_s <= datetime.fromisoformat(max(pod.created for pod in unit.pods)).timestamp() + _PASSED_S
 
 
 class Promises:
@@ -99,7 +108,11 @@ class Promises:
                     )
                 demand = sum(nodes.values(), Amounts())
                 uids = frozenset(seat.uid for seat in seats)
-                yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee, awaited)
+                yields = yields_to_keys(unit, self._clock())
+                yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee, awaited, yields)
+
+    def passes_by_key(self, pod: Pod, unit: Waiting) -> bool:
+        return pod.sorts_before(unit.first) and yields_to_keys(unit, self._clock())
 
     def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
         """Return a unit with the demand of the older job for which its queue holds room."""
@@ -107,7 +120,8 @@ class Promises:
         for hold in self.holds(snapshot):
             is_own_room = not hold.at and hold.unit.first.queue == first.queue
             is_younger = max(pod.created for pod in unit.pods) >= min(pod.created for pod in hold.members)
-            if is_own_room and is_younger and _keeps_out(snapshot, hold, unit):
+            is_behind = is_younger or hold.unit.first.sorts_before(first)
+            if is_own_room and is_behind and _keeps_out(snapshot, hold, unit):
                 return replace(unit, older=total(hold.unit.pods) | hold.unit.min_resources)
         return unit
 

@@ -63,6 +63,8 @@ def concerns(before: Snapshot, after: Snapshot, group: Group) -> bool:
         return True
     if before.nodes.keys() - after.nodes.keys() or _bounds(before, first) != _bounds(after, first):
         return True
+    if any(node.admits(first) and not after.nodes[name].admits(first) for name, node in before.nodes.items()):
+        return True
     new = (pod for uid, pod in after.pods.items() if uid not in before.pods)
     return any(pod.priority > first.priority or pod.is_foreign for pod in new)
 

@@ -36,9 +36,18 @@ class Node:
     has_zones: bool
     model: str = ""
     is_tainted: bool = False
+    zone: str = ""
+    health: str = "healthy"
+
+    def suits_plugins(self, pod: "Pod") -> bool:
+        is_healthy_enough = self.health == "healthy" or (self.health == "degraded" and not pod.is_fragile)
+        return is_healthy_enough and not (pod.is_picky and self.refuses_picky)
+
+    def reaches_volume(self, pod: "Pod") -> bool:
+        return pod.zone in ("", self.zone)
 
     def admits(self, pod: "Pod") -> bool:
-        return not (pod.is_picky and self.refuses_picky) and (pod.tolerates or not self.is_tainted)
+        return self.suits_plugins(pod) and self.reaches_volume(pod) and (pod.tolerates or not self.is_tainted)
 
     def is_sure_for(self, pod: "Pod", left: Amounts) -> bool:
         """Say whether a NUMA zone surely has room for a pod. A node with zones has two of equal size."""
@@ -108,6 +117,7 @@ class Pod:
         run_s: in a stream, the time within which it ends. Otherwise 0.
         tolerates: True if it may run on tainted nodes.
         replica_size: the size of its replica of a LeaderWorkerSet, or 0.
+        zone: the only one that reaches its volume, if there is such a limit.
     """
 
     uid: str
@@ -141,6 +151,15 @@ class Pod:
     tolerates: bool = False
     is_of_ray: bool = False
     replica_size: int = 0
+    namespace: str = ""
+    zone: str = ""
+    is_fragile: bool = False
+    sort_key: int = 0
+
+    def sorts_before(self, other: "Pod") -> bool:
+        """A user's key decides only within one queue, namespace and priority."""
+        is_peer = (self.queue, self.namespace, self.priority) == (other.queue, other.namespace, other.priority)
+        return is_peer and self.sort_key < other.sort_key
 
     @property
     def runs(self) -> bool:
@@ -202,6 +221,10 @@ class Snapshot:
         for each in kinds.get("ResourceSlice", ()):
             if node := self.nodes.get(each["spec"]["nodeName"]):
                 node.offered[GPU] += len(each["spec"]["devices"])
+        for report in kinds.get("HealthReport", ()):
+            for node in self.nodes.values():
+                node.health = report["states"].get(node.name, node.health)
+        self._zones = dict(map(_claim_and_zone, kinds.get("PersistentVolume", ())))
         self._by_namespace = "ElasticQuota" in kinds
         queues = (*map(_elastic_quota, kinds.get("ElasticQuota", ())), *map(_volcano_queue, kinds.get("Queue", ())))
         self.queues = {queue.name: queue for queue in queues}
@@ -268,6 +291,7 @@ class Snapshot:
         allocations = (section(section(section(claim, "status"), "allocation"), "devices") for claim in claims)
         named = (group and group.queue) or annotations.get("scheduling.volcano.sh/queue-name", "")
         is_marked = "DisruptionTarget" in conditions and meta["uid"] not in self._stale_marks
+        mounted = (_key(obj, each["persistentVolumeClaim"]["claimName"]) for each in spec.get("volumes", ()))
         pod = Pod(
             uid=meta["uid"],
             name=meta["name"],
@@ -301,6 +325,10 @@ class Snapshot:
             tolerates=bool(spec.get("tolerations")),
             is_of_ray="ray.io/node-type" in meta["labels"],
             replica_size=int(annotations.get("leaderworkerset.sigs.k8s.io/size", 0)),
+            namespace=meta["namespace"],
+            zone="".join(self._zones[claim] for claim in mounted),
+            is_fragile="example.com/fragile" in meta["labels"],
+            sort_key=int(annotations.get("example.com/sort-key", 0)),
         )
         if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
             pod.queue = ""
@@ -350,7 +378,14 @@ def _node(obj: JsonObject) -> Node:
         _ZONED in meta["labels"],
         meta["labels"].get(_PRODUCT, ""),
         bool(section(obj, "spec").get("taints")),
+        meta["labels"].get("topology.kubernetes.io/zone", ""),
     )
+
+
+def _claim_and_zone(volume: JsonObject) -> tuple[str, str]:
+    claim = volume["spec"]["claimRef"]
+    terms = items(section(section(volume["spec"], "nodeAffinity"), "required"), "nodeSelectorTerms")
+    return f"{claim['namespace']}/{claim['name']}", terms[0]["matchExpressions"][0]["values"][0] if terms else ""
 
 
 def _elastic_quota(obj: JsonObject) -> Queue:

@@ -1,0 +1,41 @@
+"""Two jobs wait, and then only the younger can start."""
+
+import pytest
+from testkit.stories.player import played
+from testkit.stories.story import GPU, End, Features, Job, Node, NodeHealth, Queue, Story, Wait
+
+from berth.core.batch.waiting.backlog import Backlog, JobSize
+
+CASES = {
+    "the older has its volume in another zone": ({"volume": "own", "zone": "west"}, [End("running")]),
+    "the filter reads a label only later": ({"is_fragile": True}, [NodeHealth("n0", "degraded"), End("running")]),
+    "only the data of the filter changes": (
+        {"is_fragile": True},
+        [NodeHealth("n0", "broken"), End("running"), Wait(3), NodeHealth("n0", "degraded")],
+    ),
+}
+
+
+@pytest.fixture(params=CASES)
+def story(request):
+    of_older, changes = CASES[request.param]
+    steps = [Node("n0", {GPU: 1}, zone="east"), Queue("team-a", {GPU: 1})]
+    for name, fields in {"running": {}, "older": of_older, "younger": {}}.items():
+        steps += [Job(name, "team-a", {GPU: 1}, shape="plain", **fields), Wait(2)]
+    return Story(Features(volumes=True, health=True), (*steps, *changes, Wait(10)))
+
+
+def test_the_younger_job_starts(story):
+    player = played(story)
+    assert not player.judge.violations
+    assert player.bound() == {"younger-0": "n0"}
+
+
+def test_a_wrong_sleep_is_a_missed_turn(story, monkeypatch):
+    add = Backlog.add
+
+    def add_to_one_line(backlog, entry, _job, **options):
+        return add(backlog, entry, JobSize("all", (1,), (entry.key,)), **options)
+
+    monkeypatch.setattr(Backlog, "add", add_to_one_line)
+    assert "missed turn" in {each.rule for each in played(story).judge.violations}
