@@ -1,6 +1,7 @@
 """Two jobs wait, and then only the younger can start."""
 
 import pytest
+from testkit.stories.missed_turns import Turns
 from testkit.stories.player import played
 from testkit.stories.story import GPU, End, Features, Job, Node, NodeHealth, Queue, Story, Wait
 
@@ -31,11 +32,18 @@ def test_the_younger_job_starts(story):
     assert player.bound() == {"younger-0": "n0"}
 
 
-def test_a_wrong_sleep_is_a_missed_turn(story, monkeypatch):
+def test_a_wrong_sleep_is_a_missed_turn_even_without_a_shortage(story, monkeypatch):
+    look = Turns.look
     add = Backlog.add
 
     def add_to_one_line(backlog, entry, _job, **options):
         return add(backlog, entry, JobSize("all", (1,), (entry.key,)), **options)
 
+    def look_without_shortages(turns, scheduler, now_s):
+        for entry in scheduler.questions().queue.parked:
+            entry.shortage = None
+        look(turns, scheduler, now_s)
+
+    monkeypatch.setattr(Turns, "look", look_without_shortages)
     monkeypatch.setattr(Backlog, "add", add_to_one_line)
     assert "missed turn" in {each.rule for each in played(story).judge.violations}
