@@ -17,7 +17,10 @@ class Licences(Plugin):
         licence = self.licences.get(name)
         if licence is None:
             return unresolvable(f"licence {name} does not exist")
-        pod.memo["free"] = licence.spec["seats"] - self.nodes.count_pods({LICENCE: name}).sum()
+        # A pod that waits for its victims has its seat already. Otherwise others would evict for the same seat.
+        rivals = (other for other in self.nominated if (other.spec.priority or 0) >= (pod.spec.priority or 0))
+        promised = sum(licence_of(other) == name for other in rivals)
+        pod.memo["free"] = licence.spec["seats"] - promised - self.nodes.count_pods({LICENCE: name}).sum()
 
     def filter_nodes(self, pod, nodes):
         return {"node(s) had no free seat of the licence": [pod.memo["free"] < 1] * len(nodes)}
@@ -26,7 +29,8 @@ class Licences(Plugin):
         pod.memo["free"] += licence_of(other) == licence_of(pod)
 
     def add_pod(self, pod, other, node):
-        pod.memo["free"] -= licence_of(other) == licence_of(pod)
+        if other.spec.node_name:  # nominated pods are counted above
+            pod.memo["free"] -= licence_of(other) == licence_of(pod)
 
     def events_to_register(self):
         return [

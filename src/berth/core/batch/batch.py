@@ -89,7 +89,7 @@ class Batch:
         self._fair_order = partial(FairOrder, self.quotas, needed_pods=parts.queue.needed_pods)
         self._configure()
         self.quotas.spec_changes.follow(lambda _old, _new: self._choose_order())
-        self._backlog = Backlog(parts.queue.parked)
+        self._backlog = Backlog()
         self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
         self._over_quota = OverQuota(parts, self._budget.remove)
         self._reasons = ReasonChoice(parts, self._budget, self._over_quota)
@@ -340,6 +340,7 @@ class Batch:
         has_timer = self.held_room.of(entry.key) is not None or self.eviction_delay.lasts(entry)
         if (ahead := self._backlog.add(entry, job, may_sleep=not has_timer)) is None:
             return None
+        self._queue.park(entry)
         older = ahead.root if isinstance(ahead, GroupEntry) else ahead.info
         return WaitCause(Wait.BEHIND, name_for(older, entry.pod.metadata.namespace))
 

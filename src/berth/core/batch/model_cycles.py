@@ -114,7 +114,7 @@ class ModelCycles:
         self._reviewed = state
         known: dict[Hashable, set[str]] = {}
         for entry, before in list(self._was_open.items()):
-            if entry in queue.parked or not queue.waits_for_nodes(entry) or not (pods := queue.needed_pods(entry)):
+            if queue.is_parked(entry) or not queue.waits_for_nodes(entry) or not (pods := queue.needed_pods(entry)):
                 continue
             if (key := self._key_of(pods)) not in known:
                 known[key] = self._open(self._quotas.units_by_model(pods))

@@ -26,13 +26,14 @@ from berth.core.extending.answers import (
     is_skip,
     wrong_answer,
 )
-from berth.core.extending.guard import Guard
+from berth.core.extending.guard import MOST_READS, Guard
 from berth.core.extending.node_answers import AnswerCache, NodeFilter
 from berth.core.extending.node_arrays import Nodes
 from berth.core.extending.placement_answers import PlacementAnswers
 from berth.core.extending.plugin_base import PluginLink
+from berth.core.extending.pod_reads import digest_of
 from berth.core.extending.timers import Timers
-from berth.core.extending.views import Pod, info_of
+from berth.core.extending.views import Pod, info_of, reads_of
 from berth.core.extending.waking import Waking
 from berth.core.framework.cycle_state import CycleState, StateKey
 from berth.core.framework.events import Registration
@@ -79,6 +80,7 @@ class Adapter:
         self.methods = link.methods
         self.traits = Traits(
             is_users=True,
+            is_bundled=type(plugin).__module__.startswith("berth."),
             points=tuple(points),
             idle_points=plugin.idle_points,
             needs_raw_json=plugin.whole,
@@ -96,6 +98,7 @@ class Adapter:
         self._relative_key = StateKey[bool](f"{link.name}/relative")  # set if `pre_score` has read the feasible nodes
         self._filter = NodeFilter(plugin, link)
         self._has_refused_by_time = False
+        self._has_refused_pods = False  # in `pre_filter`
         self._uncached_results = 0
         self._rejections = AnswerCache(link, np.int16)
         self._scores = AnswerCache(link, np.float64)
@@ -203,7 +206,31 @@ class Adapter:
     def sort_key(self, pod: PodInfo, timestamp_s: float) -> Any:
         view = Pod(pod, set())
         last = (_LAST, -pod.priority, timestamp_s)
-        return self._guard.call("QueueSort", view, lambda: as_sort_key(self.plugin.sort_key(view, timestamp_s)), last)
+        key = self._guard.call("QueueSort", view, lambda: as_sort_key(self.plugin.sort_key(view, timestamp_s)), last)
+        if not self.has_steady_keys and len(self._link.reads) < MOST_READS:
+            self._link.reads |= reads_of(view)
+        return key
+
+    @property
+    def has_steady_keys(self) -> bool:
+        has_state = self.methods.reserve or self.methods.post_bind or self._link.changes
+        return not (has_state or self.has_outside_data or self._link.watched or self.reads_cluster)
+
+    @property
+    def reads_cluster(self) -> bool:
+        return self._link.reads_cluster
+
+    @property
+    def reach(self) -> Scope:
+        if self.plugin.looks_at == "anything" or self.reads_cluster or self._has_refused_pods:
+            return Scope.CLUSTER
+        is_fixed = self.plugin.looks_at == "node" and not (self._link.timed_points - {""} or self.methods.protect)
+        return Scope.NODE if is_fixed else Scope.ROW
+
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        methods = self.methods
+        rejects_elsewhere = methods.reserve or methods.permit or methods.post_filter or methods.generate_placements
+        return None if rejects_elsewhere or len(self._link.reads) >= MOST_READS else digest_of(pod, self._link.reads)
 
     def pre_enqueue(self, pod: PodInfo) -> Status:
         view = Pod(pod, set())
@@ -221,6 +248,7 @@ class Adapter:
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         def ask() -> PreFilterResult:
             answer = self.plugin.pre_filter(view)
+            self._has_refused_pods |= answer is not None and answer is not answers.SKIP
             if isinstance(answer, Only):
                 return PreFilterResult(SUCCESS, answer.node_names)
             if answer is answers.SKIP:

@@ -34,6 +34,8 @@ _WEIGHTS: Final = {"timeout": 3, "memory": 3}  # all pods wait for these faults,
 _SCORING: Final = frozenset({"PreScore", "Score", "ScoreExtensionNormalize", "PlacementScore"})
 _NOT_FAILING: Final = frozenset({"Unreserve", "PostBind", "QueueSort", "QueueingHint"})
 _TRACEBACK_EVERY_S: Final = 60.0  # a fault that hits every pod must not flood the log
+MOST_READS: Final = 64  # fields by which waiting pods are compared; a plugin may read keys that users choose
+_REJECTING_POINTS: Final = frozenset({"PreFilter", "Filter", "PostFilter"})
 _SLOW_S: Final = 0.005  # a plugin that is merely slow is no fault; the log says so once
 _SLOW_CALLS: Final = 100  # before that log line; a few slow calls may be a stall of the machine
 
@@ -92,9 +94,18 @@ class Guard:
         """
         if self._is_left_out(point, pod):
             return neutral
-        self._link.point = point
-        if self._link.handle.cluster.in_question:
-            return self._call_for_question(work, neutral)
+        link = self._link
+        link.point = point
+        link.pod_uid = info_of(pod).uid
+        try:
+            if link.handle.cluster.in_question:
+                return self._call_for_question(work, neutral)
+            return self._call(point, pod, work, neutral)
+        finally:
+            if point in _REJECTING_POINTS and len(link.reads) < MOST_READS:
+                link.reads |= reads_of(pod)
+
+    def _call(self, point: str, pod: Pod, work: Callable[[], T], neutral: T) -> T:
         start_s = self._link.stopwatch()
         try:
             result: T = self._limits.call(work)

@@ -2,17 +2,20 @@
 
 import math
 from collections.abc import Awaitable, Hashable, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal
 
 import msgspec
 
 from berth.core.cluster.node_view import NodeView
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.extending.answers import Answer, Reason, Refusals, ScoreArray, Scores, printable
 from berth.core.extending.api_client import BACKGROUND, Api
 from berth.core.extending.demand import Demand, Shape
 from berth.core.extending.group_views import GROUP_FIELDS, Placement, PodGroup
 from berth.core.extending.node_arrays import Nodes, NodeViews
+from berth.core.extending.pod_reads import FieldPath
 from berth.core.extending.views import Node, Pod, UsageError, devices_are_hidden, info_of, reads_of
 from berth.core.extending.watches import Event
 from berth.core.framework.handle import Handle
@@ -64,6 +67,9 @@ class PluginLink:
         by_node: those of the *watched* kinds whose objects concern only the node of their name.
         changes: the number of the plugin's calls of `Plugin.changed`.
         point: the extension point at which the core is calling the plugin, or has called it last.
+        pod_uid: the pod of that call.
+        reads: the fields of waiting pods on which its rejections have depended.
+        reads_cluster: its answers have depended on all nodes, on groups or on other waiting pods.
         timed_points: those at which its answers have depended on the time.
         names_times: it has answered with `not_before`.
         methods: the methods that the plugin defines. They are known once its `__init__` has run.
@@ -90,6 +96,9 @@ class PluginLink:
             self._for_all_nodes.remove(kind)
         self.changes = 0
         self.point = ""
+        self.pod_uid = ""
+        self.reads: set[FieldPath] = set()
+        self.reads_cluster = False
         self.timed_points: set[str] = set()
         self.names_times = False
         self.methods = Methods()
@@ -126,11 +135,21 @@ class PluginLink:
     def notify(self, notice: PluginChanged | PermitDecided) -> None:
         (BACKGROUND.get() or self.calls).notify(notice)
 
+    def read_cluster(self, name: str) -> None:
+        background = BACKGROUND.get()
+        if background is not None and background.is_thread:
+            raise UsageError(f"{name} cannot be read in a thread: want an async def")
+        self.reads_cluster |= background is None
 
-def _refuse_in_thread(name: str) -> None:
-    background = BACKGROUND.get()
-    if background is not None and background.is_thread:
-        raise UsageError(f"{name} cannot be read in a thread: want an async def")
+
+class _UnlessDefined(cached_property[list[Pod]]):
+    """A property that gives way to an attribute of the plugin or of a mixin. Older plugins may have its name."""
+
+    def __get__(self, plugin: Any, owner: type | None = None) -> Any:
+        if plugin is None:
+            return self
+        own = getattr(super(Plugin, plugin), self.func.__name__, self)
+        return self.func(plugin) if own is self else own
 
 
 class Waiting:
@@ -217,10 +236,19 @@ class Plugin:
     @property
     def nodes(self) -> Nodes:
         """All nodes with their real pods. A cached answer about one node must not depend on the others."""
-        _refuse_in_thread("self.nodes")
+        self._berth.read_cluster("self.nodes")
         views = self._berth.views
         views.update()
         return self._berth.nodes(NodeView(views.table.live_rows()))
+
+    @_UnlessDefined
+    def nominated(self) -> list[Pod]:
+        """The pods that wait for their victims to end, other than the pod that the plugin is asked about."""
+        link = self._berth
+        link.read_cluster("self.nominated")
+        asked = link.pod_uid if BACKGROUND.get() is None else ""
+        pods = link.handle.cluster.nominations.pods()
+        return [Pod(each) for each in pods if each.uid != asked and not isinstance(each.pod, StandIn)]
 
     @property
     def waiting(self) -> list[Waiting]:
@@ -232,7 +260,7 @@ class Plugin:
 
     def group_of(self, pod: Pod) -> PodGroup | None:
         """The group of a pod, or None. It needs `looks_at = "anything"`."""
-        _refuse_in_thread("self.group_of")
+        self._berth.read_cluster("self.group_of")
         if self.looks_at != "anything":  # a group changes with its members
             raise UsageError(f'a plugin with looks_at = "{self.looks_at}" cannot read groups: want "anything"')
         reads_of(pod).update(GROUP_FIELDS)
@@ -266,7 +294,7 @@ class Plugin:
 
 
 def _demand_of(plugin: Plugin, name: str) -> Demand:
-    _refuse_in_thread(name)
+    plugin._berth.read_cluster(name)  # noqa: SLF001 - private only for plugins
     if plugin.looks_at != "anything":  # shapes change with claims and with other pods
         raise UsageError(f'a plugin with looks_at = "{plugin.looks_at}" cannot read {name}: want "anything"')
     return plugin._berth.demand or devices_are_hidden()  # noqa: SLF001 - private only for plugins

@@ -71,6 +71,11 @@ class ByReads(Generic[T]):
                 del self._paths[key[0]]
 
 
+def digest_of(pod: PodInfo, reads: set[FieldPath]) -> bytes:
+    """Return a key that is equal for pods that are equal in some fields."""
+    return _key(pod, tuple(sorted(reads)))[1] if reads else b""
+
+
 def _key(pod: PodInfo, paths: tuple[FieldPath, ...]) -> _Key:
     """Return a digest of the pod's values at some fields. The values themselves may be huge."""
     return paths, blake2b(_encode([_value(pod, path) for path in paths]), digest_size=16).digest()

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from berth.core.cluster.objects import Kind, Objects
 from berth.core.extending.views import Object, Pod, UsageError
+from berth.core.framework.events import OF_WATCH
 
 _RESOURCE: Final = re.compile(r"([a-z0-9.-]+/)?v[a-z0-9]+ [a-z0-9-]+")
 _NAMESPACE: Final = re.compile(r"[a-z0-9-]*")
@@ -22,7 +23,7 @@ def watch_kind(group_version: str, plural: str) -> Kind[Object]:
         raise UsageError(f'cannot watch {group_version!r}, {plural!r}: want names such as "apps/v1", "deployments"')
     group, _, version = group_version.rpartition("/")
     name = f"{plural}.{version}.{group}".removesuffix(".")
-    return Kind(name, Object, group_version, plural, name, may_come_later=True)
+    return Kind(name, Object, group_version, plural, name + OF_WATCH, may_come_later=True)
 
 
 def _limited(kind: Kind[Object], namespace: str, name: str) -> Kind[Object]:

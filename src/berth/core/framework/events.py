@@ -106,6 +106,10 @@ POD_RESOURCES: Final = frozenset(
 )
 
 
+OF_WATCH: Final = "/*/*"
+"""Ends the resource of a plugin's `Watch`. Berth may watch the same objects, and its hints expect another type."""
+
+
 class ClusterEvent(msgspec.Struct, frozen=True):
     """A change in the cluster. In a registration, *action* may join several changes.
 
@@ -120,7 +124,7 @@ class ClusterEvent(msgspec.Struct, frozen=True):
     @property
     def label(self) -> str:
         """The name in metrics and logs."""
-        return self.custom_label or f"{self.resource}{ACTION_LABELS.get(self.action, '')}"
+        return self.custom_label or f"{self.resource.removesuffix(OF_WATCH)}{ACTION_LABELS.get(self.action, '')}"
 
     @property
     def is_wildcard(self) -> bool:

@@ -290,6 +290,31 @@ class ScoreNormalizer(Plugin, Protocol):
 
 
 @runtime_checkable
+class ComparingPlugin(Plugin, Protocol):
+    """A plugin that says which waiting pods it treats alike, so that not each of them needs an attempt."""
+
+    @property
+    def reach(self) -> Scope:
+        """What else its answers about a pod with a `likeness` depend on."""
+
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        """Return a key that is equal for pods that get equal answers. None in doubt."""
+
+
+@runtime_checkable
+class UsersPlugin(ComparingPlugin, QueueSortPlugin, Protocol):
+    """A plugin of `berth.v1`. Berth learns what it reads from its calls."""
+
+    @property
+    def has_steady_keys(self) -> bool:
+        """True if its `sort_key` depends only on its arguments. Otherwise its `likeness` covers that method."""
+
+    @property
+    def reads_cluster(self) -> bool:
+        """True if it has looked beyond the nodes that it was asked about."""
+
+
+@runtime_checkable
 class Epochal(Plugin, Protocol):
     """A plugin of scope NODE or ROW that also reads cluster-wide state that rarely changes."""
 

@@ -30,6 +30,7 @@ from berth.core.framework.handle import Handle
 from berth.core.framework.interface import (
     BackgroundPlugin,
     BindPlugin,
+    ComparingPlugin,
     FilterPlugin,
     PermitPlugin,
     Plugin,
@@ -131,6 +132,7 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     pre_place: tuple[PrePlacePlugin, ...]
     allocators: tuple[AllocatorPlugin, ...]
     background: tuple[BackgroundPlugin, ...]
+    comparing: Mapping[str, ComparingPlugin]
     filter_for: Mapping[Checks, str]
     gang_plugins: Mapping[Form, GangPlugin]
     quota_plugin: QuotaPlugin | None = None
@@ -216,6 +218,7 @@ def build_profile(
         pre_place=tuple(sorted(pre_place, key=lambda p: p is not quota_plugin)),
         allocators=tuple(p for p in at["filter"] if implements(p, AllocatorPlugin)),
         background=tuple(p for p in plugins.values() if implements(p, BackgroundPlugin)),
+        comparing={name: p for name, p in plugins.items() if implements(p, ComparingPlugin)},
         filter_for={traits[p.name].checks: p.name for p in at["filter"]},
         gang_plugins={form: p for p in plugins.values() if implements(p, GangPlugin) for form in p.traits.gang_forms},
         quota_plugin=quota_plugin,

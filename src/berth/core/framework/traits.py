@@ -40,6 +40,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         is_users: the plugin is written against `berth.v1`. Its code may have side effects.
+        is_bundled: such a plugin comes with Berth.
         points: the only extension points where the plugin runs. If None, it runs wherever it has the methods.
         idle_points: the points where a configuration may enable the plugin, although only upstream's has work there.
         implied_points: the points where the plugin runs as soon as a profile has it, whatever their lists say.
@@ -63,6 +64,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     is_users: bool = False
+    is_bundled: bool = False
     points: tuple[str, ...] | None = None
     idle_points: tuple[str, ...] = ()
     implied_points: tuple[str, ...] = ()

@@ -37,6 +37,7 @@ from berth.core.plugins.helpers.storage import (
     claim_not_found,
     class_not_found,
     hint_for_named_claim,
+    likeness_by_volumes,
     signature,
     volume_not_found,
 )
@@ -72,6 +73,7 @@ class VolumeZone:
 
     name = "VolumeZone"
     scope = Scope.ROW
+    reach = Scope.NODE
 
     def __init__(self, handle: Handle) -> None:
         self._table = handle.cluster.table
@@ -92,6 +94,9 @@ class VolumeZone:
 
     def sign(self, pod: PodInfo) -> Hashable:
         return signature(pod)
+
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        return likeness_by_volumes(self._objects, pod, lambda volume: tuple(topologies(volume))) if pod.volumes else b""
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         if not pod.volumes:

@@ -130,3 +130,13 @@ def _same_amounts(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
 
 def _condition_statuses(node: Node) -> dict[str, str]:
     return {condition.type: condition.status for condition in node.status.conditions}
+
+
+def is_edited(old: Pod, new: Pod) -> bool:
+    """Say whether an update changes more than what the scheduler has reported of a pod."""
+    return _inputs(old) != _inputs(new)
+
+
+def _inputs(pod: Pod) -> object:
+    meta = pod.metadata
+    return pod.spec, meta.labels, meta.annotations, meta.deletion_timestamp, pod.status.resource_claim_statuses

@@ -21,6 +21,7 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.columns import RowSet
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.framework.events import Registration
 from berth.core.queueing.shortage import Shortage
 
@@ -50,6 +51,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
         template_key: equal for entries with equal templates and rejecting plugins, so that they can share the answer
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
+        complete_s: for a group, the creation of the newest member with which it was admitted.
         gate_message: the reason of that plugin, if it is a user's.
     """
 
@@ -74,6 +76,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     template_key: bytes = b""
     spec_key: bytes = b""
     gate_message: str = ""
+    complete_s: float = -math.inf
 
     @property
     def info(self) -> PodInfo:
@@ -84,6 +87,12 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     def sort_info(self) -> PodInfo:
         """The pod that stands for the entry in the queue's order."""
         return self.info
+
+    @property
+    def since_s(self) -> float:
+        """The age of its `Seniority`. A creation is known only to the second, so the time of queueing breaks ties."""
+        queued_s = self.initial_attempt_timestamp_s or self.timestamp_s
+        return min(queued_s, max(waits_since_s((self.info,), queued_s), self.complete_s) + 1)
 
     @property
     def pod(self) -> Pod:

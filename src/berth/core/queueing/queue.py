@@ -1,7 +1,15 @@
 """`SchedulingQueue`: the one queue for the pending pods and pod groups of our profiles.
 
 An entry is a single pod or a whole group. It is added, popped for an attempt, and is *in flight* until the attempt
-ends. After a failure, it comes back and waits for an event or for a time. The queue is built from these parts:
+ends. After a failure, it comes back and waits for an event or for a time. Between two events, an entry is in exactly
+one of these places:
+
+- *active*, in *backoff*, or *unschedulable*. An unschedulable entry is either *awake*, so that events and timers reach
+  it, or *parked* behind an older job that still waits.
+- in flight.
+- for a pod, with its group; and for a group, not admitted.
+
+Only the queue moves an entry. It is built from these parts:
 
 - `SubQueues` has the entries, in an active, a backoff and an unschedulable part.
 - `Order` is the policy that chooses the next active entry.
@@ -34,9 +42,11 @@ from berth.core.framework.events import (
     ClusterEvent,
     Resource,
 )
+from berth.core.framework.interface import UsersPlugin
 from berth.core.framework.profile import Profile
+from berth.core.framework.protocols import implements
 from berth.core.log_lines import scheduling_queue
-from berth.core.queueing.changes import detect_pod_changes
+from berth.core.queueing.changes import detect_pod_changes, is_edited
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.freed_room import FreedRoom
 from berth.core.queueing.groups.admission import GroupAdmission
@@ -98,7 +108,7 @@ class SchedulingQueue:
         self._without_data: dict[QueueEntry, None] = {}  # until the plugins of their profile have data
         self.on_data_awaited: Callable[[], None] = lambda: None
         self.sub_queues = SubQueues(settings, sort_key_of(profiles), clock, observer)
-        self.parked = self.sub_queues.unschedulable.parked
+        self._parked = self.sub_queues.unschedulable.parked
         self.groups = GroupAdmission(cluster, self.rooms, self.reports, clock, self.get)
         self.transitions = Transitions(self.sub_queues, self.groups, groups, self.reports, clock, observer)
         self._freed_room = FreedRoom(cluster, self.sub_queues, self.rooms, clock)
@@ -155,6 +165,8 @@ class SchedulingQueue:
         place = self.sub_queues.place_of(entry.key)
         if self.groups.must_rejoin(old, entry):
             self.transitions.admit_again(entry, self._update_label)
+        elif self.is_parked(entry) and is_edited(old, new.pod):
+            self.unpark(entry)
         elif place == UNSCHEDULABLE:
             if self.waking.wake_by_own_update(entry, events, old) == self._update_label:
                 self._nominations.add(entry.info)
@@ -314,10 +326,19 @@ class SchedulingQueue:
         if self._clock() < time_s < self.sub_queues.timer_s(entry.key) and self.sub_queues.unschedulable.get(entry.key):
             self.sub_queues.set_timer(entry, time_s)
 
+    def park(self, entry: QueueEntry) -> None:
+        """Let no event and no timer wake an entry whose attempt is failing. The caller must `unpark` it."""
+        self._parked.add(entry.uid)
+
+    def is_parked(self, entry: QueueEntry) -> bool:
+        return entry.uid in self._parked
+
     def unpark(self, entry: QueueEntry) -> None:
-        """Give an entry an attempt after it was taken out of `parked`."""
-        if self.sub_queues.unschedulable.get(entry.key) is entry:
-            self.transitions.to_active(entry, _BACKLOG_MOVED)
+        """Give an entry an attempt, unless it has had one since it was parked."""
+        if self.is_parked(entry):
+            self._parked.remove(entry.uid)
+            if self.sub_queues.unschedulable.get(entry.key) is entry:
+                self.transitions.to_active(entry, _BACKLOG_MOVED)
 
     def end_backoffs(self, event: ClusterEvent) -> None:
         """Move all entries from backoff to active, because *event* has removed the cause of their failure."""
@@ -386,6 +407,8 @@ class SchedulingQueue:
             for name, profile in profiles.items()
         }
         self.profiles = profiles
+        queue_sort = next(iter(profiles.values())).queue_sort
+        self.users_sort = queue_sort if implements(queue_sort, UsersPlugin) else None
         self.settings = settings
         self.hints = QueueingHints(hints, self._observer)
         self.groups.profiles = profiles

@@ -11,6 +11,7 @@ from berth.api.meta import PodKey
 from berth.core.cluster.pods import LabelSet
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.order import SortKey
 
 _Template = tuple[Hashable, LabelSet, bytes]
 
@@ -18,10 +19,12 @@ _Template = tuple[Hashable, LabelSet, bytes]
 class RetryOrder:
     """Pods that may be popped and have failed before, by template and waiting time.
 
-    Only pods for which *line_of* returns the same key exchange places.
+    Only pods for which *line_of* returns the same key exchange places. The *sort_key* gets the time of a pod's first
+    attempt, so a user's plugin can put another pod first.
     """
 
-    def __init__(self, line_of: Callable[[QueueEntry], Hashable]) -> None:
+    def __init__(self, line_of: Callable[[QueueEntry], Hashable], sort_key: SortKey) -> None:
+        self._sort_key = sort_key
         self._line_of = line_of
         self._templates: dict[_Template, KeyedHeap[PodKey, QueueEntry]] = {}
         self._template_of: dict[PodKey, _Template] = {}
@@ -37,7 +40,15 @@ class RetryOrder:
         equals = self._templates.get(template)
         if equals is None:
             equals = self._templates[template] = KeyedHeap()
-        equals.put(entry.key, entry, (entry.initial_attempt_timestamp_s, entry.key))
+        equals.put(entry.key, entry, self._position(entry))
+
+    def use_sort_key(self, sort_key: SortKey) -> None:
+        self._sort_key = sort_key
+        for equals in self._templates.values():
+            equals.reorder(self._position)
+
+    def _position(self, entry: QueueEntry) -> tuple[object, PodKey]:
+        return self._sort_key(entry.info, entry.initial_attempt_timestamp_s or 0.0), entry.key
 
     def leave(self, key: PodKey) -> None:
         """Remove a pod that was popped, became unschedulable or is gone."""

@@ -45,5 +45,8 @@ class Shortage(Protocol):
     def lasts_without_rooms(self) -> bool:
         """Say whether the entry would lack free room even if none were set aside for others."""
 
+    def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
+        """Say whether some users' plugins still close each node that they have closed to the entry."""
+
     def lasts_on_empty_nodes(self) -> bool:
         """Say whether some nodes suit the entry, but would lack room even without any pod, and if all were up."""

@@ -63,6 +63,7 @@ class SubQueues:
         self.settings = settings
         self.sort_key = sort_key
         self.order.use_sort_key(sort_key)
+        self._retry_order.use_sort_key(sort_key)
         self.backoff.reconfigure(settings, sort_key)
         if self._made_by not in (None, self.make_order):
             self._choose_order()
@@ -71,7 +72,7 @@ class SubQueues:
         """Make the order anew, and give it the entries that can be popped."""
         self._made_by = self.make_order
         self.order: Order = self.new_order() if self.make_order else QueueSortOrder(self.sort_key, self._peek_early)
-        self._retry_order = RetryOrder(self.order.line_of)
+        self._retry_order = RetryOrder(self.order.line_of, self.sort_key)
         for entry in chain(self.active.values(), self.backoff):
             self._file(entry)
 
@@ -115,7 +116,7 @@ class SubQueues:
 
     def to_active(self, entry: QueueEntry, label: str, *, as_wanted: bool = False) -> None:
         """Make an entry active, or put it into backoff if it is delayed."""
-        self.unschedulable.parked.discard(entry)
+        self.unschedulable.parked.discard(entry.uid)
         if entry.delayed_until_s and entry.delayed_until_s > self._clock():
             self.to_backoff(entry, label)
             return
@@ -126,7 +127,7 @@ class SubQueues:
 
     def to_backoff(self, entry: QueueEntry, label: str) -> None:
         """Put an entry into backoff, until its delay or its backoff ends."""
-        self.unschedulable.parked.discard(entry)
+        self.unschedulable.parked.discard(entry.uid)
         self.remove(entry.key)
         if entry.delayed_until_s > self._clock():
             self.backoff.put_delayed(entry)
@@ -232,13 +233,14 @@ class SubQueues:
 
     def report_left(self, uid: PodUid, departure: Departure) -> None:
         """Tell the rules that an entry waits for room no longer. No other place does."""
+        self.unschedulable.parked.discard(uid)
         self._rules.left(uid, departure)
 
     # -- timers ---------------------------------------------------------------------------------------------------
 
     def set_timer(self, entry: QueueEntry, time_s: float) -> None:
         """Let `pop_timed_out` return a delayed or unschedulable entry at this time, unless the entry moves before."""
-        if entry not in self.unschedulable.parked:
+        if entry.uid not in self.unschedulable.parked:
             self._timers.put(entry.key, (time_s, entry), time_s)
 
     def timer_s(self, key: PodKey) -> float:

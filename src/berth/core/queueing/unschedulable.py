@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import msgspec
 
-from berth.api.meta import PodKey
+from berth.api.meta import PodKey, PodUid
 from berth.core.framework.events import Keys, Topic
 from berth.core.framework.interface import ListingPlugin
 from berth.core.queueing.entries import QueueEntry
@@ -47,12 +47,12 @@ class UnschedulableEntries:
     """The unschedulable part of the queue. It has its entries by key, in the order of their arrival.
 
     Attributes:
-        parked: entries that no event and no timer wakes. Whoever adds one, during its attempt, must wake it.
+        parked: entries that no event and no timer wakes. See `SchedulingQueue.park`.
         awake: the other entries.
     """
 
     def __init__(self) -> None:
-        self.parked: set[QueueEntry] = set()
+        self.parked: set[PodUid] = set()
         self.awake: dict[PodKey, QueueEntry] = {}
         self.gated_count = 0
         self._topics: Topics = {}
@@ -91,7 +91,7 @@ class UnschedulableEntries:
         if known is not None:
             self._leave_index(known)
         plugins = tuple((profile, plugin) for plugin in entry.rejecting_plugins if has_profile)
-        is_parked = entry in self.parked
+        is_parked = entry.uid in self.parked
         addresses = () if is_listed or is_parked else tuple(self._addresses(entry, plugins)) or (_ANY_EVENT,)
         arrival = next(self._arrivals) if known is None else known.arrival
         listed_by = (profile, entry.gating_plugin) if is_listed else None

@@ -73,7 +73,11 @@ class Waking:
         woken = self._freed_room.woken
         for entry in list(woken):
             is_helped = self._hints.strategy(entry, hints, old, new) is not Strategy.SKIP
-            if is_helped and (pre_check is None or any(map(pre_check, entry.members))):
+            if (
+                is_helped
+                and not _is_no_news(entry, hints)
+                and (pre_check is None or any(map(pre_check, entry.members)))
+            ):
                 del woken[entry]
 
     def wake_served(self) -> None:
@@ -190,7 +194,7 @@ class Waking:
             for entry, strategy in self._hints.helped(entries, hints, old, new, subject):
                 if release and entry.shortage:
                     freed_room.call(entry, strategy, hints.label)
-                else:
+                elif not _is_no_news(entry, hints):
                     self._transitions.remove(entry.key)
                     self._transitions.requeue(entry, strategy, hints.label)
         self._in_flight.record(event, old, new)
@@ -201,3 +205,10 @@ class Waking:
             return is_registered or self._behaviours.leftover_flush_retries_gated_pods
         plugin = self._transitions.listing_plugins.get((entry.profile, entry.gating_plugin))
         return is_registered and (plugin is None or entry.uid not in plugin.gated_pods())
+
+
+def _is_no_news(entry: QueueEntry, hints: EventHints) -> bool:
+    """Say whether an event concerns only users' plugins, and has opened no node. Most results of timers do not."""
+    if hints.is_wildcard or entry.shortage is None or entry.gated:
+        return False
+    return entry.shortage.lasts_with_new_data(hints.plugin_names)

@@ -371,7 +371,7 @@ def _tried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
         found = replace(first, message=found.message, nodes=found.nodes, preemption=found.preemption)
     if entry and questions.held_room.of(entry.key) and not obstacle:
         return _led_by(found, Wait.OWN_ROOM.value)
-    return _led_by(found, stated.place_in_line(pod)) if entry in questions.queue.parked else found
+    return _led_by(found, stated.place_in_line(pod)) if entry and questions.queue.is_parked(entry) else found
 
 
 def _not_fitting(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) -> Explanation:

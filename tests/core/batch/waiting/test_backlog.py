@@ -27,7 +27,7 @@ def waiting(teams):
 
 def sleepers(teams):
     ahead = teams.scheduler._batch._backlog._ahead
-    parked = ((name, entry) for name, entry in waiting(teams).items() if entry in teams.queue.parked)
+    parked = ((name, entry) for name, entry in waiting(teams).items() if teams.queue.is_parked(entry))
     return {name: ahead[entry.uid].entry.key.rpartition("/")[2] for name, entry in parked}
 
 

@@ -15,23 +15,12 @@ from berth.core.batch.quotas.limits import Refusal
 from berth.core.batch.quotas.quotas import Demand, Excess, QuotaQueue, Unit, quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.groups import Group
-from berth.core.cluster.pod_ends import longest_run_s, seconds_of
+from berth.core.cluster.pod_ends import longest_run_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.room_texts import name_for
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.cluster.tried_models import ModelsOfPods
 from berth.core.cluster.wait_causes import Wait, WaitCause
-from berth.core.queueing.rooms.rooms import Precedence
-
-
-def waits_since_s(pods: Sequence[PodInfo], now_s: float) -> float:
-    """Return the start of the wait of pods that start together: the creation of the newest."""
-    newest = max(pod.pod.metadata.creation_timestamp or "" for pod in pods)
-    return min(seconds_of(newest, now_s), now_s)
-
-
-def precedence_of_waiting(pods: Sequence[PodInfo], now_s: float) -> Precedence:
-    """Return the precedence of waiting pods: after all partly bound groups, by priority, and then by their wait."""
-    return 1, -pods[0].priority, waits_since_s(pods, now_s)
 
 
 class HeldQuota(NamedTuple):
@@ -43,7 +32,6 @@ class HeldQuota(NamedTuple):
     owner: Group | PodInfo
     pods: Sequence[PodInfo]
     leaf: str
-    precedence: Precedence
     lent_until_s: float | None
     overtaking: Overtaking
     models: ModelsOfPods
@@ -138,18 +126,14 @@ class HeldQuotas:
 
     def _goes_before(self, unit: Unit, held: HeldQuota, now_s: float) -> bool:
         first = unit.pods[0]
-        lead = self._quotas.priority_of(first.pod) - self._quotas.priority_of(held.pods[0].pod)
-        if unit.queue.name == held.leaf and lead:
-            return lead > 0
         has_own = self.is_for(first.uid)  # on another level of the tree; two equals must not block each other
         own = self.by_queue[self._queue_of[first.uid]].overtaking if has_own else None
         since_s = waits_since_s(unit.pods, now_s)
-        if (
-            by_team := held.overtaking.lets_pass(unit.pods, since_s, own, in_question=self._cluster.in_question)
-        ) is not None:
-            return by_team
-        precedence = precedence_of_waiting(unit.pods, now_s)
-        return precedence < held.precedence or (has_own and precedence == held.precedence)
+        overtaking = held.overtaking
+        in_question = self._cluster.in_question
+        if overtaking.passes_by_sort_key(unit.pods, since_s, in_question=in_question):
+            return True
+        return overtaking.goes_first(unit.pods, since_s, own, in_question=in_question, wins_ties=has_own)
 
     def _is_promised(self, pod: PodInfo) -> bool:
         return self._cluster.nominations.info_of(pod.uid) is not None

@@ -6,7 +6,7 @@ The room is lent to pods that end before the pods that the hold waits for. A cyc
 for how long they lend. That time is counted down in steps, each of which is taken in advance.
 
 A gang of the same priority may use held room if it has lost members, or has waited longer. But it may not use room that
-is held within another team's guarantee.
+is held within another team's guarantee. For a user's `sort_key`, see `Overtaking`.
 
 A hold that waits for a Spark driver lets its executors pass, or each would wait for the other. A tenant gains little by
 that: the driver alone could block the hold for as long.
@@ -21,18 +21,18 @@ from weakref import WeakKeyDictionary
 import msgspec
 
 from berth.api.meta import PodUid
-from berth.core.batch.holds.held_quota import precedence_of_waiting, waits_since_s
 from berth.core.batch.holds.overtaking import Overtaking
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import has_late_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.room_texts import name_for, pod_name_for, some_names, time_text
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
-from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
+from berth.core.queueing.rooms.rooms import Room, Rooms
 
 _STEP_SHARE: Final = 1 / 8  # of the time left; each step replaces all stand-ins, and an hour takes about 50 steps
 _LEAST_STEP_S: Final = 1.0  # the shortest period of `HeldRoom.review`
@@ -43,7 +43,7 @@ class HoldWait(msgspec.Struct):
 
     Attributes:
         since_s: the start of its wait.
-        precedence: see `Precedence`.
+        overtaking: that of its last hold.
         search_at_s: no search for a hold begins before this time.
         wake_at_s: the time of the next step. An entry that waits for room then gets an attempt without an event.
         first_held_s: the start of its first hold.
@@ -54,7 +54,7 @@ class HoldWait(msgspec.Struct):
     """
 
     since_s: float
-    precedence: Precedence
+    overtaking: Overtaking | None = None
     search_at_s: float = 0.0
     wake_at_s: float = 0.0
     first_held_s: float = math.inf
@@ -65,7 +65,7 @@ class HoldWait(msgspec.Struct):
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:
-        return cls(waits_since_s(pods, now_s), precedence_of_waiting(pods, now_s))
+        return cls(waits_since_s(pods, now_s))
 
 
 class Hold(Room, eq=False, kw_only=True):
@@ -75,7 +75,7 @@ class Hold(Room, eq=False, kw_only=True):
         place: see `HoldKind.place_for`.
         quota_queue: the name of its team's queue, or empty.
         since_s: the start of the hold.
-        overtaking: says which other teams pass it.
+        overtaking: says which other jobs pass it.
         is_due: the guarantee of the queue covers its members.
         waiting: all pods of the entry, also those beyond its minimum.
         fewest_awaited: the lowest number of awaited pods so far. A lower one is progress.
@@ -175,12 +175,13 @@ class HeldRoom:
         if isinstance(entry, GroupEntry) and has_late_members(entry.root, entry.members):
             oldest = _oldest_members(entry.root)
         pods = entry.members or (entry.info,)  # a group has members only from its first attempt on
+        since_s = wait.since_s if wait else waits_since_s(pods, self._clock())
         for hold in holds:
             passes = hold is own or (bool(oldest) and any(pod.uid in oldest for pod in hold.awaited))
             if wait is not None and not hold.is_due and hold.entry.info.priority == entry.info.priority:
-                by_team = hold.overtaking.lets_pass(pods, wait.since_s, overtaking, in_question=in_question)
-                passes |= entry.is_group and hold.precedence > wait.precedence if by_team is None else by_team
-            if passes:
+                judge = hold.overtaking.goes_first if entry.is_group else hold.overtaking.passes_by_standing
+                passes |= bool(judge(pods, since_s, overtaking, in_question=in_question))
+            if passes or hold.overtaking.passes_by_sort_key(pods, since_s, in_question=in_question):
                 yield hold
 
     def put(self, hold: Hold, members: Sequence[PodInfo], lent_until_s: float | None, *, is_due: bool) -> None:

@@ -44,6 +44,7 @@ _PERIOD_SHARE: Final = 1 / 4  # of the wait so far; a plan that is a little outd
 _LONGEST_PERIOD_S: Final = 600.0  # a better plan is found well before a hold without progress is given up
 _LONGEST_KNOWN_END_S: Final = 86_400.0  # a later deadline is a safety net, and says nothing of the pod's end
 _LATE_S: Final = 60.0  # kubelets enforce a deadline a little late
+_AFTER_KEPT_ROOM: Final = (1,)  # see `precedence_of`
 _DEFAULTS: Final = HeldRoomSettings()
 
 
@@ -154,17 +155,9 @@ class LifeCycle:
 
     def _is_open(self, kind: HoldKind, place: Hashable, job: WaitingJob) -> bool:
         rival = kind.hold_at(place)
-        return rival is None or rival.entry is job.entry or self._goes_before(job, rival)
-
-    def _goes_before(self, job: WaitingJob, rival: Hold) -> bool:
-        quotas = quotas_of(self._parts.cluster)
-        pod = job.pods[0].pod
-        other = rival.entry.info.pod
-        lead = quotas.priority_of(pod) - quotas.priority_of(other)
-        if lead and (queue := quotas.queue_of(pod)) and queue is quotas.queue_of(other):
-            return lead > 0
-        by_team = rival.overtaking.lets_pass(job.pods, job.wait.since_s, None, in_question=False)
-        return job.wait.precedence < rival.precedence if by_team is None else by_team
+        if rival is None or rival.entry is job.entry:
+            return True
+        return rival.overtaking.goes_first(job.pods, job.wait.since_s, None, in_question=False)
 
     # -- searching ------------------------------------------------------------------------------------------------
 
@@ -254,16 +247,19 @@ class LifeCycle:
     def _new_hold(self, job: WaitingJob, place: Hashable) -> Hold:
         entry = job.entry
         queue = quotas_of(self._parts.cluster).queue_of(job.pods[0].pod)
+        wait = job.wait
+        wait_s = self._wait_s(is_gang=job.is_gang)
+        wait.overtaking = Overtaking(self._parts, job.pods[0], wait.since_s, wait_s, wait.overtaking)
         return Hold(
             owner=entry.key,
             owner_name=name_of(entry.root) if isinstance(entry, GroupEntry) else entry.key,
-            precedence=job.wait.precedence,
+            precedence=_AFTER_KEPT_ROOM,
             until_s=self._tasks.now_s,
             entry=entry,
             place=place,
             quota_queue=queue.name if queue else "",
             since_s=self._tasks.now_s,
-            overtaking=Overtaking(quotas_of(self._parts.cluster), job.pods[0].pod, self._wait_s(is_gang=job.is_gang)),
+            overtaking=wait.overtaking,
         )
 
     def _follow_progress(self, hold: Hold, wait: HoldWait, awaited: Sequence[PodInfo]) -> float | None:

@@ -27,6 +27,7 @@ from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import LifeCycle, Plan, WaitingJob
 from berth.core.batch.holds.refilled import in_the_way_of_reclaim
 from berth.core.batch.holds.room_search import RoomSearch
+from berth.core.batch.holds.users_limits import is_refused_without, limiting_plugins
 from berth.core.batch.quotas.limits import Refusal
 from berth.core.batch.quotas.quotas import QuotaQueue, Rule, quotas_of
 from berth.core.cluster.columns import Amounts
@@ -81,6 +82,9 @@ class QuotaHolding:
     def lacks_room(self, entry: QueueEntry) -> None:
         """Advance the wait of an entry that has failed on the nodes, unless held room will do, or is for another."""
         self._drop_ended()
+        if (place := self._place_of(entry)) and self._is_at_users_limit(entry):  # other pods may have freed its quota
+            self._waits[entry].search_at_s = 0.0
+            self._advance(entry, self._holds[place].members)
         queue = self._quotas.queue_of(entry.pod)
         if (
             queue
@@ -92,6 +96,10 @@ class QuotaHolding:
             awaited = (self._quotas.queue_of(pod.pod) for pod in room.awaited) if room else ()
             if room is None or (room.entry is entry and any(other is not queue for other in awaited)):
                 self._advance(entry, self._parts.queue.needed_pods(entry))
+
+    def _is_at_users_limit(self, entry: QueueEntry) -> bool:
+        profile = self._parts.profiles.by_name.get(entry.profile)
+        return bool(profile and entry in self._waits and limiting_plugins(profile) & entry.unschedulable_plugins)
 
     def void_owners(self) -> list[str]:
         """Return the pods for which quota is held although they are bound or gone."""
@@ -169,7 +177,8 @@ class QuotaHolding:
             is_awaited |= (amounts > 0) & (sums - amounts < lack[name])
         if not self._parts.profiles.config.cluster_grows and self._on_nodes.is_hopeless(job.entry):
             return None
-        return Plan(job.pods, [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()], is_of_guarantee)
+        awaited = [ending.pod(index) for index in np.flatnonzero(is_awaited).tolist()]
+        return None if is_refused_without(self._parts, job.pods, awaited) else Plan(job.pods, awaited, is_of_guarantee)
 
     def _could_reclaim(self, job: WaitingJob) -> bool:
         pods = in_the_way_of_reclaim(self._cluster, job.pods, self._parts.tasks.now_s)
@@ -188,7 +197,6 @@ class QuotaHolding:
             hold.holder,
             hold.members,
             hold.quota_queue,
-            hold.precedence,
             lent_until_s,
             hold.overtaking,
             self._quotas.models.tried,

@@ -1,10 +1,12 @@
-"""`Overtaking`: says whether the waiting pods of another team may pass a hold.
+"""`Overtaking`: says whether a waiting job goes before the owner of a hold, or may pass the hold.
 
 Teams are queues, and the namespaces of one queue. Pods pass the hold if they have waited as long as its owner had to,
 and their team has the lower standing. Both teams are judged as they will be once the awaited pods have ended.
 
 Once an awaited pod has ended, the hold has gathered room. Two rules then keep a large gang from starving. A team that
 was stopped once stays stopped, so that this room is not wasted. And other teams pass for one half-life at most.
+
+A job with a lower key of a user's `sort_key` passes too, but takes no hold over, so that the oldest job cannot starve.
 """
 
 import math
@@ -14,25 +16,35 @@ from typing import Final, Self
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.api.requests import PODS
-from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.usage_history import Team
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import Seniority, seniority_of
+from berth.core.scheduling.assembly import Parts
 
+_BY_SORT_KEY_S: Final = 1800.0  # from the first gathered room; as long as a hold waits without progress by default
 _VALID_S: Final = 1.0  # of a standing, while no pod starts or ends; thousands of equal pods may ask in that time
 
 
 class Overtaking:
-    """The teams that pass the hold for the pod *owner* or its gang. The hold has begun after a wait of *wait_s*.
+    """The jobs that pass the hold for the pod *owner* or its gang, which waits since *since_s*.
+
+    The hold has begun after a wait of *wait_s*. *earlier* belongs to the owner's last hold.
 
     Attributes:
         has_rivals: pods of another team have asked to pass.
         stopped: the teams that may pass no more.
+        by_sort_key_until_s: from then on, a lower `sort_key` does not pass.
     """
 
-    def __init__(self, quotas: Quotas, owner: Pod, wait_s: float) -> None:
-        self._quotas = quotas
-        self._history = quotas.history
+    def __init__(self, parts: Parts, owner: PodInfo, since_s: float, wait_s: float, earlier: Self | None) -> None:
+        self._queue = parts.queue
+        self._groups = parts.cluster.groups
+        self._quotas = quotas_of(parts.cluster)
+        self._history = self._quotas.history
         self._owner = owner
+        self._since_s = since_s
+        self.by_sort_key_until_s: float = earlier.by_sort_key_until_s if earlier else math.inf
         self.wait_s = wait_s
         self._awaited: Sequence[PodInfo] = ()
         self._has_gathered = False
@@ -53,12 +65,55 @@ class Overtaking:
         self._standings_key = None
         return is_set_back
 
-    def lets_pass(self, pods: Sequence[PodInfo], since_s: float, own: Self | None, *, in_question: bool) -> bool | None:
+    def goes_first(
+        self, pods: Sequence[PodInfo], since_s: float, own: Self | None, *, in_question: bool, wins_ties: bool = False
+    ) -> bool:
+        """Say whether a job goes before the owner: by priority, then by the teams' standings, then by age."""
+        key, owners_key = self._keys(pods[0].pod, since_s)
+        is_tie = key.rank == owners_key.rank
+        by_team = self.passes_by_standing(pods, since_s, own, in_question=in_question) if is_tie else None
+        if by_team is not None:
+            return by_team
+        return key < owners_key or (wins_ties and key == owners_key)
+
+    def _keys(self, pod: Pod, since_s: float) -> tuple[Seniority, Seniority]:
+        """Return the keys of a job and of the owner. The class of a PodGroup counts only inside its queue."""
+        owner = self._owner.pod
+        if (queue := self._quotas.queue_of(pod)) and queue is self._quotas.queue_of(owner):
+            return seniority_of(self._groups, pod, since_s), seniority_of(self._groups, owner, self._since_s)
+        return Seniority(-pod.priority, since_s), Seniority(-owner.priority, self._since_s)
+
+    def passes_by_sort_key(self, pods: Sequence[PodInfo], since_s: float, *, in_question: bool) -> bool:
+        """Say whether a user's plugin lets a job of the owner's queue, namespace and priority go first."""
+        plugin = self._queue.users_sort
+        pod = pods[0].pod
+        owner = self._owner.pod
+        if not plugin or pod.metadata.namespace != owner.metadata.namespace or pod.priority != owner.priority:
+            return False
+        key, owners_key = self._keys(pod, since_s)
+        now_s = self._history.now_s
+        if (
+            now_s >= self.by_sort_key_until_s
+            or key.rank != owners_key.rank
+            or self._quotas.queue_of(pod) is not self._quotas.queue_of(owner)
+            or plugin.sort_key(pods[0], max(since_s, self._since_s)) >= plugin.sort_key(self._owner, self._since_s)
+        ):
+            return False
+        if not in_question:
+            self._follow_cluster()
+            if self._has_gathered or not self._awaited:
+                self._passed.update(each.uid for each in pods)
+                self.by_sort_key_until_s = min(self.by_sort_key_until_s, now_s + _BY_SORT_KEY_S)
+        return True
+
+    def passes_by_standing(
+        self, pods: Sequence[PodInfo], since_s: float, own: Self | None, *, in_question: bool
+    ) -> bool | None:
         """Say whether a pod or a gang passes the hold. None if the teams' standings do not decide that.
 
         The *pods* wait since *since_s*. *own* belongs to their own hold. A question changes nothing.
         """
-        if (teams := self._quotas.rivals(pods[0].pod, self._owner)) is None:
+        if (teams := self._quotas.rivals(pods[0].pod, self._owner.pod)) is None:
             return None
         team, holder = teams
         self.has_rivals |= not in_question

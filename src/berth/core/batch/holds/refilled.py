@@ -6,11 +6,11 @@ job of 4 is never due, and held room does not help it, because the service does 
 
 from collections.abc import Sequence
 
-from berth.core.batch.holds.held_quota import waits_since_s
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.framework.preemption.eligibility import NEVER
 
 

@@ -12,7 +12,6 @@ from typing import Any, Final
 from berth.api.meta import PodKey
 from berth.api.requests import PODS
 from berth.core.batch.quotas.quotas import QuotaQueue, Quotas
-from berth.core.cluster.pod_ends import seconds_of
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap
@@ -42,9 +41,7 @@ class PlainOrder(QueueSortOrder):
         self._early.reorder(self._early_position)
 
     def _since_s(self, entry: QueueEntry) -> float:
-        """A new leader meets all entries at once, so their creation counts too. It is known only to the second."""
-        queued_s = entry.initial_attempt_timestamp_s or entry.timestamp_s
-        return min(queued_s, seconds_of(entry.info.pod.metadata.creation_timestamp, queued_s) + 1)
+        return entry.since_s
 
     def _early_position(self, entry: QueueEntry) -> tuple[float, object]:
         return entry.backoff_expiration_s, self._sort_key(entry.info, entry.timestamp_s)

@@ -18,6 +18,7 @@ from berth.core.batch.quotas.tally import Load
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import seniority_of, waits_since_s
 from berth.core.cluster.stand_ins import is_held, lends_to
 
 
@@ -25,6 +26,7 @@ class _Job(NamedTuple):
     """A job that has held room, with its newest stand-in."""
 
     newest: Pod
+    since_s: float
     keys: frozenset[PodKey]
     loads: list[Load]
 
@@ -48,22 +50,18 @@ class OlderJobs:
         return [load for job in self._jobs_of(queue) if self._is_ahead(job, pods) for load in job.loads]
 
     def _is_ahead(self, job: _Job, pods: Sequence[PodInfo]) -> bool:
-        if max(_created(pod.pod) for pod in pods) < _created(job.newest):
-            return False
-        if self._order_priority(pods[0].pod) > self._order_priority(self._owner_of(job.newest)):
+        groups = self._cache.groups
+        own = seniority_of(groups, pods[0].pod, waits_since_s(pods))
+        if own < seniority_of(groups, self._owner_of(job.newest), job.since_s):
             return False
         if any(pod.key in job.keys for pod in pods):
             return False
-        group = self._cache.groups.of(pods[0].pod)
+        group = groups.of(pods[0].pod)
         return not ((group and group.runs_incomplete) or all(lends_to(job.newest, pod.pod) for pod in pods))
 
     def _owner_of(self, stand_in: Pod) -> Pod:
         """Return the pod that a stand-in copies, because only that has a group."""
         return self._cache.unscheduled.get(stand_in.key, stand_in)
-
-    def _order_priority(self, pod: Pod) -> int:
-        group = self._cache.groups.of(pod)
-        return pod.priority if group is None or group.spec.order_priority is None else group.spec.order_priority
 
     def _jobs_of(self, queue: QuotaQueue) -> list[_Job]:
         """Only with GPU models can a queue hold room for several jobs."""
@@ -84,10 +82,6 @@ class OlderJobs:
         return self._cache.groups.root(group).key if group else stand_in.key
 
     def _job(self, stand_ins: Sequence[PodInfo]) -> _Job:
-        newest = max((pod.pod for pod in stand_ins), key=lambda pod: (_created(pod), pod.uid))
+        newest = max((pod.pod for pod in stand_ins), key=lambda pod: (pod.metadata.creation_timestamp or "", pod.uid))
         loads = [self._models.load_on(self._models.by_node(pod), self._loads.of(pod)) for pod in stand_ins]
-        return _Job(newest, frozenset(pod.key for pod in stand_ins), loads)
-
-
-def _created(pod: Pod) -> str:
-    return pod.metadata.creation_timestamp or ""
+        return _Job(newest, waits_since_s(stand_ins), frozenset(pod.key for pod in stand_ins), loads)

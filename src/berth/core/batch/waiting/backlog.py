@@ -3,14 +3,17 @@
 For example, a team's gangs wait for 8, 16, 4, 4 and 8 equal members, the oldest first. Only the first and the third
 stay awake. The second and the fifth sleep behind the first, and the fourth behind the third. A sleeper cannot start
 before that one, so no event, timer or hold concerns it. It gets an attempt when that one waits for room no longer.
+
+With a user's `sort_key`, the one ahead must go first by that too. The key decides on free room, and age on holds.
 """
 
 from bisect import bisect_left
 from collections.abc import Hashable
 from operator import attrgetter, le
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from berth.api.meta import PodUid
+from berth.core.cluster.seniority import Seniority
 from berth.core.queueing.entries import QueueEntry
 
 
@@ -22,7 +25,8 @@ class JobSize(NamedTuple):
 
     line: Hashable
     size: tuple[int, ...]
-    age: tuple[str, float, str]
+    age: tuple[Seniority, float, str]
+    sort_key: Any = ()
 
 
 class _Waiter(NamedTuple):
@@ -32,14 +36,13 @@ class _Waiter(NamedTuple):
 
 
 class Backlog:
-    """The entries whose last attempt has lacked only room or quota. A sleeper is among the *parked* entries.
+    """The entries whose last attempt has lacked only room or quota. The caller parks the sleepers.
 
     Attributes:
         woken: the entries that sleep no longer, and are still to get their attempt.
     """
 
-    def __init__(self, parked: set[QueueEntry]) -> None:
-        self._parked = parked
+    def __init__(self) -> None:
         self._waiters: dict[PodUid, _Waiter] = {}
         self._ahead: dict[PodUid, _Waiter] = {}  # by sleeper
         self._lines: dict[Hashable, dict[tuple[int, ...], list[_Waiter]]] = {}  # by size, the oldest first
@@ -61,7 +64,6 @@ class Backlog:
             return None
         ahead.sleepers[entry.uid] = entry
         self._ahead[entry.uid] = ahead
-        self._parked.add(entry)
         return ahead.entry
 
     def has_sleepers(self, entry: QueueEntry) -> bool:
@@ -69,7 +71,7 @@ class Backlog:
 
     def _awaken(self, entry: QueueEntry) -> None:
         if ahead := self._ahead.pop(entry.uid, None):
-            self._parked.discard(ahead.sleepers.pop(entry.uid))
+            del ahead.sleepers[entry.uid]
 
     def leave(self, uid: PodUid) -> None:
         """Forget an entry, and wake those that sleep behind it."""
@@ -84,22 +86,27 @@ class Backlog:
         if not line:
             del self._lines[job.line]
         for sleeper in list(sleepers.values()):
-            if sleeper in self._parked:  # else it has got an attempt for a reason of its own
-                self.woken.append(sleeper)
+            self.woken.append(sleeper)
             self._awaken(sleeper)
 
     def clear(self) -> None:
+        self.woken += [self._waiters[uid].entry for uid in self._ahead]
         for uid in list(self._waiters):
             self.leave(uid)
 
     def _ahead_of(self, job: JobSize) -> _Waiter | None:
         """Return the youngest older entry of the same size, or else of a smaller one. That will wait longest."""
         line = self._lines[job.line]
-        if index := _index(line[job.size], job):
-            return line[job.size][index - 1]
+        if ahead := _last_before(line[job.size], job):
+            return ahead
         smaller = (equals for size, equals in line.items() if all(map(le, size, job.size)))
-        older = (equals[index - 1] for equals in smaller if (index := _index(equals, job)))
+        older = (ahead for equals in smaller if (ahead := _last_before(equals, job)))
         return max(older, key=attrgetter("job.size", "job.age"), default=None)
+
+
+def _last_before(equals: list[_Waiter], job: JobSize) -> _Waiter | None:
+    older = (equals[index] for index in reversed(range(_index(equals, job))))
+    return next((waiter for waiter in older if waiter.job.sort_key <= job.sort_key), None)
 
 
 def _index(equals: list[_Waiter], job: JobSize) -> int:

@@ -3,6 +3,8 @@
 These are the entries of a team's queue that have lacked only room on suitable nodes, or quota. If a larger entry with
 the same wishes could start, such a one would pass these checks too. It then starts, or fails for another reason. Either
 way it leaves the backlog, and the larger one wakes.
+
+Volumes, device claims and users' plugins count by what they read: their `likeness` is a part of the wishes.
 """
 
 from collections import Counter
@@ -14,6 +16,7 @@ import msgspec
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.waiting.backlog import JobSize
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import seniority_of
 from berth.core.cluster.topology.segments import segments_of
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import Code
@@ -43,7 +46,9 @@ def size_of_pod(parts: Parts, entry: QueueEntry, failure: Failure) -> JobSize | 
 def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> JobSize | None:
     """The gang must not have started, and Berth must have no choice between unequal members."""
     group = entry.root
-    if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None or not decision.is_proven:
+    if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None:
+        return None
+    if not (decision.is_proven or entry.lacks_more_than_rooms()):
         return None
     if group.children or group.scheduled or not group.missing or not quotas_of(parts.cluster).is_on:
         return None
@@ -68,28 +73,43 @@ def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: A
     unit = quotas_of(parts.cluster).unit_of(pods)
     if unit is None or parts.profiles.config.extenders or not _lacks_only_room(profile, rejecting):
         return None
-    shapes = sorted(Counter((_wishes(pod), tuple(sorted(pod.asked.items()))) for pod in pods).items())
+    sort = parts.queue.users_sort
+    deciding = {*rejecting, *(plugin.name for plugin in profile.post_filter)}
+    if sort and not sort.has_steady_keys:
+        deciding.add(sort.name)
+    wishes_of = {pod.uid: _wishes(profile, pod, deciding) for pod in {*entry.members, *pods}}
+    if not all(wishes_of.values()) or (len(pods) < len(entry.members) and len(set(wishes_of.values())) > 1):
+        return None
+    shapes = sorted(Counter((wishes_of[pod.uid], tuple(sorted(pod.asked.items()))) for pod in pods).items())
     demand = dict(sorted((Counter(unit.demand) + Counter(unit.rest)).items()))
     names = tuple((wishes, tuple(dict(asked))) for (wishes, asked), _ in shapes)
     size = (*demand.values(), *(amount for (_, asked), count in shapes for amount in (count, *dict(asked).values())))
     line = unit.queue, entry.info.pod.metadata.namespace, entry.profile, tuple(demand), names
-    created = max(pod.pod.metadata.creation_timestamp or "" for pod in pods)
-    return JobSize(line, size, (created, entry.initial_attempt_timestamp_s or 0.0, entry.key))
+    seniority = seniority_of(parts.cluster.groups, pods[0].pod, entry.since_s)
+    sort_key = sort.sort_key(entry.sort_info, entry.since_s) if sort and sort.has_steady_keys else ()
+    return JobSize(line, size, (seniority, entry.initial_attempt_timestamp_s or 0.0, entry.key), sort_key)
 
 
 def _lacks_only_room(profile: Profile, rejecting: AbstractSet[str]) -> bool:
-    """A user's plugin for preemption may treat any two pods differently."""
     by_room = profile.checking(Checks.NODE, Checks.MODEL, Checks.TAINTS, Checks.RESOURCES)
     if profile.quota_plugin is None:
         return False
-    preempting = (*profile.post_filter, *profile.pod_group_post_filter)
-    has_users = any(profile.traits[plugin.name].is_users for plugin in preempting)
-    return bool(rejecting) and rejecting <= by_room | {profile.quota_plugin.name} and not has_users
+    return bool(rejecting) and rejecting <= by_room | {profile.quota_plugin.name, *profile.comparing}
 
 
-def _wishes(pod: PodInfo) -> bytes:
-    """Return all that decides which nodes, victims and held room a pod may use."""
+def _wishes(profile: Profile, pod: PodInfo, deciding: AbstractSet[str]) -> bytes | None:
+    """Return all that decides which nodes, victims and held room a pod may use. None if a *deciding* plugin cannot say.
+
+    Volumes and devices always count. They reject only nodes that have room, so the line would keep changing.
+    """
+    likenesses = {}
+    for name, plugin in profile.comparing.items():
+        if name in deciding or not profile.traits[name].is_users:
+            if likeness := plugin.likeness(pod):
+                likenesses[name] = likeness
+            elif likeness is None and name in deciding:
+                return None
     spec = pod.pod.spec
     nodes = spec.node_selector, spec.affinity and spec.affinity.node_affinity, spec.tolerations
     times = spec.active_deadline_seconds, spec.termination_grace_period_seconds
-    return msgspec.json.encode((nodes, spec.priority, spec.preemption_policy, times), order="sorted")
+    return msgspec.json.encode((nodes, spec.priority, spec.preemption_policy, times, likenesses), order="sorted")

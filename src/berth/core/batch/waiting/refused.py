@@ -98,7 +98,9 @@ class RefusedUnits:
         if batch is None:
             batch = self._batches[key] = _Batch(key, KeyedHeap())
             self._watch(batch, refusal)
-        batch.units.put(first.uid, refusal, self._sub_queues.sort_key(first, entry.timestamp_s))
+        of_gang = self._transitions.group_of(first.pod) if len(refusal.pods) > 1 else None
+        job = of_gang if of_gang and of_gang.first else entry
+        batch.units.put(first.uid, refusal, self._sub_queues.sort_key(job.sort_info, job.since_s))
         self._batch_of[first.uid] = batch
         if len(batch.units) == 1 and not is_alone:  # the use may have changed since the refusal
             self._recheck((batch,))

@@ -13,6 +13,7 @@ from collections.abc import Callable, Coroutine, Hashable, Iterable, Iterator, S
 from functools import partial
 from typing import Any, Final
 
+import msgspec
 import numpy as np
 from msgspec.structs import replace
 
@@ -119,6 +120,7 @@ class DynamicResources:
 
     name = "DynamicResources"
     scope = Scope.ROW
+    reach = Scope.ROW
 
     def __init__(self, args: DynamicResourcesArgs | None, handle: Handle) -> None:
         args = args or DynamicResourcesArgs()
@@ -158,6 +160,14 @@ class DynamicResources:
 
     def sign(self, pod: PodInfo) -> Hashable:
         return None if self._needs_devices(pod) else UNCONCERNED
+
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        """Pods are alike if each has claims of its own, with equal specs and without devices."""
+        claims = self._claims.of(pod.pod)
+        own = [it.spec for it in claims if it.metadata.controller_uid == pod.uid and not self._claims.is_allocated(it)]
+        if len(own) < len(pod.pod.spec.resource_claims):
+            return None
+        return msgspec.json.encode(own) if own else b""
 
     def _needs_devices(self, pod: PodInfo) -> bool:
         classes = self._cluster.device_classes

@@ -3,11 +3,15 @@
 Source: k8s client-go listers (texts); pkg/scheduler/framework/plugins/*/, ``isSchedulableAfterPersistentVolumeClaim*``.
 """
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from typing import Any, Final
 
+import msgspec
+
 from berth.api.pod import Pod
-from berth.api.storage import PersistentVolumeClaim
+from berth.api.storage import PersistentVolume, PersistentVolumeClaim
+from berth.core.cluster.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from berth.core.cluster.objects import Objects
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.volumes import claims_of
 from berth.core.framework.events import Hint, Keys, Topic
@@ -21,6 +25,20 @@ def signature(pod: PodInfo) -> Hashable:
     It is None for a pod with volumes, whose results cannot be cached because claims change.
     """
     return None if pod.volumes else UNCONCERNED
+
+
+def likeness_by_volumes(objects: Objects, pod: PodInfo, read: Callable[[PersistentVolume], object]) -> bytes | None:
+    """Return all that a plugin would *read* of a pod's volumes. None if one of its claims is not bound."""
+    facts = []
+    for use in claims_of(pod.pod, pod.volumes):
+        claim = objects.get(PERSISTENT_VOLUME_CLAIM, use.name, pod.pod.metadata.namespace)
+        is_usable = claim is not None and claim.is_bound and not claim.metadata.deletion_timestamp
+        volume = objects.get(PERSISTENT_VOLUME, claim.spec.volume_name) if claim and is_usable else None
+        if volume is None:
+            return None
+        if fact := read(volume):
+            facts.append(msgspec.json.encode(fact, order="sorted"))
+    return b"".join(sorted(facts))
 
 
 def claim_not_found(name: str) -> str:

@@ -68,6 +68,7 @@ class NodeVolumeLimits:
 
     name = "NodeVolumeLimits"
     scope = Scope.ROW
+    reach = Scope.ROW
 
     def __init__(self, handle: Handle) -> None:
         self._objects = handle.cluster.objects
@@ -79,6 +80,7 @@ class NodeVolumeLimits:
         self._drivers_opt_in = handle.behaviours.csi_drivers_opt_in_to_be_required
         self._statuses: list[Status] = [Status(), unschedulable(REASON)]
         self._codes: dict[Status, int] = {}
+        self._last_rejected = ""
 
     def follows(self) -> Sequence[Follow]:
         return self._attached.follows()
@@ -102,6 +104,10 @@ class NodeVolumeLimits:
     def sign(self, pod: PodInfo) -> Hashable:
         return signature(pod)
 
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        """A pod that has just met a limit is like no other, because their volumes may be attached already."""
+        return None if pod.uid == self._last_rejected else b""
+
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         if not pod.volumes or not _can_count(pod.volumes):
             return SKIP_FILTER
@@ -120,6 +126,8 @@ class NodeVolumeLimits:
             if migrated not in known:
                 known[migrated] = self._volumes_of(pod, migrated)
             self._reject(known[migrated], nodes, here, rejected)
+        if np.count_nonzero(rejected):
+            self._last_rejected = pod.uid
         return rejected
 
     def rejection(self, code: int) -> Status:

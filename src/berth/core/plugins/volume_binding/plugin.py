@@ -48,7 +48,15 @@ from berth.core.framework.handle import Handle, WriteError
 from berth.core.framework.interface import ALL_NODES, SKIP_FILTER, PreFilterResult, Rejections, Scope, Scores
 from berth.core.framework.status import SKIP, SUCCESS, PluginError, Status, error, unresolvable
 from berth.core.plugins.helpers.hints import before_and_after, for_all_pods, queue_if, required
-from berth.core.plugins.helpers.storage import CLAIMS, claim_not_found, hint_for_claim, not_owner, owns, signature
+from berth.core.plugins.helpers.storage import (
+    CLAIMS,
+    claim_not_found,
+    hint_for_claim,
+    likeness_by_volumes,
+    not_owner,
+    owns,
+    signature,
+)
 from berth.core.plugins.volume_binding.pod_volumes import PodVolumes
 from berth.core.plugins.volume_binding.storage_scorer import DEFAULT_SHAPE, UtilizationScorer
 from berth.core.plugins.volume_binding.volume_search import (
@@ -84,6 +92,7 @@ class VolumeBinding:
 
     name = "VolumeBinding"
     scope = Scope.ROW
+    reach = Scope.NODE
 
     def __init__(self, args: VolumeBindingArgs | None, handle: Handle) -> None:
         args = args or VolumeBindingArgs()
@@ -119,6 +128,13 @@ class VolumeBinding:
 
     def sign(self, pod: PodInfo) -> Hashable:
         return signature(pod)
+
+    def likeness(self, pod: PodInfo) -> bytes | None:
+        return (
+            likeness_by_volumes(self._cluster.objects, pod, lambda volume: volume.spec.node_affinity)
+            if pod.volumes
+            else b""
+        )
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
         if not pod.volumes:

@@ -21,8 +21,10 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.dead_ends import dead_end_of
 from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait, WaitReason
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.framework.group_interface import GangPlugin
 from berth.core.framework.profile import Profile
+from berth.core.queueing.changes import is_edited
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry, Retry
 from berth.core.queueing.groups.quorum import PATIENCE_S, Quorum, count_quorum, explain_wait
@@ -146,7 +148,7 @@ class GroupAdmission:
     def must_rejoin(self, old: Pod, member: QueueEntry) -> bool:
         """Return True if the update of a pod may change its group, or the result of its group's attempt."""
         if member.key in self.members.group_of:
-            return _inputs(old) != _inputs(member.pod)
+            return is_edited(old, member.pod)
         return self._groups.of(old) is not self._groups.of(member.pod)
 
     def members_of(self, entry: GroupEntry) -> list[QueueEntry]:
@@ -317,6 +319,8 @@ class GroupAdmission:
             entry.patient_until_s = min(entry.patient_until_s, self._clock() + PATIENCE_S)
         entry.is_admitted = first is not None and quorum.is_met and not quorum.is_binding
         if first is not None and entry.is_admitted:
+            if entry.first is None:
+                entry.complete_s = waits_since_s((each.info for each in self.members.in_order(tree)), self._clock())
             entry.first = first.info
             entry.incumbent_age = min((group.age for group in tree if group.is_incumbent), default=None)
             entry.has_changed = entry.tried != self._facts(quorum)
@@ -390,8 +394,3 @@ class GroupAdmission:
             return ""
         gates = pod.spec.scheduling_gates
         return f"has the scheduling gate {gates[0].name}" if gates else f"is gated by {member.gating_plugin}"
-
-
-def _inputs(pod: Pod) -> object:
-    meta = pod.metadata
-    return pod.spec, meta.labels, meta.annotations, meta.deletion_timestamp, pod.status.resource_claim_statuses

@@ -216,7 +216,7 @@ class GroupReports:
         """Tell an entry's pods that held or kept room may be in their way, and until when."""
         cluster = self._parts.cluster
         pods = [each for each in entry.members if cluster.pending(each.pod) and not cluster.is_assumed(each.uid)]
-        lacks_more = entry in self._parts.queue.parked or entry.lacks_more_than_rooms()
+        lacks_more = self._parts.queue.is_parked(entry) or entry.lacks_more_than_rooms()
         room = self._admission.kept_out.in_the_way(cluster, pods, lambda room: lacks_more and room.members)
         self._restate(entry, pods, room if room and not (lacks_more or room.members) else None)
         if room is None or entry.uid in room.told:

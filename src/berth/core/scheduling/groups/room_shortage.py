@@ -87,6 +87,7 @@ class RoomShortage:
         self._queue = quotas.queue_of(need.minimum[0].pod) if quotas and unit else None
         self.needs_new_slot = False
         self.is_by_node = False
+        self._openings = [shape.counter.openings() for shape in need.shapes]
 
     def cause(self, freed: Freed, access: Access) -> Lack | None:
         if self.has_new_obstacle():
@@ -104,6 +105,11 @@ class RoomShortage:
         if cause or (asks_freed_nodes and self.need.group is None):  # one slot is enough for a single pod
             return cause
         return self._cause_on_all_nodes(access)
+
+    def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
+        counters = [shape.counter for shape in self.need.shapes]
+        are_counted = all(it.closed and plugins <= it.closed.changing.keys() for it in counters)
+        return are_counted and self._openings == [counter.openings() for counter in counters]
 
     def lasts_on_empty_nodes(self) -> bool:
         suitable = [(shape.counter, shape.counter.suitable_rows()) for shape in self.need.shapes]

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from berth.core.cluster.min_resources import needs_min_resources
 from berth.core.cluster.pods import PodInfo
+from berth.core.framework.interface import Scope
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import Code
 from berth.core.framework.traits import ROOM_CHECKS, Checks
@@ -23,6 +24,7 @@ from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
 from berth.core.scheduling.groups.room_shortage import Need, RoomShortage, Shape
 from berth.core.scheduling.groups.search.bounds import MAX_SHAPES, by_spec
+from berth.core.scheduling.groups.search.closed_nodes import closing_filters
 from berth.core.scheduling.groups.search.decision import Leaf, RootDecision
 from berth.core.scheduling.groups.search.slot_counts import SlotCounts
 
@@ -48,6 +50,8 @@ class _GroupShortage(RoomShortage):
         if parts.tasks.now_s >= self._until_s or self.fitting is None:
             return False
         if self._inputs != (parts.profiles.finders[self._entry.profile], self._entry.tried):
+            return False
+        if any(counter.closed and counter.closed.is_outdated() for counter, _ in self.need.shapes):
             return False
         self.unit = quotas and quotas.unit_of(self.need.minimum)
         if self.may_evict() or (quotas and self.unit and quotas.over_limit(self.unit)):
@@ -97,11 +101,12 @@ class Shortages:
             self._parts.profiles.finders[entry.profile],
             entry.info,
             None if unit else entry.info.priority,
+            closing_filters(profile, entry.members, rejecting),
             counts_requests=profile.filter_for.get(Checks.RESOURCES) in rejecting,
         )
         need = Need([Shape(count, entry.members)], 1, entry.members)
         entry.shortage = shortage = RoomShortage(self._parts, need, unit, rejecting)
-        by_node = profile.checking(*ROOM_CHECKS)
+        by_node = _judging_by_node(profile, entry.members)
         if rejecting <= by_node and not self._has_devices(entry.members):
             shortage.needs_new_slot = True
             # A filter that has rejected no node may have made a preemption fail.
@@ -124,21 +129,26 @@ class Shortages:
         leaf = decision.leaves[0].leaf
         minimum = leaf.with_needed_members().members
         unit = group.quotas and group.quotas.unit_of(minimum)
-        need = self._need_of(profile, leaf, minimum, has_queue=bool(unit))
+        need = self._need_of(profile, leaf, minimum, decision.rejecting_plugins, has_queue=bool(unit))
         entry.shortage = shortage = _GroupShortage(self._parts, need, unit, entry, decision)
         if not self._has_devices(entry.members):
             of_groups = {plugin.name for plugin in (*profile.gang_plugins.values(), profile.topology_plugin) if plugin}
-            is_by_node = shortage.plugins <= profile.checking(*ROOM_CHECKS) | of_groups
+            is_by_node = shortage.plugins <= _judging_by_node(profile, entry.members) | of_groups
             shortage.is_by_node = is_by_node and not needs_min_resources(group, entry.members)
             shortage.needs_new_slot = shortage.fitting is not None or shortage.is_by_node
         return replace(decision, obstacles=shortage.decision.obstacles)
 
-    def _need_of(self, profile: Profile, leaf: Leaf, minimum: Sequence[PodInfo], *, has_queue: bool) -> Need:
+    def _need_of(
+        self, profile: Profile, leaf: Leaf, minimum: Sequence[PodInfo], rejecting: AbstractSet[str], *, has_queue: bool
+    ) -> Need:
         """The members of rare specs count as fitting."""
         finder = self._parts.profiles.finders[profile.scheduler_name]
         priority = None if has_queue else max(leaf.group.spec.priority or 0, *(each.priority for each in leaf.members))
         specs = by_spec(leaf.members)
-        shapes = [Shape(self._counts.of(finder, members[0], priority), members) for members in specs[:MAX_SHAPES]]
+        shapes = [
+            Shape(self._counts.of(finder, members[0], priority, closing_filters(profile, members, rejecting)), members)
+            for members in specs[:MAX_SHAPES]
+        ]
         needed = max(1, leaf.missing) if profile.placement_feasible else 1
         topology = profile.topology_plugin
         level = topology.required_level(leaf.group, leaf.members) if topology else None
@@ -146,9 +156,9 @@ class Shortages:
 
     def _is_beyond_counts(self, profile: Profile, entry: QueueEntry, rejecting: AbstractSet[str]) -> bool:
         """Say whether slots prove nothing: a user's plugin may take any victims, or the entry does not lack slots."""
-        preempting = (*profile.post_filter, *profile.pod_group_post_filter)
+        preempting = (profile.traits[it.name] for it in (*profile.post_filter, *profile.pod_group_post_filter))
         return (
-            any(profile.traits[plugin.name].is_users for plugin in preempting)
+            any(traits.is_users and not traits.preempts for traits in preempting)
             or (profile.quota_plugin is not None and profile.quota_plugin.name in rejecting)
             or any(member.is_large for member in entry.members)
             or self._is_nominated(entry.members)
@@ -161,3 +171,9 @@ class Shortages:
 
     def _is_nominated(self, members: Sequence[PodInfo]) -> bool:
         return any(self._cluster.nominations.node_of(each.uid) for each in members)
+
+
+def _judging_by_node(profile: Profile, pods: Sequence[PodInfo]) -> frozenset[str]:
+    """Return the filters whose answer for a node does not depend on what runs on other nodes."""
+    near = (plugin for plugin in profile.comparing.values() if plugin.reach is not Scope.CLUSTER)
+    return profile.checking(*ROOM_CHECKS) | {it.name for it in near if None not in map(it.likeness, pods)}

@@ -36,11 +36,13 @@ class Scored(msgspec.Struct, frozen=True, eq=False):
         rows: the nodes.
         totals: shape (len(rows),).
         by_plugin: the normalized and weighted scores of each plugin; may be empty unless they were requested.
+        uncached: the same, at least for users' plugins.
     """
 
     rows: Rows
     totals: Totals
     by_plugin: dict[str, Scores]
+    uncached: Mapping[str, Scores] = {}
 
 
 class WeightedPlugin(msgspec.Struct, frozen=True, eq=False):
@@ -205,7 +207,7 @@ def run_scores(
             totals += part.astype(totals.dtype, copy=False)
         elif score := part.item():
             totals += score
-    return Scored(rows, totals, _for_each_row(parts, rows) if by_plugin else {})
+    return Scored(rows, totals, _for_each_row(parts, rows) if by_plugin else {}, parts)
 
 
 def _for_each_row(parts: Mapping[str, Scores], rows: Rows) -> dict[str, Scores]:

@@ -37,6 +37,7 @@ from berth.core.scheduling.nodes.find_nodes import Found
 
 _ROUNDING: Final = 1e-6  # shares of a node are floats
 _LARGE: Final = 16  # nodes; a gang of that size loses one every few weeks, and then idles until the next is free
+_HIGH_WEIGHT: Final = 100  # that of DevicePacking in the manual, which a score needs to win for single pods too
 _MOST_SLOTS: Final = 2**16  # on one node; without requests, the bounds know no limit
 
 
@@ -47,6 +48,7 @@ class _Size(msgspec.Struct, eq=False):
     count: int
     slots: Amounts
     scores: Amounts
+    wishes: Amounts
 
     def add(self, members: Sequence[PodInfo]) -> None:
         self.specs.add(members[0].spec_template)
@@ -209,8 +211,8 @@ class Closeness:
         by_requests: dict[frozenset[tuple[str, int]], _Size] = {}
         shapes = [each for each in bounds.shapes if has_devices(each.members[0])] or bounds.shapes
         for shape in shapes:
-            slots, scores = self._filtered(shape, bounds.rows)
-            size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores))
+            slots, scores, wishes = self._filtered(shape, bounds.rows)
+            size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores, wishes))
             by_requests.setdefault(frozenset(shape.members[0].asked.items()), size)
             size.add(shape.members)
         for members in bounds.specs[len(bounds.shapes) :]:  # each member may name its own claim or port
@@ -218,22 +220,29 @@ class Closeness:
                 like.add(members)
         return sorted(found.values(), key=lambda each: each.slots.sum())
 
-    def _filtered(self, shape: Shape, rows: Rows) -> tuple[Amounts, Amounts]:
-        """Return the slots on the nodes where the first member passes all filters, and its scores.
+    def _filtered(self, shape: Shape, rows: Rows) -> tuple[Amounts, Amounts, Amounts]:
+        """Return the slots where the first member passes all filters, its scores, and users' scores of high weight.
 
         If that leaves too few, other members may differ, as by their volumes. Then all slots count.
         """
         slots = np.minimum(shape.slots, _MOST_SLOTS)
         scores = np.zeros_like(slots)
+        wishes = np.zeros_like(slots)
         if not isinstance(found := self._search.greedy.find(shape.members[0], rows)[1], Found):
-            return slots, scores
+            return slots, scores, wishes
         if found.scored is not None:
             scores[found.rows] = found.scored.totals
+            profile = self._search.finder.profile
+            for name, part in found.scored.uncached.items():
+                traits = profile.traits[name]
+                if traits.is_users and not traits.is_bundled and profile.weights[name] >= _HIGH_WEIGHT:
+                    wishes[found.rows] += part
         feasible = np.zeros_like(slots)
         feasible[found.rows] = slots[found.rows]
         if HOSTNAME in spread_keys(shape.members[0]):  # as few members on each node as there are nodes for
             feasible = np.minimum(feasible, -(-len(shape.members) // max(1, int(np.count_nonzero(feasible)))))
-        return feasible if feasible.sum() >= min(len(shape.members), self._search.needed(self._leaf)) else slots, scores
+        is_enough = feasible.sum() >= min(len(shape.members), self._search.needed(self._leaf))
+        return feasible if is_enough else slots, scores, wishes
 
     def _size_of(self, member: PodInfo) -> _Size | None:
         return next((each for each in self._sizes if member.spec_template in each.specs), None)
@@ -248,7 +257,9 @@ class Closeness:
     def _choose(
         self, rows: Rows, size: _Size, distances_of: Callable[[Rows], Amounts], count: int, slots: Amounts
     ) -> Rows:
-        return closest_slots(self._levels, rows, slots, size.scores, count, distances_of, roomiest=self._may_grow)
+        return closest_slots(
+            self._levels, rows, slots, size.scores, count, distances_of, roomiest=self._may_grow, wishes=size.wishes
+        )
 
     def _closest(self, distances_of: Callable[[Rows], Amounts], member: PodInfo, found: Found) -> int:
         del member

@@ -56,6 +56,7 @@ def closest_slots(
     distances_of: Callable[[Rows], Amounts],
     *,
     roomiest: bool = False,
+    wishes: Amounts | None = None,
 ) -> Rows:
     """Return the rows of up to *count* slots. Closer nodes are used up before any farther one.
 
@@ -67,17 +68,27 @@ def closest_slots(
     for distance in distinct(distances).tolist():
         if len(chosen) < count:
             ring = rows[distances == distance]
-            more = choose_slots(levels, ring, slots[ring], scores[ring], count - len(chosen), roomiest=roomiest)
+            more = choose_slots(
+                levels, ring, slots[ring], scores[ring], count - len(chosen), roomiest=roomiest, wishes=wishes
+            )
             chosen = np.append(chosen, more)
     return chosen
 
 
 def choose_slots(
-    levels: Sequence[Level], rows: Rows, slots: Amounts, scores: Amounts, count: int, *, roomiest: bool = False
+    levels: Sequence[Level],
+    rows: Rows,
+    slots: Amounts,
+    scores: Amounts,
+    count: int,
+    *,
+    roomiest: bool = False,
+    wishes: Amounts | None = None,
 ) -> Rows:
     """Return the row of each of *count* slots, rack by rack. If the rows have fewer slots, return them all.
 
     *slots* and *scores* have the shape of *rows*, and no row has 0 slots. The scores decide between equal nodes.
+    Inside the chosen racks, only the nodes with the highest *wishes* are used. These have the shape (capacity,).
     """
     racks = levels[-1].paths[rows]
     kept = np.arange(len(rows))
@@ -89,6 +100,10 @@ def choose_slots(
         is_chosen = np.zeros(len(codes), dtype=np.bool_)
         is_chosen[search.best()] = True
         kept = kept[is_chosen[rack_of]]
+        if wishes is not None and (wished := wishes[rows[kept]]).any():
+            best = np.argsort(-wished)
+            last = best[np.searchsorted(slots[kept[best]].cumsum(), count)]
+            kept = kept[wished >= wished[last]]
     order = kept[np.lexsort((-scores[kept], -slots[kept], racks[kept]))]
     full = np.searchsorted(slots[order].cumsum(), count).item()
     chosen = np.repeat(rows[order[:full]], slots[order[:full]])

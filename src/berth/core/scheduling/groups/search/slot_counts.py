@@ -27,6 +27,7 @@ from berth.core.framework.preemption.victim_units import group_priorities
 from berth.core.framework.run import run_pre_filter
 from berth.core.framework.traits import Checks
 from berth.core.scheduling.groups.search.bounds import counted_requests, names_of_rejecting
+from berth.core.scheduling.groups.search.closed_nodes import ClosedNodes, Closing
 from berth.core.scheduling.nodes.filters import FEASIBLE, CycleError, numbered_filters, run_filters
 from berth.core.scheduling.nodes.find_nodes import NodeFinder
 
@@ -80,6 +81,7 @@ class SlotCount:
 
     Attributes:
         requests: the amounts that each member takes from its node.
+        closed: the nodes that the *closing* filters reject. They suit, but have no slots.
     """
 
     def __init__(
@@ -88,6 +90,7 @@ class SlotCount:
         finder: NodeFinder,
         sample: PodInfo,
         victims: _LessImportant | None,
+        closing: Closing,
         *,
         counts_requests: bool,
     ) -> None:
@@ -99,6 +102,9 @@ class SlotCount:
         self._counts_requests = counts_requests
         self._nodes_key: object = None
         self._suits: Mask = np.zeros(0, dtype=np.bool_)
+        self._is_open = self._suits
+        self.closed = ClosedNodes(cluster, finder.profile, sample, closing) if closing else None
+        self._closed_key: object = None
         self.requests: dict[str, int] = {}
         self._mark: Mark | None = None
         self._most = 0
@@ -108,6 +114,13 @@ class SlotCount:
         """Return the plugins that limit the count."""
         self._follow_nodes()
         return self._plugins
+
+    def openings(self) -> int:
+        """Return a number that grows whenever a closed node opens."""
+        if self.closed is None:
+            return 0
+        self._follow_nodes()
+        return self.closed.openings
 
     def suitable_rows(self) -> Rows:
         self._follow_nodes()
@@ -126,7 +139,7 @@ class SlotCount:
         self._follow_nodes()
         victims = self._victims.amounts() if self._victims else {}
         freed = {name: amounts[rows] for name, amounts in victims.items() if name in self.requests}
-        return slots_on_nodes(self._table, rows, self.requests, freed=freed, taken=promised) * self._suits[rows]
+        return slots_on_nodes(self._table, rows, self.requests, freed=freed, taken=promised) * self._is_open[rows]
 
     def on_emptied(self, rows: Rows) -> Amounts:
         """Return the slots that each of *rows* would have without any pod, if it suited."""
@@ -157,7 +170,7 @@ class SlotCount:
     def _has_slot(self, row: int, *, is_emptied: bool) -> bool:
         table = self._table
         self._follow_nodes()
-        if not self._suits.item(row):
+        if not self._is_open.item(row):
             return False
         for name, amount in self.requests.items():
             if name != PODS:
@@ -176,6 +189,12 @@ class SlotCount:
         if self._nodes_key != key:  # a DeviceClass decides which requests count
             self._nodes_key = key
             self._filter()
+            self._is_open = self._suits
+        if self.closed and self._closed_key != (closed_key := (key, self.closed.epoch())):
+            self._closed_key = closed_key
+            self._mark = None
+            rows = np.flatnonzero(self._suits)
+            self._is_open = self.closed.left_of(self._suits, rows[self.on_emptied(rows) > 0])
 
     def _filter(self) -> None:
         table = self._table
@@ -212,13 +231,20 @@ class SlotCounts:
         self._counts = WeakValueDictionary[Hashable, SlotCount]()
 
     def of(
-        self, finder: NodeFinder, sample: PodInfo, priority: int | None, *, counts_requests: bool = True
+        self,
+        finder: NodeFinder,
+        sample: PodInfo,
+        priority: int | None,
+        closing: Closing,
+        *,
+        counts_requests: bool = True,
     ) -> SlotCount:
         """Return the count for members with the spec of *sample*, which may evict the pods below *priority*, if any."""
-        key = finder, sample.spec_template, priority, counts_requests
-        if (count := self._counts.get(key)) is None:
+        key = finder, sample.spec_template, priority, closing, counts_requests
+        count = self._counts.get(key)
+        if count is None or (count.closed and count.closed.is_outdated()):
             victims = None if priority is None else self._below(priority)
             count = self._counts[key] = SlotCount(
-                self._cluster, finder, sample, victims, counts_requests=counts_requests
+                self._cluster, finder, sample, victims, closing, counts_requests=counts_requests
             )
         return count

@@ -1,0 +1,39 @@
+"""`Seniority`: the one key that says which of two waiting jobs of a queue goes first.
+
+The active queue, the backlog, holds and the guarantee of older jobs all use it. A user's `sort_key` gets the same
+priority and the same age, and may order the jobs of a namespace otherwise. `Overtaking` limits how long it delays one.
+"""
+
+import math
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from berth.api.pod import Pod
+from berth.core.cluster.groups import Groups
+from berth.core.cluster.pod_ends import seconds_of
+from berth.core.cluster.pods import PodInfo
+
+
+class Seniority(NamedTuple):
+    """The job with the lesser one goes first.
+
+    Attributes:
+        rank: its priority, negated.
+        since_s: see `waits_since_s`.
+    """
+
+    rank: int
+    since_s: float
+
+
+def seniority_of(groups: Groups, pod: Pod, since_s: float) -> Seniority:
+    """Return the key of a pod's job. The PriorityClass of its PodGroup replaces that of the pod."""
+    group = groups.of(pod)
+    of_class = group.spec.order_priority if group else None
+    return Seniority(-(pod.priority if of_class is None else of_class), since_s)
+
+
+def waits_since_s(pods: Iterable[PodInfo], latest_s: float = math.inf) -> float:
+    """Return the start of the wait of pods that start together: the creation of the newest."""
+    newest = max(pod.pod.metadata.creation_timestamp or "" for pod in pods)
+    return min(seconds_of(newest, latest_s), latest_s)
