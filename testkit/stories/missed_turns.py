@@ -35,7 +35,7 @@ class Turns:
         """A question calls no extender, so nothing is asked if there is one."""
         questions = scheduler.questions()
         for entry in () if scheduler.config.extenders else list(questions.queue.sub_queues.unschedulable):
-            if entry.shortage is None and entry not in questions.queue.parked:
+            if entry.shortage is None and not questions.queue.is_parked(entry):
                 continue
             attempt = questions.attempt(entry.pod)
             # A pod that is being deleted needs no eviction. The job's turn comes when that pod is gone.

@@ -361,9 +361,11 @@ class Scheduler:
         """
         self._tasks.now_s = now_s
         self._restorer.restore_nominations()
+        self._parts.cluster.groups.repeats_0_6 = self._restorer.is_of_0_6
         try:
             return self._repeater.repeat(line)
         finally:
+            self._parts.cluster.groups.repeats_0_6 = False
             self.handle(Answered(0), now_s)  # drops the writes that plugins have started
 
     @cached_property

@@ -7,7 +7,7 @@ from hack.bench.full_scene import Figures, Scene, Settings
 
 
 def started(**settings):
-    scene = Scene(CoreAlone(takes_time=False), Settings(nodes=24, queues=12, waiting=96, volumes=False, **settings))
+    scene = Scene(CoreAlone(takes_time=False), Settings(nodes=24, queues=12, waiting=96, **settings))
     return scene, scene.play("start")
 
 

@@ -40,7 +40,8 @@ def test_a_wrong_sleep_is_a_missed_turn_even_without_a_shortage(story, monkeypat
         return add(backlog, entry, JobSize("all", (1,), (entry.key,)), **options)
 
     def look_without_shortages(turns, scheduler, now_s):
-        for entry in scheduler.questions().queue.parked:
+        queue = scheduler.questions().queue
+        for entry in filter(queue.is_parked, queue.sub_queues):
             entry.shortage = None
         look(turns, scheduler, now_s)
 

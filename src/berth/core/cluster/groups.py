@@ -236,6 +236,7 @@ class Groups:
         version: grows with each change of an object or a member.
         classes_preempt: False if the PriorityClass that a group names only orders the waiting groups.
         has_job_rules: False if the configuration asks for the rules of 0.4, which know no operators.
+        repeats_0_6: a cycle is repeated that 0.6 or an earlier release has recorded, and must keep its decision.
         follows_owners: True if the configuration lets pods join the PodGroup of their Job or StatefulSet.
         quotas: None until `use_quotas`.
         changed: the keys of changed groups, and their `Group.job_key`. The queue takes them out.
@@ -258,6 +259,7 @@ class Groups:
         self.classes_preempt = True
         self.expects_restarts = True
         self.has_job_rules = True
+        self.repeats_0_6 = False
         self.follows_owners = False
         self.replica_requests: ReplicaRequests = {}
         self._replicas: dict[GroupKey, dict[GroupKey, Group]] = {}  # the PodGroups of each replica, by `Group.job_key`

@@ -319,8 +319,7 @@ def _weights(
     kind = "score" if point == "score" else "placement score"
     weights: dict[str, int] = {}
     total = 0
-    implied = (PluginEntry(name=name) for name in plugins if point in traits[name].implied_points)
-    for entry in (*sets[point].enabled, *sets[MULTI_POINT].enabled, *implied):
+    for entry in (*sets[point].enabled, *sets[MULTI_POINT].enabled):
         if entry.name in weights or not _extends(plugins[entry.name], traits[entry.name], point):
             continue
         weights[entry.name] = entry.weight or traits[entry.name].default_weight

@@ -118,11 +118,10 @@ class LateRooms:
                 if name := next((name for name in left if asked <= left[name]), ""):
                     left[name] -= asked
                     nodes[member.uid] = name
-        if len(nodes) == len(entry.members):
-            # A hold there was planned around this room. Until its awaited pods end, it would keep the members out.
-            for other in self._rooms.on(nodes.values()):
-                if other.awaited and self._rooms.counts(room.stand_ins[0].pod, against=other.members[0].pod):
-                    self._rooms.open(other)
+        # A hold there was planned around this room. Until its awaited pods end, it would keep the members out.
+        for other in self._rooms.on(nodes.values()):
+            if other.awaited and self._rooms.counts(room.stand_ins[0].pod, against=other.members[0].pod):
+                self._rooms.open(other)
         return nodes
 
     def evicts(self, entry: GroupEntry, victims: Sequence[PodInfo]) -> None:

@@ -52,7 +52,8 @@ class OlderJobs:
     def _is_ahead(self, job: _Job, pods: Sequence[PodInfo]) -> bool:
         groups = self._cache.groups
         own = seniority_of(groups, pods[0].pod, waits_since_s(pods))
-        if own < seniority_of(groups, self._owner_of(job.newest), job.since_s):
+        holder = seniority_of(groups, self._owner_of(job.newest), job.since_s)
+        if own < holder or (groups.repeats_0_6 and own.since_s < job.since_s):
             return False
         if any(pod.key in job.keys for pod in pods):
             return False

@@ -11,6 +11,9 @@ does not count if its late members go to other nodes, fit on no node, or have no
 A job also waits if its own queue has more such drivers than there are nodes. In a long backlog, they would else idle on
 a quarter of the room.
 
+A score keeps drivers on the fuller half of the nodes, because an executor may need a whole one. Where their own
+preferences or other scores overrule it, they crowd the nodes once they have that half.
+
 The job starts after a while in any case, because the others may be stuck. It does not wait for jobs that came after it,
 or a stream of small ones would starve it. A tenant could renew its drivers for ever, so the wait for other queues has
 a limit of its own. Within its guarantee, or if it fits whole on one node, a job waits only for its own queue.
@@ -22,6 +25,7 @@ import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cache
+from itertools import islice
 from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
@@ -124,11 +128,13 @@ class Crowding:
             return ""
         pool = _Pool(self._suitable, frozenset(rows.tolist()))
         crowd = list(filter(None, (self._as_short(rival, unused, pool, now_s) for rival, unused in rivals.items())))
-        is_crowded = _is_crowded(crowd, free)
-        fits_one_node = bool(slots_on_nodes(table, rows, rest + requests_of(members)).any())
+        is_by_0_6 = self._cluster.groups.repeats_0_6
+        is_spread = _is_spread(crowd, len(rows), takes_new_node=is_by_0_6 or _avoids_its_like(driver))
+        is_crowded = is_spread or _is_crowded(crowd, free)
+        fits_one_node = not is_by_0_6 and bool(slots_on_nodes(table, rows, rest + requests_of(members)).any())
         passes_others = is_guaranteed or fits_one_node or not is_crowded
         short = self._ahead_of(driver, crowd, now_s, passes_others=passes_others)
-        is_backlog = len(short) > len(rows) >= _SEVERAL_NODES
+        is_backlog = not is_by_0_6 and len(short) > len(rows) >= _SEVERAL_NODES
         if not (is_crowded or is_backlog) or leaves_room_for([job.group for job in short]):
             return ""
         newest = max(short, key=lambda job: (job.start_s, job.group.age))
@@ -143,6 +149,15 @@ class Crowding:
             f"{driver.pod.metadata.name} {turn.clause}, or until {time_text(turn_end_s)} at the latest. "
             f'If its own late members use other nodes, give it the annotation {ELSEWHERE_ANNOTATION}: "true"'
         )
+
+    def is_pool_for_drivers(self, driver: PodInfo, row: int) -> bool:
+        """Say whether a node runs drivers like this one, and suits none of their executors."""
+        wishes = node_wishes(driver)
+        others = (it for it in self._cluster.table.pods(row).values() if node_wishes(it) == wishes)
+        groups = filter(None, (self._cluster.group_of(it.pod) for it in others))
+        pairs = [list(islice(group.scheduled_members(), 2)) for group in groups if group.scheduled > 1]
+        suiting = (sum(row in self._suitable.rows_for(pod) for pod in pods) for pods in pairs)
+        return bool(pairs) and all(count <= 1 for count in suiting)
 
     def _ahead_of(self, driver: PodInfo, crowd: Iterable[_Short], now_s: float, *, passes_others: bool) -> list[_Short]:
         """Return the jobs for which a driver waits: older ones, unless it outranks them in its own queue."""
@@ -206,6 +221,17 @@ class Crowding:
 def _is_crowded(crowd: Sequence[_Short], free: Mapping[str, int]) -> bool:
     idle = requests_of(member for job in crowd for member in job.first)
     return any(idle[name] >= _SHARE * (idle[name] + amount) for name, amount in free.items() if idle[name])
+
+
+def _is_spread(crowd: Sequence[_Short], num_nodes: int, *, takes_new_node: bool) -> bool:
+    """Say whether drivers are on more than the fuller half of several nodes, or would be with the next."""
+    used = len({member.pod.spec.node_name for job in crowd for member in job.first})
+    return num_nodes >= _SEVERAL_NODES and used + takes_new_node > math.ceil(num_nodes / 2)
+
+
+def _avoids_its_like(driver: PodInfo) -> bool:
+    spec = driver.pod.spec
+    return bool(spec.topology_spread_constraints or (spec.affinity and spec.affinity.pod_anti_affinity))
 
 
 def is_apart(group: Group, members: Iterable[PodInfo]) -> bool:

@@ -46,9 +46,7 @@ def size_of_pod(parts: Parts, entry: QueueEntry, failure: Failure) -> JobSize | 
 def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> JobSize | None:
     """The gang must not have started, and Berth must have no choice between unequal members."""
     group = entry.root
-    if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None:
-        return None
-    if not (decision.is_proven or entry.lacks_more_than_rooms()):
+    if decision.status.code is not Code.UNSCHEDULABLE or decision.nominations is not None or not decision.is_proven:
         return None
     if group.children or group.scheduled or not group.missing or not quotas_of(parts.cluster).is_on:
         return None

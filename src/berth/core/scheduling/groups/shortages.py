@@ -136,7 +136,10 @@ class Shortages:
             is_by_node = shortage.plugins <= _judging_by_node(profile, entry.members) | of_groups
             shortage.is_by_node = is_by_node and not needs_min_resources(group, entry.members)
             shortage.needs_new_slot = shortage.fitting is not None or shortage.is_by_node
-        return replace(decision, obstacles=shortage.decision.obstacles)
+        if not decision.is_proven and any(shape.counter.closed for shape in need.shapes):  # they have misled the search
+            is_counted = shortage.fitting is not None or shortage.lasts_without_rooms()
+            shortage.decision = replace(shortage.decision, is_counted=is_counted)
+        return replace(decision, obstacles=shortage.decision.obstacles, is_counted=shortage.decision.is_counted)
 
     def _need_of(
         self, profile: Profile, leaf: Leaf, minimum: Sequence[PodInfo], rejecting: AbstractSet[str], *, has_queue: bool

@@ -71,11 +71,13 @@ class StateEnd(LineFields, frozen=True):
         images: the size of each image, as the first node reported it.
         reached: `Group.reached_count`.
         replicas: `Groups.replica_requests`.
+        rules: the edition of the rules for jobs that has decided; 0 up to the release 0.6.
     """
 
     images: dict[str, int]
     reached: dict[GroupKey, int]
     replicas: dict[str, dict[str, str]] = {}
+    rules: int = 0
 
 
 class ObjectLine(LineFields, Generic[T], frozen=True, kw_only=True):

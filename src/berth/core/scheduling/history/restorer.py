@@ -19,6 +19,7 @@ class Restorer:
 
     def __init__(self, cluster: Cluster, usage: RecordedUsage, handle: Callable[[CoreEvent], object]) -> None:
         self._cluster = cluster
+        self.is_of_0_6 = False
         self._handle = handle
         self._usage = usage
         self._usage.is_frozen = True  # so a recording without such lines, as of an older release, has no past use
@@ -59,6 +60,7 @@ class Restorer:
                     if image := self._cluster.table.images.get(name):
                         image.size_bytes = size_bytes
                 self._cluster.groups.restore(line.reached, line.replicas)
+                self.is_of_0_6 = not line.rules
 
     def _place(self, line: lines.PlacedLine) -> None:
         cluster = self._cluster

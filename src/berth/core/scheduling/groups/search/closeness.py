@@ -232,6 +232,7 @@ class Closeness:
             return slots, scores, wishes
         if found.scored is not None:
             scores[found.rows] = found.scored.totals
+        if found.scored is not None and not self._search.cluster.groups.repeats_0_6:
             profile = self._search.finder.profile
             for name, part in found.scored.uncached.items():
                 traits = profile.traits[name]

@@ -151,6 +151,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
         preface: the reasons that a member which fits gets before those of its group.
         rest: if it is set, the assignments are only a part of the minimum. They keep their nodes, and the attempt goes
             on; see `large_groups`.
+        is_counted: a count of slots proves that the group lacks room.
         stated: the cause that the rules for teams add to the messages of the group and of all its members.
     """
 
@@ -162,6 +163,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
     preface: tuple[str, ...] = (GROUP_UNSCHEDULABLE,)
     rest: Rest | None = None
     stated: WaitCause | None = None
+    is_counted: bool = False
 
     @property
     def assignments(self) -> list[Assignment]:
@@ -179,7 +181,7 @@ class RootDecision(msgspec.Struct, frozen=True, eq=False):
     @property
     def is_proven(self) -> bool:
         """True if no other search could succeed, so that only a change in the cluster can help."""
-        return all(leaf.cause.is_proven for leaf in self.leaves if leaf.cause)
+        return self.is_counted or all(leaf.cause.is_proven for leaf in self.leaves if leaf.cause)
 
     def with_remark(self, remark: str) -> "RootDecision":
         """Add a clause to the cause of each PodGroup."""
