@@ -122,6 +122,10 @@ class Spark:
         pod["metadata"]["annotations"] = {GROUP: self.name}
         if self.quirk == "annotated":
             pod["metadata"]["annotations"]["berth.dev/late-members-elsewhere"] = "true"
+        if self.quirk == "spread" and role == "driver":
+            pod["metadata"]["labels"] = {"role": role}
+            rule = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
+            pod["spec"]["topologySpreadConstraints"] = [{**rule, "labelSelector": {"matchLabels": {"role": role}}}]
         return merge_patch(pod, {"spec": {"nodeSelector": {"pool": own_pool}}}) if self.is_apart else pod
 
 
@@ -245,11 +249,11 @@ def ten_starts_s(nodes: int, quirk: str = "") -> float:
     return max(job.executor_at_s for job in jobs)
 
 
-def most_drivers_on_a_node(nodes: int = 6, **fields) -> int:
+def most_drivers_on_a_node(nodes: int = 6, gap_s: float = 1, **fields) -> int:
     """Return how many of eight jobs on an empty pool would end with one node."""
     pool = Pool([16] * nodes)
     pool.add_pool("executors", [96] * 3 * fields.get("is_apart", False))
-    play(pool, [Spark(f"j{number}", arrival_s=number, **fields) for number in range(8)], 60)
+    play(pool, [Spark(f"j{number}", arrival_s=number * gap_s, **fields) for number in range(8)], 52 + 8 * gap_s)
     drivers = (pod for pod in pool.listed("pods") if is_bound(pod) and "driver" in pod["metadata"]["name"])
     return max(Counter(pod["spec"]["nodeName"] for pod in drivers).values())
 

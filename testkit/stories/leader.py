@@ -13,6 +13,7 @@ from testkit.stories.judge.violation import Violation
 from testkit.stories.manifests import PICKY_LABEL, PLACEHOLDERS, Manifests, timestamp
 from testkit.stories.models import MODELS
 from testkit.stories.plugins import ByAnnotation, HealthMonitor, SparesNothing
+from testkit.stories.queue_places import misplaced
 from testkit.stories.story import Features, KillLeader, NodeHealth
 
 from berth.api.json_objects import JsonObject, items, merge_patch, section
@@ -158,6 +159,7 @@ class Leader(GroupSimulation):
             self.busy_at_s = self.now_s
         self.judge.event_handled()
         self.judge.note(Violation("void promise", text) for text in self.scheduler.void_promises())
+        self.judge.note(misplaced(self.scheduler))
         for instruction in self.instructions:
             match instruction:
                 case CallExtender(call_id):

@@ -17,10 +17,10 @@ class Licences(Plugin):
         licence = self.licences.get(name)
         if licence is None:
             return unresolvable(f"licence {name} does not exist")
-        # A pod that waits for its victims has its seat already. Otherwise others would evict for the same seat.
-        rivals = (other for other in self.nominated if (other.spec.priority or 0) >= (pod.spec.priority or 0))
-        promised = sum(licence_of(other) == name for other in rivals)
-        pod.memo["free"] = licence.spec["seats"] - promised - self.nodes.count_pods({LICENCE: name}).sum()
+        pod.memo["free"] = licence.spec["seats"] - self.nodes.count_pods({LICENCE: name}).sum()
+        if not pod.status.nominated_node_name:  # or several pods would evict for the same seat
+            rivals = (other for other in self.nominated if (other.spec.priority or 0) >= (pod.spec.priority or 0))
+            pod.memo["free"] -= sum(licence_of(other) == name for other in rivals)
 
     def filter_nodes(self, pod, nodes):
         return {"node(s) had no free seat of the licence": [pod.memo["free"] < 1] * len(nodes)}

@@ -5,6 +5,7 @@ from testkit.builders.objects import a_handle
 
 from berth.core.config.gates import resolve_gates
 from berth.core.config.versions import DEFAULT
+from berth.core.framework.traits import traits_of
 from berth.core.registry import IN_TREE
 
 DESCRIBED = (
@@ -44,9 +45,14 @@ def plugins() -> str:
     weights = {each.name: each.weight for each in row.multi_point}
     rows = []
     for name in (*defaults, *sorted(IN_TREE.keys() - defaults)):
-        methods = dir(IN_TREE[name](None, a_handle(minor=row.minor)))
+        plugin = IN_TREE[name](None, a_handle(minor=row.minor))
+        methods = dir(plugin)
         points = [point for method, point in _POINTS.items() if method in methods]
-        weight = str(weights.get(name) or 1) if {"score", "placementScore"} & set(points) else ""
+        weight = (
+            str(weights.get(name) or traits_of(plugin).default_weight)
+            if {"score", "placementScore"} & set(points)
+            else ""
+        )
         rows.append((f"[{name}](#{name.lower()})" if name in DESCRIBED else name, weight, ", ".join(points)))
     return table(("plugin", "weight", "extension points"), *rows)
 

@@ -13,6 +13,20 @@ def test_tight_pools_do_not_deadlock(burst, teams, by_memory):
     assert burst.played(teams, by_memory=by_memory) < math.inf
 
 
+def test_drivers_that_ask_to_be_spread_do_not_deadlock():
+    jobs = [Spark(f"j{number}", quirk="spread") for number in range(6)]
+    assert drivers.seconds_per_job(drivers.Pool([16] * 4, [11.5] * 4), jobs) < 500
+
+
+def test_executors_use_their_kept_room_although_not_all_of_them_fit():
+    jobs = [Spark(f"j{number}", driver=2, executor=14, executors=4) for number in range(8)]
+    assert drivers.seconds_per_job(drivers.Pool([16] * 6, [1] * 6), jobs) < 800
+
+
+def test_drivers_spread_over_a_pool_of_their_own():
+    assert drivers.most_drivers_on_a_node(2, 60, executors=6, run_s=3600, is_apart=True) == 4
+
+
 def test_the_benchmark_sees_a_deadlock():
     assert Burst([16], [], 16, 1, jobs=1).played() == math.inf
 

@@ -19,13 +19,17 @@ from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
+from berth.core.batch.holds.users_limits import is_refused_without
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.columns import distinct
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.cluster.slots import slots_on_nodes
 from berth.core.cluster.wait_causes import WaitCause
 from berth.core.framework.interface import EXTENDER
@@ -63,6 +67,7 @@ class RoomHolding:
         self._searched_in_vain: dict[Hashable, float] = {}  # the time of the next search, by spec
         self._named = WeakKeyDictionary[QueueEntry, _Named]()
         self._nodes_key: object = None  # at the last review
+        quotas_of(parts.cluster).older_jobs.is_passed = self._is_passed_by_sort_key
 
     def review(self) -> None:
         """Let a hold search at once if one of its nodes is gone, or has been closed for its member."""
@@ -126,6 +131,11 @@ class RoomHolding:
         """Return the holds among some rooms that a sleeping entry would open. Each judges its team as in an attempt."""
         holds = (room for room in rooms if isinstance(room, Hold))
         return list(self._held.passed_by(entry, self._held.waits.get(entry), holds, in_question=in_question))
+
+    def _is_passed_by_sort_key(self, stand_in: Pod, pods: Sequence[PodInfo]) -> bool:
+        if not (self._queue.users_sort and isinstance(hold := self._queue.rooms.of(stand_in), Hold)):
+            return False
+        return hold.overtaking.passes_by_sort_key(pods, waits_since_s(pods, self._parts.tasks.now_s), in_question=True)
 
     def _freed_nodes(self, entry: QueueEntry) -> set[str]:
         """Return the nominated nodes of an entry whose victims are gone.
@@ -269,6 +279,8 @@ class RoomHolding:
         now_s = self._parts.tasks.now_s
         has_waited_long = now_s >= job.wait.since_s + _LONGEST_WAIT_S
         if not (has_waited_long or fits_beside_busy_teams(self._cluster, job.pods)):
+            return None
+        if is_refused_without(self._parts, job.pods, ()):  # its nodes would idle while a pod elsewhere runs
             return None
         group = self._cluster.group_of(entry.pod)
         if len(job.pods) > 1 or (group and group.spec.min_resources) or self._held.of(entry.key):

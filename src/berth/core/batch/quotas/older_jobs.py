@@ -6,7 +6,7 @@ due, so it neither reclaims nor takes that room. Otherwise such pods would refil
 The job is known by its stand-ins. So a recording replays this rule, and a hold that is open does not count.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from berth.api.meta import PodKey
@@ -32,7 +32,11 @@ class _Job(NamedTuple):
 
 
 class OlderJobs:
-    """Finds each queue's jobs again after the nominations have changed."""
+    """Finds each queue's jobs again after the nominations have changed.
+
+    Attributes:
+        is_passed: says whether some pods may pass the hold of a stand-in. In their own cycle, that hold is open.
+    """
 
     def __init__(self, cache: Cluster, nominated: NominatedByQueue, loads: Loads, models: Models) -> None:
         self._models = models
@@ -40,6 +44,7 @@ class OlderJobs:
         self._nominated = nominated
         self._loads = loads
         self._version = 0
+        self.is_passed: Callable[[Pod, Sequence[PodInfo]], bool] = lambda _stand_in, _pods: False
         self._jobs: dict[QuotaQueue, list[_Job]] = {}
 
     def ahead_of(self, queue: QuotaQueue, pods: Sequence[PodInfo]) -> Sequence[Load]:
@@ -55,7 +60,7 @@ class OlderJobs:
         holder = seniority_of(groups, self._owner_of(job.newest), job.since_s)
         if own < holder or (groups.repeats_0_6 and own.since_s < job.since_s):
             return False
-        if any(pod.key in job.keys for pod in pods):
+        if any(pod.key in job.keys for pod in pods) or self.is_passed(job.newest, pods):
             return False
         group = groups.of(pods[0].pod)
         return not ((group and group.runs_incomplete) or all(lends_to(job.newest, pod.pod) for pod in pods))

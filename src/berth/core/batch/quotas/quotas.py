@@ -111,7 +111,7 @@ class Quotas(Accounts):
         self._allocatable: dict[str, int] = {}
         self._nodes_version = -1  # of that sum
         self.nominated = NominatedByQueue(cache, self._tree, self._routes, self.priority_of)
-        self._older_jobs = OlderJobs(cache, self.nominated, self._loads, self.models)
+        self.older_jobs = OlderJobs(cache, self.nominated, self._loads, self.models)
         self.model_options = ModelOptions(cache, self.models, self._loads)
         self.has_limits = True
         self.gang: GangMinimum | None = None
@@ -396,7 +396,7 @@ class Quotas(Accounts):
         if unit is None:
             return ()
         levels = tuple(level for level in unit.queue.path if self.is_due(unit, level, without))
-        if levels and (older := self._older_jobs.ahead_of(unit.queue, unit.pods)):
+        if levels and (older := self.older_jobs.ahead_of(unit.queue, unit.pods)):
             return tuple(level for level in levels if self.is_due(unit, level, without, older))
         return levels
 

@@ -102,7 +102,7 @@ class RefusedUnits:
         job = of_gang if of_gang and of_gang.first else entry
         batch.units.put(first.uid, refusal, self._sub_queues.sort_key(job.sort_info, job.since_s))
         self._batch_of[first.uid] = batch
-        if len(batch.units) == 1 and not is_alone:  # the use may have changed since the refusal
+        if batch.units.peek() is refusal and not is_alone:  # the use may have changed, and it may pass held quota
             self._recheck((batch,))
 
     def remove(self, uid: PodUid) -> None:

@@ -97,6 +97,9 @@ class Rooms:
     def stand_ins(self) -> Iterator[PodInfo]:
         return (stand_in for room in self._rooms for stand_in in room.stand_ins)
 
+    def of(self, stand_in: Pod) -> Room | None:
+        return self._by_stand_in.get(stand_in.uid)
+
     def on(self, node_names: Iterable[str]) -> list[Room]:
         """Return the rooms that have a stand-in on these nodes, and are not open."""
         uids = (pod.uid for name in node_names for pod in self._nominations.pods_on(name))
