@@ -51,7 +51,6 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
         template_key: equal for entries with equal templates and rejecting plugins, so that they can share the answer
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
-        complete_s: for a group, the creation of the newest member with which it was admitted.
         gate_message: the reason of that plugin, if it is a user's.
     """
 
@@ -76,7 +75,6 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     template_key: bytes = b""
     spec_key: bytes = b""
     gate_message: str = ""
-    complete_s: float = -math.inf
 
     @property
     def info(self) -> PodInfo:
@@ -92,7 +90,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     def since_s(self) -> float:
         """The age of its `Seniority`. A creation is known only to the second, so the time of queueing breaks ties."""
         queued_s = self.initial_attempt_timestamp_s or self.timestamp_s
-        return min(queued_s, max(waits_since_s((self.info,), queued_s), self.complete_s) + 1)
+        return min(queued_s, waits_since_s((self.info,), queued_s) + 1)
 
     @property
     def pod(self) -> Pod:

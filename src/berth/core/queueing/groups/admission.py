@@ -10,7 +10,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go.
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from itertools import chain, count
+from itertools import chain, count, islice
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -20,6 +20,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.dead_ends import dead_end_of
 from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait, WaitReason
+from berth.core.cluster.min_resources import has_late_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.seniority import waits_since_s
 from berth.core.framework.group_interface import GangPlugin
@@ -321,6 +322,8 @@ class GroupAdmission:
         if first is not None and entry.is_admitted:
             if entry.first is None:
                 entry.complete_s = waits_since_s((each.info for each in self.members.in_order(tree)), self._clock())
+            is_late = self._groups.has_job_rules and has_late_members(entry.root, [first.info])
+            entry.driver_s = waits_since_s(islice(entry.root.scheduled_members(), 1)) if is_late else math.inf
             entry.first = first.info
             entry.incumbent_age = min((group.age for group in tree if group.is_incumbent), default=None)
             entry.has_changed = entry.tried != self._facts(quorum)
