@@ -80,8 +80,12 @@ class Overtaking:
         """Return the keys of a job and of the owner. The class of a PodGroup counts only inside its queue."""
         owner = self._owner.pod
         if (queue := self._quotas.queue_of(pod)) and queue is self._quotas.queue_of(owner):
-            return seniority_of(self._groups, pod, since_s), seniority_of(self._groups, owner, self._since_s)
+            return self._key_in_queue(pod, since_s), self._key_in_queue(owner, self._since_s)
         return Seniority(-pod.priority, since_s), Seniority(-owner.priority, self._since_s)
+
+    def _key_in_queue(self, pod: Pod, since_s: float) -> Seniority:
+        entry = self._queue.groups.entry_of(pod)
+        return seniority_of(self._groups, pod, min(since_s, entry.job_since_s) if entry else since_s)
 
     def passes_by_sort_key(self, pods: Sequence[PodInfo], since_s: float, *, in_question: bool) -> bool:
         """Say whether a user's plugin lets a job of the owner's queue, namespace and priority go first."""

@@ -322,11 +322,15 @@ class GroupAdmission:
         if first is not None and entry.is_admitted:
             if entry.first is None:
                 entry.complete_s = waits_since_s((each.info for each in self.members.in_order(tree)), self._clock())
-            is_late = self._groups.has_job_rules and has_late_members(entry.root, [first.info])
-            entry.driver_s = waits_since_s(islice(entry.root.scheduled_members(), 1)) if is_late else math.inf
+            entry.job_since_s = self._job_since_s(entry.root, first.info)
             entry.first = first.info
             entry.incumbent_age = min((group.age for group in tree if group.is_incumbent), default=None)
             entry.has_changed = entry.tried != self._facts(quorum)
+
+    def _job_since_s(self, group: Group, waiting: PodInfo) -> float:
+        if not (self._groups.has_job_rules and has_late_members(group, [waiting])):
+            return math.inf
+        return waits_since_s(islice(group.scheduled_members(), 1)) - 1  # before the drivers of the same second
 
     def size_of(self, entry: GroupEntry) -> int:
         """Return the number of members that wait with an entry now."""

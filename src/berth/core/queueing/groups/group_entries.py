@@ -45,7 +45,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         planned: the nodes that members had found when the attempt was interrupted. They take no room.
         first: a member with the highest priority. It gives the entry its position.
         complete_s: the creation of the newest member with which it was admitted.
-        driver_s: the creation of a running member, if the waiting ones are its late members.
+        job_since_s: the creation of a running member, if the waiting ones are its late members.
         size: the number of waiting members at the last count.
         incumbent_age: the `Group.age` of the oldest group in the tree that has bound members, but too few.
         is_admitted: it has enough members for an attempt.
@@ -71,7 +71,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     planned: dict[PodUid, str] = msgspec.field(default_factory=dict)
     first: PodInfo | None = None
     complete_s: float = -math.inf
-    driver_s: float = math.inf
+    job_since_s: float = math.inf
     size: int = 0
     incumbent_age: tuple[float, int] | None = None
     is_admitted: bool = False
@@ -109,7 +109,7 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     def since_s(self) -> float:
         """Executors are as old as their driver. Otherwise all waiting drivers would go before them."""
         queued_s = self.initial_attempt_timestamp_s or self.timestamp_s
-        return min(queued_s, self.driver_s, max(super().since_s, self.complete_s + 1))
+        return min(queued_s, self.job_since_s, max(super().since_s, self.complete_s + 1))
 
     @property
     def backoff_count(self) -> int:
