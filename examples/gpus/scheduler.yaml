@@ -12,6 +12,6 @@ profiles:
           - {name: NetworkTopology}
           - {name: VolcanoGangs}
     pluginConfig:
-      - {name: CapacityScheduling, args: {queuesFrom: Volcano}}
+      - {name: CapacityScheduling, args: {queuesFrom: Volcano, interruptedGangsPreempt: true}}
       - {name: DevicePacking, args: {onlyPodsWithDevices: true, respectPreferences: true}}
       - {name: NetworkTopology, args: {levels: [example.com/rack]}}

@@ -129,6 +129,7 @@ class Batch:
             cluster.preemptions.policy = cluster.attached(QuotaPolicy)
             cluster.groups.use_quotas(self.quotas)
         cluster.groups.classes_preempt = args is None or args.group_priority_preempts
+        self.quotas.interrupted_gangs_preempt = bool(args and args.interrupted_gangs_preempt)
         half_life_s = args.half_life.seconds if args else 0.0
         if half_life_s != self.quotas.history.half_life_s:
             self._fair_order = partial(self._fair_order)  # another function, so that the queue sorts anew

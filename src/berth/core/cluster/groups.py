@@ -66,6 +66,17 @@ class QuotaView(Protocol):
         """Say whether a limit that it shares with a *rival* would refuse a unit, after the rival and the *others*."""
 
 
+class Interruption(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The past of a gang that a failure has stopped. Recordings have it.
+
+    Attributes:
+        urgent_until_s: until then, it goes before other teams too, and may evict later jobs. 0 once it runs again.
+    """
+
+    first_start_s: float
+    urgent_until_s: float = 0.0
+
+
 class Group(msgspec.Struct, eq=False):
     """One group.
 
@@ -238,6 +249,7 @@ class Groups:
         has_job_rules: False if the configuration asks for the rules of 0.4, which know no operators.
         repeats_0_6: a cycle is repeated that 0.6 or an earlier release has recorded, and must keep its decision.
         follows_owners: True if the configuration lets pods join the PodGroup of their Job or StatefulSet.
+        interruptions: by `Group.job_key`. Each change makes a new mapping.
         quotas: None until `use_quotas`.
         changed: the keys of changed groups, and their `Group.job_key`. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
@@ -260,6 +272,7 @@ class Groups:
         self.expects_restarts = True
         self.has_job_rules = True
         self.repeats_0_6 = False
+        self.interruptions: Mapping[GroupKey, Interruption] = {}
         self.follows_owners = False
         self.replica_requests: ReplicaRequests = {}
         self._replicas: dict[GroupKey, dict[GroupKey, Group]] = {}  # the PodGroups of each replica, by `Group.job_key`
@@ -307,6 +320,20 @@ class Groups:
         if custom != self._custom_forms:
             self._custom_forms = custom
             self._count_pods()
+
+    def interruption_of(self, group: Group | None, *, urgent_at_s: float = 0.0) -> Interruption | None:
+        """Return the interruption of a gang that is not back yet."""
+        found = self.interruptions.get(group.job_key) if group and self.interruptions else None
+        return found if found and found.urgent_until_s > max(0.0, urgent_at_s) else None
+
+    def set_interruption(self, key: GroupKey, new: Interruption | None) -> None:
+        if self.interruptions.get(key) != new:
+            self.set_interruptions({job: each for job, each in {**self.interruptions, key: new}.items() if each})
+
+    def set_interruptions(self, interruptions: Mapping[GroupKey, Interruption]) -> None:
+        if interruptions != self.interruptions:
+            self.interruptions = interruptions
+            self.epoch += 1
 
     def switch_job_rules(self, *, is_on: bool) -> None:
         if is_on != self.has_job_rules:

@@ -19,18 +19,25 @@ class Seniority(NamedTuple):
 
     Attributes:
         rank: its priority, negated.
+        first_start_s: that of an interrupted gang. It is infinite for other jobs.
         since_s: see `waits_since_s`.
     """
 
     rank: int
+    first_start_s: float
     since_s: float
+
+    def differs_only_in_age(self, other: "Seniority") -> bool:
+        return self.rank == other.rank and self.first_start_s == other.first_start_s
 
 
 def seniority_of(groups: Groups, pod: Pod, since_s: float) -> Seniority:
     """Return the key of a pod's job. The PriorityClass of its PodGroup replaces that of the pod."""
     group = groups.of(pod)
     of_class = group.spec.order_priority if group else None
-    return Seniority(-(pod.priority if of_class is None else of_class), since_s)
+    interruption = groups.interruption_of(group)
+    first_start_s = interruption.first_start_s if interruption else math.inf
+    return Seniority(-(pod.priority if of_class is None else of_class), first_start_s, since_s)
 
 
 def waits_since_s(pods: Iterable[PodInfo], latest_s: float = math.inf) -> float:

@@ -106,5 +106,11 @@ def _object(struct: msgspec.Struct) -> Mapping[str, Any]:
 _ALWAYS_WRITTEN = frozenset({"filter_timeout", "url_prefix"})  # even if null or empty
 # These are written unless they have the default, as in an extender.
 _TERSE = frozenset(
-    {"delay_cache_until_active", "group_priority_preempts", "groups_for_owners", "report_plugin_refusals"}
+    {
+        "delay_cache_until_active",
+        "group_priority_preempts",
+        "groups_for_owners",
+        "interrupted_gangs_preempt",
+        "report_plugin_refusals",
+    }
 )

@@ -78,6 +78,7 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """Time after which past use counts half in the turn of queues and namespaces. 0s: only the queues' present use
     counts, and namespaces take no turns."""
     group_priority_preempts: bool = True
+    interrupted_gangs_preempt: bool = False
     """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
     waiting groups."""
     model_label: str = ""

@@ -119,7 +119,9 @@ class LifeCycle:
         """Take the next step for a job, if its time has come. A search that has paused calls *when_ready* later."""
         wait = job.wait
         now_s = self._tasks.now_s
-        ready_s = wait.since_s + self._wait_s(is_gang=job.is_gang)
+        groups = self._parts.cluster.groups
+        is_interrupted = isinstance(job.entry, GroupEntry) and groups.interruption_of(job.entry.root)
+        ready_s = wait.since_s + (0.0 if is_interrupted else self._wait_s(is_gang=job.is_gang))
         wait.wake_at_s = max(wait.wake_at_s, ready_s)
         if now_s < max(ready_s, wait.search_at_s) or wait.is_searching:
             return

@@ -10,6 +10,7 @@ each, and a gang wants 128. Nodes would idle for hours to start it, and the next
 Such a gang starts when there is room for it anyway. So that it cannot starve, it gets a hold after a day.
 """
 
+import math
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
@@ -198,8 +199,12 @@ class RoomHolding:
         """Give an unschedulable entry an attempt when its wait takes the next step, or may let it pass a hold."""
         if wait := self._held.waits.get(entry):
             self._queue.wake_at(entry, wait.wake_at_s)
+            self._queue.wake_at(entry, self._hand_over_at_s(entry))
             if named := self._named_hold(entry):
                 self._queue.wake_at(entry, wait.since_s + named.overtaking.wait_s)
+
+    def _hand_over_at_s(self, entry: QueueEntry) -> float:
+        return self._queue.groups.kept_room.becomes_hold_at_s(entry.root) if isinstance(entry, GroupEntry) else math.inf
 
     def _advance(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> WaitCause | None:
         is_gang = isinstance(entry, GroupEntry) and is_waiting_gang(self._parts, entry)
@@ -264,6 +269,7 @@ class RoomHolding:
         has_kept_room = isinstance(entry, GroupEntry) and any(
             map(self._queue.groups.kept_room.keeps_for, entry.by_leaf)
         )
+        has_kept_room = has_kept_room and self._parts.tasks.now_s < self._hand_over_at_s(entry)
         if has_kept_room or refusal_of(quotas_of(self._cluster), job.pods):
             return None
         queue = quotas_of(self._cluster).queue_of(job.pods[0].pod)
@@ -277,6 +283,8 @@ class RoomHolding:
         """
         entry = job.entry
         now_s = self._parts.tasks.now_s
+        if isinstance(entry, GroupEntry) and self._hand_over_at_s(entry) <= now_s:
+            self._queue.groups.kept_room.hand_over(entry.root)
         has_waited_long = now_s >= job.wait.since_s + _LONGEST_WAIT_S
         if not (has_waited_long or fits_beside_busy_teams(self._cluster, job.pods)):
             return None

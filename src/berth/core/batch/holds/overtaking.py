@@ -68,9 +68,9 @@ class Overtaking:
     def goes_first(
         self, pods: Sequence[PodInfo], since_s: float, own: Self | None, *, in_question: bool, wins_ties: bool = False
     ) -> bool:
-        """Say whether a job goes before the owner: by priority, then by the teams' standings, then by age."""
+        """Say whether a job goes before the owner: by `Seniority`, but the teams' standings come before age."""
         key, owners_key = self._keys(pods[0].pod, since_s)
-        is_tie = key.rank == owners_key.rank
+        is_tie = key.differs_only_in_age(owners_key)
         by_team = self.passes_by_standing(pods, since_s, own, in_question=in_question) if is_tie else None
         if by_team is not None:
             return by_team
@@ -81,7 +81,7 @@ class Overtaking:
         owner = self._owner.pod
         if (queue := self._quotas.queue_of(pod)) and queue is self._quotas.queue_of(owner):
             return self._key_in_queue(pod, since_s), self._key_in_queue(owner, self._since_s)
-        return Seniority(-pod.priority, since_s), Seniority(-owner.priority, self._since_s)
+        return Seniority(-pod.priority, math.inf, since_s), Seniority(-owner.priority, math.inf, self._since_s)
 
     def _key_in_queue(self, pod: Pod, since_s: float) -> Seniority:
         entry = self._queue.groups.entry_of(pod)
@@ -98,7 +98,7 @@ class Overtaking:
         now_s = self._history.now_s
         if (
             now_s >= self.by_sort_key_until_s
-            or key.rank != owners_key.rank
+            or not key.differs_only_in_age(owners_key)
             or self._quotas.queue_of(pod) is not self._quotas.queue_of(owner)
             or plugin.sort_key(pods[0], max(since_s, self._since_s)) >= plugin.sort_key(self._owner, self._since_s)
         ):

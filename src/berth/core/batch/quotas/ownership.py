@@ -63,6 +63,10 @@ class PlacedUnit(msgspec.Struct, eq=False):
         return -self.importance[1]
 
     @property
+    def started_s(self) -> float:
+        return self.importance[2]
+
+    @property
     def is_unpreemptable(self) -> bool:
         return not self.importance[0]
 
@@ -307,6 +311,8 @@ class Ownership:
         minimum = _unit(sorted(needed, key=_importance), priority) if needed else None
         if minimum is not None:
             minimum.is_minimum = True
+            if past := self._groups.interruptions.get(whole.job_key):  # a failure does not make it the youngest
+                minimum.importance = (*minimum.importance[:2], past.first_start_s, *minimum.importance[3:])
             spare = [charge for unit in further for charge in unit]
             minimum.further = Counter(map(role_of, spare))
             minimum.last_to_go = last_to_go(needed, spare) if spare else ()

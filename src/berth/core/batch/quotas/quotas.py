@@ -27,6 +27,7 @@ from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.accounts import Accounts
 from berth.core.batch.quotas.demand import Choice, Option, is_device
 from berth.core.batch.quotas.gang_minimum import GangMinimum
+from berth.core.batch.quotas.later_jobs import later_jobs
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.model_options import ModelOptions
 from berth.core.batch.quotas.nominated_by_queue import NominatedByQueue
@@ -111,6 +112,7 @@ class Quotas(Accounts):
         self._allocatable: dict[str, int] = {}
         self._nodes_version = -1  # of that sum
         self.nominated = NominatedByQueue(cache, self._tree, self._routes, self.priority_of)
+        self.interrupted_gangs_preempt = False
         self.older_jobs = OlderJobs(cache, self.nominated, self._loads, self.models)
         self.model_options = ModelOptions(cache, self.models, self._loads)
         self.has_limits = True
@@ -396,9 +398,24 @@ class Quotas(Accounts):
         if unit is None:
             return ()
         levels = tuple(level for level in unit.queue.path if self.is_due(unit, level, without))
-        if levels and (older := self.older_jobs.ahead_of(unit.queue, unit.pods)):
+        if levels and (older := [*self.older_jobs.ahead_of(unit.queue, unit.pods), *self._to_be_replaced(unit)]):
             return tuple(level for level in levels if self.is_due(unit, level, without, older))
         return levels
+
+    def _to_be_replaced(self, unit: Unit) -> Iterator[Load]:
+        """Yield the terminating members of the interrupted gangs in a unit's queue. They keep their guarantee."""
+        groups = self._cache.groups
+        first = unit.pods[0].pod
+        if not groups.interruptions or groups.interruption_of(groups.of(first)):
+            return
+        for key, interruption in groups.interruptions.items():
+            if self.history.now_s < interruption.urgent_until_s:
+                ending = (group for group in groups.of_job(key) if len(group.placed) > group.scheduled)
+                for charge in filter(None, (self._ledger.charges.get(uid) for it in ending for uid in it.placed)):
+                    if charge.queue is not unit.queue or self.priority_of(charge.info.pod) < self.priority_of(first):
+                        break
+                    if charge.info.pod.metadata.deletion_timestamp:
+                        yield charge.load
 
     def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
         """Return the levels at which a unit is due, or would be once it has evicted the less important pods."""
@@ -407,11 +424,28 @@ class Quotas(Accounts):
         return self.due_levels(unit, [load for placed in self.less_important(unit) for load in placed.loads])
 
     def less_important(self, unit: Unit) -> list[PlacedUnit]:
-        """Return the running units of a waiting unit's queue that have a lower priority."""
+        """Return the running units of a waiting unit's queue that have a lower priority, or are `displaced`."""
         priority = self.priority_of(unit.pods[0].pod)
         if min(unit.queue.priorities, default=priority) >= priority and not self._cache.groups.has_classes:
+            return self.displaced(unit)
+        return [it for it in self.ownership.units(unit.queue) if it.priority < priority] + self.displaced(unit)
+
+    def displaced(self, unit: Unit) -> list[PlacedUnit]:
+        """Return the running units of its own queue and priority that an interrupted gang may evict."""
+        groups = self._cache.groups
+        group = groups.of(unit.pods[0].pod) if self.interrupted_gangs_preempt and groups.interruptions else None
+        interruption = groups.interruption_of(group, urgent_at_s=self.history.now_s)
+        if (
+            group is None
+            or interruption is None
+            or len(unit.pods) > max(group.missing, group.spec.min_count - group.bound)
+        ):
             return []
-        return [placed for placed in self.ownership.units(unit.queue) if placed.priority < priority]
+        priority = self.priority_of(unit.pods[0].pod)
+        equals = [it for it in self.ownership.units(unit.queue) if it.priority == priority]
+        whole = self.demand_of({pod.uid: pod for pod in (*unit.pods, *group.scheduled_members())}.values())
+        size = {name: whole[name] for name in self.contested(whole) or whole}
+        return later_jobs(equals, interruption.first_start_s, size, self.history.now_s)
 
     def may_evict(self, unit: Unit) -> bool:
         with self.models.trying({}):

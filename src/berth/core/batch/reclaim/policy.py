@@ -5,7 +5,7 @@ queues run on borrowed room, whatever their priority. It prefers victims in this
 
 1. Pods that are leaving anyway.
 2. Units of other queues that use a resource which it lacks on their node, in the order of `lenders`.
-3. The pods of its own queue, by priority.
+3. The pods of its own queue, by priority. For an interrupted gang, `later_jobs` adds some of its own priority.
 
 A member that is alone in its role, such as a driver, goes after the others of its gang. Without a gang, a pod goes
 after the pods that it controls, because they would end with it. `QuotaRules` says which victims go together.
@@ -97,7 +97,11 @@ class QuotaPolicy(PriorityPolicy):
         takers = self._quotas.units_by_model(preemptors)
         used = (takers.get(self._quotas.models.by_node(victim) or "") for victim in victims)
         taker = next(filter(None, (*used, *takers.values())), None)
-        return {victim.uid: reclaim_texts.reclaim_of(taker, self._quotas.unit_of([victim])) for victim in victims}
+        reclaims = {victim.uid: reclaim_texts.reclaim_of(taker, self._quotas.unit_of([victim])) for victim in victims}
+        if taker is not None:
+            displaced = (pod.uid for placed in self._quotas.displaced(taker) for pod in placed.pods)
+            reclaims |= dict.fromkeys(filter(reclaims.__contains__, displaced), reclaim_texts.after_failure(taker))
+        return reclaims
 
     def counted_work(self, victim: PodInfo) -> Iterator[tuple[str, str, int]]:
         if unit := self._quotas.unit_of([victim]):
@@ -120,6 +124,8 @@ class QuotaPolicy(PriorityPolicy):
         uses_freed_room = bool(rules.due_levels) or _is_nominated(unit)
         priority, priorities = self._priorities_in_queues(preemptor, pods)
         may_evict = priorities < priority
+        if displaced := [pod.uid for placed in self._quotas.displaced(unit) for pod in placed.pods]:
+            may_evict.put(_known(pods.cells.cells_of(displaced)), True)
         is_asked = pods.is_used if uses_freed_room else may_evict
         kinds = np.full(may_evict.shape, _OTHER, dtype=np.int8)
         kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
@@ -225,7 +231,10 @@ class QuotaPolicy(PriorityPolicy):
 
     def _coverage(self, unit: Unit | None) -> object:
         """Return what the guarantees cover of a unit. Units that agree in this may evict the same pods."""
-        return unit and (self._quotas.due_levels(unit), [exceeded_by(unit, level) for level in unit.queue.path])
+        if unit is None:
+            return None
+        exceeded = [exceeded_by(unit, level) for level in unit.queue.path]
+        return self._quotas.due_levels(unit), exceeded, bool(self._quotas.displaced(unit))
 
     def _with_further(self, needed: Sequence[PodInfo], members: Sequence[PodInfo]) -> Sequence[PodInfo]:
         """Return the needed members, and as many further ones as exceed no limit, and no further guarantee."""
@@ -372,7 +381,7 @@ class QuotaPolicy(PriorityPolicy):
                     gang.rights = gang.rights._replace(may_reclaim=True)
             return gang.rights
         last = self._last_rights
-        version = self._cluster.nominations.version, self._quotas.models.tried.get(pod.uid)
+        version = self._cluster.nominations.version, self._cluster.groups.epoch, self._quotas.models.tried.get(pod.uid)
         if last is None or last[0] is not pod or last[1] != version or pod.spec.resource_claims:
             last = self._last_rights = pod, version, self._rights_of(self._unit_of(pod))
         return last[2]

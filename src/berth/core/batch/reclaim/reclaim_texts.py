@@ -58,5 +58,10 @@ def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:
     return Reclaim(victim.queue.name, taker.queue.name, note)
 
 
+def after_failure(taker: Unit) -> Reclaim:
+    name = taker.queue.name
+    return Reclaim(name, name, f"a gang of {name} that had started earlier needed the room to return after a failure")
+
+
 def _amounts(amounts: Demand, names: Iterable[str]) -> str:
     return " and ".join(f"{quantity_text(name, amounts[name])} {name}" for name in sorted(names))

@@ -50,6 +50,8 @@ def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> Job
         return None
     if group.children or group.scheduled or not group.missing or not quotas_of(parts.cluster).is_on:
         return None
+    if parts.cluster.groups.interruption_of(group):  # it has room and rights of its own
+        return None
     needed = parts.queue.needed_pods(entry)
     if len(needed) < len(entry.members) and len(by_spec(entry.members)) > 1:
         return None

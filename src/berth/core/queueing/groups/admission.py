@@ -180,6 +180,8 @@ class GroupAdmission:
         entry.needed = quorum.needed
         entry.tried = self._facts(quorum)
         entry.reported = None
+        if not in_question:
+            self.kept_room.interruptions.check_size(entry.root, entry.members)
         if incumbents := [group for group in tree if group.is_incumbent or group.is_restarting]:
             owners = {group.job_key for group in incumbents}
             self._rooms.open_for(owners, min(map(precedence_of, incumbents)), entry.pod)
@@ -324,10 +326,15 @@ class GroupAdmission:
                 entry.complete_s = waits_since_s((each.info for each in self.members.in_order(tree)), self._clock())
             entry.job_since_s = self._job_since_s(entry.root, first.info)
             entry.first = first.info
-            entry.incumbent_age = min((group.age for group in tree if group.is_incumbent), default=None)
+            entry.incumbent_age = min((group.age for group in tree if self._has_idle_room(group)), default=None)
             entry.has_changed = entry.tried != self._facts(quorum)
 
+    def _has_idle_room(self, group: Group) -> bool:
+        return group.is_incumbent or self._groups.interruption_of(group, urgent_at_s=self._clock()) is not None
+
     def _job_since_s(self, group: Group, waiting: PodInfo) -> float:
+        if interruption := self._groups.interruption_of(group):
+            return interruption.first_start_s
         if not (self._groups.has_job_rules and has_late_members(group, [waiting])):
             return math.inf
         return waits_since_s(islice(group.scheduled_members(), 1)) - 1  # before the drivers of the same second

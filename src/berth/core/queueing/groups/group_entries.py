@@ -45,9 +45,10 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         planned: the nodes that members had found when the attempt was interrupted. They take no room.
         first: a member with the highest priority. It gives the entry its position.
         complete_s: the creation of the newest member with which it was admitted.
-        job_since_s: the creation of a running member, if the waiting ones are its late members.
+        job_since_s: for late members, the creation of a running one. For an interrupted gang, its first start.
         size: the number of waiting members at the last count.
-        incumbent_age: the `Group.age` of the oldest group in the tree that has bound members, but too few.
+        incumbent_age: the `Group.age` of the oldest group in the tree that has too few bound members, or has just been
+            interrupted.
         is_admitted: it has enough members for an attempt.
         has_changed: its members or objects have changed since its last attempt.
         goes_whole: its next attempt must not pause; see `large_groups`.

@@ -22,10 +22,19 @@ from berth.core.cluster.room_texts import name_for, time_text
 from berth.core.cluster.stand_ins import Purpose, kept_claims, stand_in_for
 from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.queueing.heap import KeyedHeap
-from berth.core.queueing.rooms.restarts import REPLACED_BY_JOB_WITHIN_S, Restarts, is_disrupted, old_pods
+from berth.core.queueing.rooms.interruptions import Interruptions
+from berth.core.queueing.rooms.restarts import (
+    REPLACED_BY_JOB_WITHIN_S,
+    Restarts,
+    after_pause_s,
+    is_disrupted,
+    is_preempted,
+    old_pods,
+)
 from berth.core.queueing.rooms.rooms import Precedence, Room, Rooms
 
 KEPT_S: Final = 300.0  # from the last loss; a Job backs off for minutes before it replaces a failed pod
+_FOR_SEARCH_S: Final = 5.0  # the search for a hold may have to pause for other pods
 _REPLACED_WITHIN_S: Final = 10.0  # most controllers create a replacement at once
 
 
@@ -73,7 +82,8 @@ class KeptRoom:
     def __init__(self, cluster: Cluster, rooms: Rooms, clock: Callable[[], float]) -> None:
         self._cluster = cluster
         self._clock = clock
-        self._restarts = Restarts(cluster.groups)
+        self._restarts = Restarts(cluster)
+        self.interruptions = Interruptions(cluster.groups)
         self._rooms = rooms
         self._vacancies: KeyedHeap[GroupKey, Vacancy] = KeyedHeap()  # by `next_end_s`
 
@@ -90,22 +100,18 @@ class KeptRoom:
         """Keep the room of a lost member. Returns False if the group has no claim to the room."""
         pod = lost.info.pod
         key = group.job_key
-        if is_disrupted(pod) or not self._cluster.groups.expects_restarts:
-            self._restarts.end(key)
-        elif is_of_job(pod) and pod.metadata.deletion_timestamp is None:
-            self._restarts.expect_pause(key)
+        self._restarts.member_lost(key, pod)
+        self.interruptions.member_lost(group, pod, now_s)
         self._restarts.follow(key, self._cluster.groups.of_job(key) or [group], now_s)
         restart = self._restarts.of(key)
-        if not (restart or _wanted(group)) or any(
-            each.reason == "PreemptionByScheduler" for each in pod.status.conditions
-        ):
+        if not (restart or _wanted(group)) or is_preempted(pod):
             return False
         room = self._vacancies.remove(key)
         if room is None:
             name = f"{group.namespace}/{group.name}"
             room = Vacancy(owner=key, owner_name=name, precedence=precedence_of(group), until_s=now_s, group=group)
-        room.until_s = now_s + KEPT_S
-        room.awaits_until_s = max(now_s + _replaced_within_s(pod), room.awaits_until_s or now_s)
+        room.awaits_until_s = max(now_s + self._replaced_within_s(pod), room.awaits_until_s or now_s)
+        room.until_s = max(now_s + KEPT_S, room.awaits_until_s)
         room.size = max(len(group.placed) + 1, room.size)
         room.told.clear()
         self._vacancies.put(key, room, room.next_end_s)
@@ -113,13 +119,31 @@ class KeptRoom:
         self._rooms.add(room, stand_in_for(lost.info, lost.node_name, room.purpose, claims=claims))
         return True
 
+    def _replaced_within_s(self, lost: Pod) -> float:
+        """Return the time within which a replacement for a lost pod is expected.
+
+        A Job replaces a failed or evicted pod after minutes at worst, but a deleted pod may be a scale-down.
+        """
+        if not is_of_job(lost):
+            return _REPLACED_WITHIN_S
+        if lost.metadata.deletion_timestamp and not is_disrupted(lost):
+            return REPLACED_BY_JOB_WITHIN_S
+        return max(KEPT_S, after_pause_s(lost)) if self._cluster.groups.has_job_rules else KEPT_S
+
+    def becomes_hold_at_s(self, group: Group) -> float:
+        """Return the time from which the room of an interrupted gang that still lacks a node may become held room."""
+        room = self._vacancies.get(group.job_key)
+        if room is None or group.placed or not self._cluster.groups.interruption_of(group):
+            return math.inf
+        return room.until_s - _FOR_SEARCH_S
+
     def used(self, key: GroupKey, node_name: str) -> None:
         """Remove one stand-in from the node of a new member."""
         if (room := self._vacancies.get(key)) and node_name in (names := room.node_names):
             self._rooms.free(room, names.index(node_name))
 
     def hand_over(self, group: Group) -> tuple[list[str], list[PodInfo]]:
-        """End the restart of a job whose first members have nodes. Returns its kept nodes, and its old pods."""
+        """End the restart of a job that gets other room. Returns its kept nodes, and its old pods."""
         key = group.job_key
         node_names = []
         if self._restarts.of(key):
@@ -135,6 +159,7 @@ class KeptRoom:
         if groups and groups[-1].job_key != key:
             return  # a replica, whose key is among the changes too
         self._restarts.follow(key, groups, now_s)
+        self.interruptions.follow(key, groups, self._restarts.last_run(key), now_s)
         if (room := self._vacancies.get(key)) is None:
             return
         if groups and groups[-1] is not room.group:  # its PodGroup has been created again
@@ -190,16 +215,6 @@ def precedence_of(incumbent: Group) -> Precedence:
     A gang that restarts comes after all of these, and before held room.
     """
     return 0, incumbent.is_restarting, *incumbent.age
-
-
-def _replaced_within_s(lost: Pod) -> float:
-    """Return the time within which a replacement for a lost pod is expected.
-
-    A Job replaces a failed or evicted pod after minutes at worst, but a deleted pod may be a scale-down.
-    """
-    if not is_of_job(lost):
-        return _REPLACED_WITHIN_S
-    return KEPT_S if is_disrupted(lost) or lost.metadata.deletion_timestamp is None else REPLACED_BY_JOB_WITHIN_S
 
 
 def _wanted(group: Group) -> int:

@@ -1,7 +1,7 @@
 """`Restarts`: says which gangs may be restarting whole, and until when they keep their room.
 
 A JobSet restarts by deleting all its pods, and creating them again. Until the new pods exist, that looks like the end
-of a job. So all times are short. A gang whose member has succeeded or was evicted does not count as restarting.
+of a job. So all times are short. A gang whose member has succeeded or was preempted does not count as restarting.
 
 A replica of a LeaderWorkerSet loses its PodGroup before its pods end, and an update gives it another one. So a run is
 known by `Group.job_key`, and a replica's run outlasts its PodGroups while they have pods.
@@ -14,7 +14,8 @@ from typing import Final
 import msgspec
 
 from berth.api.pod import Pod
-from berth.core.cluster.groups import Group, GroupKey, Groups
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.kueue_gangs import has_ended
 from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.heap import KeyedHeap
@@ -25,6 +26,10 @@ _TRIED_WITHIN_S: Final = 10.0  # further time for new pods that exist; it is the
 _ENDED_WITHIN_S: Final = 290.0  # after the first old pod; a checkpoint takes minutes, and all ends within five
 _ENDED_WITHIN_S_BY_OLD_RULES: Final = 45.0
 _WITHOUT_OBJECT_S: Final = 2.0  # the pods of a deleted job mostly take longer to end, so it delays nobody
+_LOSSES: Final = "batch.kubernetes.io/job-index-failure-count", "batch.kubernetes.io/job-index-ignored-failure-count"
+_FIRST_PAUSE_S: Final = 10.0  # of the Job controller; it doubles with each loss of an index
+_LONGEST_PAUSE_S: Final = 600.0
+_STEADY_PAUSES: Final = 3  # a run is also short unless it lasts this many times as long as the pause after it
 _STEADY_S: Final = 600.0  # beside a run of this length, a restart wastes little
 _MOST_SHORT_RUNS: Final = 3  # in a row; a job that fails more often is broken, and must queue again
 
@@ -36,6 +41,8 @@ class Run(msgspec.Struct):
         size: the gang's minimum, or the size of a replica.
         short_runs: how many runs in a row have stopped early.
         has_stopped: at some time, no member was running.
+        is_drained: a member has left a cordoned node, so the run is not short by its own fault.
+        is_empty: since its stop, all old pods have gone.
         is_final: no restart is expected.
         created_within_s: the new pods must exist so soon after the last old one.
         awaits_until_s: they must exist by then.
@@ -46,6 +53,8 @@ class Run(msgspec.Struct):
     is_replica: bool
     short_runs: int = 0
     has_stopped: bool = False
+    is_drained: bool = False
+    is_empty: bool = False
     is_final: bool = False
     created_within_s: float = _CREATED_WITHIN_S
     awaits_until_s: float = math.inf
@@ -54,12 +63,17 @@ class Run(msgspec.Struct):
     def until_s(self) -> float:
         return self.awaits_until_s + _TRIED_WITHIN_S
 
+    @property
+    def is_in_a_loop(self) -> bool:
+        return self.short_runs > _MOST_SHORT_RUNS
+
 
 class Restarts:
     """The last run of each gang. It outlasts the PodGroup for a moment, since that may be created again."""
 
-    def __init__(self, groups: Groups) -> None:
-        self._groups = groups
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._groups = cluster.groups
         self._runs: dict[GroupKey, Run] = {}
         self._to_forget: KeyedHeap[GroupKey, tuple[float, GroupKey]] = KeyedHeap()  # the runs without a PodGroup
 
@@ -81,10 +95,23 @@ class Restarts:
         if run := self._runs.get(key):
             run.is_final = True
 
-    def expect_pause(self, key: GroupKey) -> None:
-        """Note that a pod of a Job has failed. Its controller pauses before it creates the next."""
-        if (run := self._runs.get(key)) and self._groups.has_job_rules:
-            run.created_within_s = REPLACED_BY_JOB_WITHIN_S
+    def member_lost(self, key: GroupKey, pod: Pod) -> None:
+        if (run := self._runs.get(key)) is None:
+            return
+        self._note_cause(run, pod)
+        run.is_final |= not self._groups.expects_restarts
+        has_failed = is_disrupted(pod) or pod.metadata.deletion_timestamp is None
+        if has_failed and is_of_job(pod) and self._groups.has_job_rules:
+            run.created_within_s = max(run.created_within_s, after_pause_s(pod))
+
+    def _note_cause(self, run: Run, old: Pod) -> None:
+        if is_disrupted(old) or is_preempted(old):
+            run.is_final |= is_preempted(old) or not self._groups.has_job_rules
+            node = self._cluster.node(old.spec.node_name)
+            run.is_drained |= node is not None and node.spec.unschedulable
+
+    def last_run(self, key: GroupKey) -> Run | None:
+        return self._runs.get(key)
 
     def follow(self, key: GroupKey, groups: Sequence[Group], now_s: float) -> None:
         """Follow a change of a job. Its *groups* are those that have an object or members, the newest last."""
@@ -120,9 +147,15 @@ class Restarts:
     def _follow_stop(self, run: Run, old: Sequence[PodInfo], now_s: float) -> None:
         if not run.has_stopped:
             run.has_stopped = True
-            run.short_runs = run.short_runs + 1 if now_s - run.started_s < _STEADY_S else 0
-            run.is_final |= run.short_runs > _MOST_SHORT_RUNS
-            run.is_final |= any(is_disrupted(member.pod) for member in old)
+            for member in old:
+                self._note_cause(run, member.pod)
+            is_short = now_s - run.started_s < max(_STEADY_S, _STEADY_PAUSES * run.created_within_s)
+            run.short_runs = run.short_runs + (not run.is_drained) if is_short else 0
+            run.is_final |= run.is_in_a_loop
+        if not (old or run.is_empty):
+            run.is_empty = True
+            if now_s < run.awaits_until_s and run.created_within_s > REPLACED_BY_JOB_WITHIN_S:
+                run.awaits_until_s = now_s + run.created_within_s
         if len(old) < run.size:  # until then, the old pods keep the room themselves
             ended_within_s = _ENDED_WITHIN_S if self._groups.has_job_rules else _ENDED_WITHIN_S_BY_OLD_RULES
             run.awaits_until_s = min(run.awaits_until_s, now_s + (ended_within_s if old else run.created_within_s))
@@ -151,6 +184,17 @@ def old_pods(groups: Sequence[Group]) -> list[PodInfo]:
 
 def _has_object(group: Group) -> bool:
     return group.object is not None and not group.object.metadata.deletion_timestamp
+
+
+def after_pause_s(lost: Pod) -> float:
+    """Return the time within which a Job replaces a failed pod. Only with `backoffLimitPerIndex` is its pause known."""
+    counts = (lost.metadata.annotations.get(name, "")[:2] for name in _LOSSES)
+    losses = sum(int(text) for text in counts if text.isdecimal())
+    return min(_FIRST_PAUSE_S * 2.0**losses, _LONGEST_PAUSE_S) + REPLACED_BY_JOB_WITHIN_S - _FIRST_PAUSE_S
+
+
+def is_preempted(pod: Pod) -> bool:
+    return any(condition.reason == "PreemptionByScheduler" for condition in pod.status.conditions)
 
 
 def is_disrupted(pod: Pod) -> bool:

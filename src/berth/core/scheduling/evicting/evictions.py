@@ -320,6 +320,7 @@ class Evictions:
     ) -> RecordEvent:
         if reclaim is not None:
             suffix = f"{suffix.removesuffix('.')}: {reclaim.note}"
+        if reclaim is not None and reclaim.giver != reclaim.taker:
             self._parts.observer.pod_reclaimed(reclaim.giver, reclaim.taker)
         self._tasks.emit(event := _preempted(eviction, victim.pod, suffix))
         return event

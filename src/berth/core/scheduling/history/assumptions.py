@@ -41,7 +41,12 @@ def nominated_line(cluster: Cluster, name: NodeName, now_s: float = 0.0) -> Nomi
 
 
 def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:
-    return StuckLine(t=now_s, stuck=tuple(cluster.preemptions.stuck), leaving=tuple(cluster.preemptions.leaving))
+    return StuckLine(
+        t=now_s,
+        stuck=tuple(cluster.preemptions.stuck),
+        leaving=tuple(cluster.preemptions.leaving),
+        interrupted=cluster.groups.interruptions,
+    )
 
 
 class RecordedUsage(Protocol):
@@ -79,6 +84,7 @@ class Assumptions:
         self._usage = usage
         self._usage_at_step = self._usage.at_step
         self._last_victims: tuple[PodUid | None, tuple[PodUid, ...]] = None, ()  # the last stuck one, all leaving ones
+        self._interruptions = cluster.groups.interruptions
         feeds = {name: cache.feed for name, cache in self._caches.items()} | {ALLOCATION: cluster.device_claims.feed}
         self._followers = [(feed, partial(self._touch, name)) for name, feed in feeds.items()]
         for feed, follower in self._followers:
@@ -103,7 +109,8 @@ class Assumptions:
             self._usage_at_step = self._usage.at_step
             write(usage_line(self._usage, now_s))
         victims = next(reversed(cluster.preemptions.stuck), None), tuple(cluster.preemptions.leaving)
-        if victims != self._last_victims:
+        if victims != self._last_victims or self._interruptions is not cluster.groups.interruptions:
+            self._interruptions = cluster.groups.interruptions
             self._last_victims = victims
             write(stuck_line(cluster, now_s))
 

@@ -15,7 +15,7 @@ from berth.api.past_use import SavedHistory, SavedUsage
 from berth.api.pod import Pod
 from berth.core.cluster import group_kinds, kinds
 from berth.core.cluster.group_forms import CUSTOM_FORMS
-from berth.core.cluster.groups import GroupKey
+from berth.core.cluster.groups import GroupKey, Interruption
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.quota_kinds import ELASTIC_QUOTA, VOLCANO_QUEUE
 from berth.core.cluster.topology.hyper_nodes import HYPER_NODE
@@ -130,11 +130,15 @@ class NominatedLine(LineFields, frozen=True, kw_only=True):
 
 
 class StuckLine(LineFields, frozen=True, kw_only=True):
-    """The victims of preemptions that have overstayed their grace period, and those that are about to terminate."""
+    """The victims of preemptions that have overstayed their grace period, and those that are about to terminate.
+
+    It also has the gangs that a failure has interrupted.
+    """
 
     t: Time = 0.0
     stuck: tuple[PodUid, ...]
     leaving: tuple[PodUid, ...] = ()
+    interrupted: Mapping[GroupKey, Interruption] = {}
 
 
 class UsageLine(LineFields, frozen=True, kw_only=True):

@@ -1,10 +1,11 @@
 """`Restorer`: gives a scheduler the state that recorded lines describe."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from berth.api.meta import NodeName
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.groups import GroupKey, Interruption
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import from_recorded
@@ -26,6 +27,7 @@ class Restorer:
         self._nominated: dict[NodeName, list[PodInfo]] = {}  # as recorded
         self._renominated: set[NodeName] = set()  # the nodes with a new line since `restore_nominations`
         self._nominations_version = 0
+        self._interruptions: Mapping[GroupKey, Interruption] = {}  # as recorded
 
     def restore(self, line: HistoryLine) -> None:
         match line:
@@ -41,6 +43,7 @@ class Restorer:
             case lines.StuckLine():
                 self._cluster.preemptions.stuck = dict.fromkeys(line.stuck)
                 self._cluster.preemptions.leaving = dict.fromkeys(line.leaving)
+                self._interruptions = line.interrupted
             case lines.UsageLine():
                 self._usage.restore(line.pasts, line.pasts.teams if line.at_step is None else line.at_step)
             case _:
@@ -82,7 +85,8 @@ class Restorer:
             cache.restore(assumed)
 
     def restore_nominations(self) -> None:
-        """Replace the nominations that the scheduler has derived from events with the recorded ones."""
+        """Replace the nominations and interruptions that the scheduler has derived with the recorded ones."""
+        self._cluster.groups.set_interruptions(self._interruptions)
         nominations = self._cluster.nominations
         touched = nominations.touched_since(self._nominations_version)
         names = self._renominated | (nominations.nodes() | self._nominated.keys() if touched is None else touched)
