@@ -3,6 +3,7 @@ podGroups:
   forOwners: true  # one annotation makes a gang of a Job or StatefulSet
 quotas:
   from: Volcano  # guarantees and limits; this also turns on the packing of GPU pods
+  interruptedGangsPreempt: true  # after a node fails, a gang may evict later jobs of its team
 topology:
   levels: [example.com/rack]  # your nodes' labels, the widest first
 rbac:

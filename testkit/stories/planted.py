@@ -147,7 +147,7 @@ FAULTS: Final = (
     Fault(
         "a failure costs a gang its age",
         "batch/order/namespace_order.py",
-        "return min(queued_s, seconds_of(entry.info.pod.metadata.creation_timestamp, queued_s) + 1)",
+        "return entry.since_s",
         "return entry.timestamp_s",
     ),
     Fault("a gang in parts loses its quota", _REST, " or _takes_quota(cluster, rest, pods, others)", ""),

@@ -218,6 +218,7 @@ tolerations:
 {{- if eq $from "Volcano" }}{{ $_ := set $args "queuesFrom" $from }}{{ end -}}
 {{- with (.Values.quotas).halfLife }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "halfLife" . }}{{ end }}{{ end -}}
 {{- if and (eq (toString (.Values.quotas).groupPriorityPreempts) "false") (include "berth.queuesOfProfiles" $config.profiles) }}{{ $_ := set $args "groupPriorityPreempts" false }}{{ end -}}
+{{- if and (.Values.quotas).interruptedGangsPreempt (include "berth.queuesOfProfiles" $config.profiles) }}{{ $_ := set $args "interruptedGangsPreempt" true }}{{ end -}}
 {{- with (.Values.quotas).modelLabel }}{{ if include "berth.queuesOfProfiles" $config.profiles }}{{ $_ := set $args "modelLabel" . }}{{ end }}{{ end -}}
 {{- $network := dict -}}
 {{- with (.Values.topology).levels }}{{ $_ := set $network "levels" . }}{{ end -}}

@@ -78,9 +78,10 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """Time after which past use counts half in the turn of queues and namespaces. 0s: only the queues' present use
     counts, and namespaces take no turns."""
     group_priority_preempts: bool = True
-    interrupted_gangs_preempt: bool = False
     """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
     waiting groups."""
+    interrupted_gangs_preempt: bool = False
+    """After a failure, a gang may evict the jobs of its queue and priority that started after it and are no larger."""
     model_label: str = ""
     """The node label that tells GPU models apart. Quotas can then name one model as `RESOURCE.model.VALUE`."""
 

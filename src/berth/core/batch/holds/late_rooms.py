@@ -32,6 +32,7 @@ from berth.core.cluster.groups import Form, Group, GroupKey
 from berth.core.cluster.min_resources import requests_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.room_texts import name_for, time_text
+from berth.core.cluster.seniority import waits_since_s
 from berth.core.cluster.stand_ins import Purpose, stand_in_for
 from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.queueing.groups.group_entries import GroupEntry
@@ -118,9 +119,10 @@ class LateRooms:
                 if name := next((name for name in left if asked <= left[name]), ""):
                     left[name] -= asked
                     nodes[member.uid] = name
-        # A hold there was planned around this room. Until its awaited pods end, it would keep the members out.
+        # A younger job's hold was planned around this room. Until its awaited pods end, it would keep the members out.
         for other in self._rooms.on(nodes.values()):
-            if other.awaited and self._rooms.counts(room.stand_ins[0].pod, against=other.members[0].pod):
+            is_younger = other.awaited and waits_since_s(other.members) >= entry.root.spec.created_s
+            if is_younger and self._rooms.counts(room.stand_ins[0].pod, against=other.members[0].pod):
                 self._rooms.open(other)
         return nodes
 
