@@ -83,11 +83,11 @@ def test_no_room_is_kept_after_success():
 
 @pytest.mark.parametrize("reason", ["PreemptionByScheduler", "EvictionByEvictionAPI"])
 @pytest.mark.parametrize("victim", [0, 1])
-def test_no_room_is_kept_after_an_eviction(reason, victim):
+def test_room_is_kept_after_a_drain_but_not_after_a_preemption(reason, victim):
     _, *old = a_gang("job")
     status = {"conditions": [{"type": "DisruptionTarget", "status": "True", "reason": reason}]}
     teams = contested().arrive(merge_patch(old[victim], {"status": status}))
-    assert remove(teams, old).settle(4).bound("rival")
+    assert bool(remove(teams, old).settle(4).bound("rival")) is (reason == "PreemptionByScheduler")
 
 
 def test_an_owner_takes_borrowed_room_at_once():

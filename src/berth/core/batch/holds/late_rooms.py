@@ -121,7 +121,7 @@ class LateRooms:
                     nodes[member.uid] = name
         # A younger job's hold was planned around this room. Until its awaited pods end, it would keep the members out.
         for other in self._rooms.on(nodes.values()):
-            is_younger = other.awaited and waits_since_s(other.members) >= entry.root.spec.created_s
+            is_younger = other.awaited and waits_since_s(other.members) >= waits_since_s(room.stand_ins)
             if is_younger and self._rooms.counts(room.stand_ins[0].pod, against=other.members[0].pod):
                 self._rooms.open(other)
         return nodes

@@ -25,6 +25,7 @@ REPLACED_BY_JOB_WITHIN_S: Final = 25.0  # a Job waits 10 s after one lost pod, a
 _TRIED_WITHIN_S: Final = 10.0  # further time for new pods that exist; it is the longest backoff by default
 _ENDED_WITHIN_S: Final = 290.0  # after the first old pod; a checkpoint takes minutes, and all ends within five
 _ENDED_WITHIN_S_BY_OLD_RULES: Final = 45.0
+_CLEARED_WITHIN_S: Final = 1800.0  # if new pods wait for one on a dead node; tools and people mostly clear it by then
 _WITHOUT_OBJECT_S: Final = 2.0  # the pods of a deleted job mostly take longer to end, so it delays nobody
 _LOSSES: Final = "batch.kubernetes.io/job-index-failure-count", "batch.kubernetes.io/job-index-ignored-failure-count"
 _FIRST_PAUSE_S: Final = 10.0  # of the Job controller; it doubles with each loss of an index
@@ -40,7 +41,7 @@ class Run(msgspec.Struct):
     Attributes:
         size: the gang's minimum, or the size of a replica.
         short_runs: how many runs in a row have stopped early.
-        has_stopped: at some time, no member was running.
+        stopped_s: the first time at which no member was running.
         is_drained: a member has left a cordoned node, so the run is not short by its own fault.
         is_empty: since its stop, all old pods have gone.
         is_final: no restart is expected.
@@ -52,12 +53,16 @@ class Run(msgspec.Struct):
     started_s: float
     is_replica: bool
     short_runs: int = 0
-    has_stopped: bool = False
+    stopped_s: float = math.inf
     is_drained: bool = False
     is_empty: bool = False
     is_final: bool = False
     created_within_s: float = _CREATED_WITHIN_S
     awaits_until_s: float = math.inf
+
+    @property
+    def has_stopped(self) -> bool:
+        return self.stopped_s < math.inf
 
     @property
     def until_s(self) -> float:
@@ -130,7 +135,7 @@ class Restarts:
             newest = groups[-1]
             run.is_final |= bool(newest.succeeded) or has_ended(newest.object)
             if not newest.bound or (run.is_replica and not _has_object(newest)):
-                self._follow_stop(run, old_pods(groups), now_s)
+                self._follow_stop(run, newest, old_pods(groups), now_s)
 
     def _follow_start(self, key: GroupKey, group: Group, now_s: float) -> Run | None:
         run = self._runs.get(key)
@@ -144,9 +149,9 @@ class Restarts:
             self._runs[key] = Run(size, started_s, is_replica, run.short_runs if run else 0)
         return self._runs.get(key)
 
-    def _follow_stop(self, run: Run, old: Sequence[PodInfo], now_s: float) -> None:
+    def _follow_stop(self, run: Run, group: Group, old: Sequence[PodInfo], now_s: float) -> None:
         if not run.has_stopped:
-            run.has_stopped = True
+            run.stopped_s = now_s
             for member in old:
                 self._note_cause(run, member.pod)
             is_short = now_s - run.started_s < max(_STEADY_S, _STEADY_PAUSES * run.created_within_s)
@@ -156,7 +161,10 @@ class Restarts:
             run.is_empty = True
             if now_s < run.awaits_until_s and run.created_within_s > REPLACED_BY_JOB_WITHIN_S:
                 run.awaits_until_s = now_s + run.created_within_s
-        if len(old) < run.size:  # until then, the old pods keep the room themselves
+        is_returning = group.pending and self._groups.interruption_of(group) and now_s < run.awaits_until_s
+        if old and is_returning and len(group.pending) < run.size:
+            run.awaits_until_s = run.stopped_s + _CLEARED_WITHIN_S
+        elif len(old) < run.size:  # until then, the old pods keep the room themselves
             ended_within_s = _ENDED_WITHIN_S if self._groups.has_job_rules else _ENDED_WITHIN_S_BY_OLD_RULES
             run.awaits_until_s = min(run.awaits_until_s, now_s + (ended_within_s if old else run.created_within_s))
         run.is_final |= run.until_s <= now_s
