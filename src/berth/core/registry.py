@@ -20,6 +20,7 @@ from berth.core.plugins.dynamic_resources.plugin import DynamicResources
 from berth.core.plugins.gang_scheduling import GangScheduling
 from berth.core.plugins.image_locality import ImageLocality
 from berth.core.plugins.inter_pod_affinity.plugin import InterPodAffinity
+from berth.core.plugins.kubelet_refusals import KubeletRefusals
 from berth.core.plugins.kueue_gangs import KueueGangs
 from berth.core.plugins.network_topology import NetworkTopology
 from berth.core.plugins.node_affinity import NodeAffinity
@@ -62,6 +63,7 @@ IN_TREE: Final[PluginRegistry] = {
     CapacitySchedulingModels.name: _without_arguments(CapacitySchedulingModels),
     ImageLocality.name: _without_arguments(ImageLocality),
     InterPodAffinity.name: InterPodAffinity,
+    KubeletRefusals.name: _without_arguments(KubeletRefusals),
     KueueGangs.name: _without_arguments(KueueGangs),
     NetworkTopology.name: NetworkTopology,
     NodeAffinity.name: NodeAffinity,

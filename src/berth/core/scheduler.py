@@ -17,6 +17,7 @@ import msgspec
 from berth.core.batch.batch import Batch
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.refusals import Refusals
 from berth.core.config.features import Features
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.config.versions import VersionRow
@@ -386,6 +387,7 @@ class Scheduler:
         if self._reviews.is_due(now_s):
             self._reviews.begin(now_s)
             _guarded(self._parts.queue.flush_backoff_completed)
+            _guarded(self._handlers.open_nodes)
             for step in self._batch.steps_of_review():
                 _guarded(step)
             _guarded(self._evictions.check_deadlines)
@@ -402,6 +404,7 @@ class Scheduler:
             self._batch.review_at_s,
             self._evictions.review_at_s,
             self._user_plugins.review_at_s,
+            self._parts.cluster.attached(Refusals).next_end_s,
         )
 
 

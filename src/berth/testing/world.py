@@ -17,12 +17,14 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import JsonObject, parse_time
 from berth.api.pod import Pod
+from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import POD
+from berth.core.cluster.refusals import Refusals
 from berth.core.config.effective import EffectiveConfig
 from berth.core.extending.adapter import LOST_SCORES, Adapter
 from berth.core.extending.doubts import adapters_of
 from berth.core.framework.user_calls import TIMER
-from berth.core.scheduler import Scheduler
+from berth.core.scheduler import Scheduler, request_rules
 from berth.core.scheduling.core_events import Answered, CoreEvent, ScheduleOne, Tick
 from berth.core.scheduling.instructions import CallPlugin, CancelWrite, DeletePod, Instruction, Write
 from berth.core.scheduling.observer import Observer
@@ -89,11 +91,14 @@ class World:
         self._recorder = _Recorder()
         self._events = deque[CoreEvent]()
         self._start_s = start_s
+        cluster = Cluster(request_rules(effective.features))
+        cluster.attached(Refusals).is_on = False  # no kubelet starts the pods that a test deletes
         self._scheduler = Scheduler(
             effective.config,
             effective.row,
             effective.features,
             registry=registry_of(effective),
+            cluster=cluster,
             observer=self._recorder,
         )
         self._loop = loop = SteppedLoop()

@@ -6,6 +6,7 @@ call ends in this module. They are never turned off again, because their state m
 
 import math
 from collections.abc import Callable, Collection, Sequence
+from collections.abc import Set as AbstractSet
 from functools import partial
 from typing import TypeVar
 
@@ -36,9 +37,11 @@ from berth.core.batch.waiting.unused_resources import UnusedEnds
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import GroupKey
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.room_texts import name_for
 from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.framework.group_interface import GroupPostFilterResult
+from berth.core.framework.traits import Checks
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.queue_rules import Departure
@@ -80,6 +83,7 @@ class Batch:
 
     def __init__(self, parts: Parts, budgets: TimeBudgets) -> None:
         self._parts = parts
+        self._refusals = parts.cluster.attached(Refusals)
         self._queue = parts.queue
         self._is_on = False
         self._has_led = False
@@ -277,6 +281,8 @@ class Batch:
         return passed_holds(self._parts, self.held_room, entry, victims) if self.quotas.is_on else ()
 
     def placed(self, entry: QueueEntry) -> None:
+        if self._refusals.records:
+            self._refusals.placed(entry.members, self._parts.tasks.now_s)
         if isinstance(entry, GroupEntry):
             hold = self.held_room.of(entry.key)
             self._is_on |= self._late_rooms.placed(entry, hold.node_names if hold else ())
@@ -296,12 +302,16 @@ class Batch:
             self._status.report_wait(pod)
 
     def pod_failed(self, entry: QueueEntry, failure: Failure) -> Failure:
+        fit_error = None if failure.is_preempting else failure.fit_error
+        refused = self._refusal(entry, fit_error.unschedulable_plugins) if fit_error else None
         if self._is_on:
             failure = self.eviction_delay.of_pod(entry, failure)
             of_room = self._room_holding.pod_failed(entry, failure)
             behind = self._add_to_backlog(entry, size_of_pod(self._parts, entry, failure))
-            if cause := self.too_large(entry) or behind or of_room:
+            if cause := self.too_large(entry) or behind or refused or of_room:
                 failure = failure.with_remark(cause.full_clause)
+        elif refused:
+            failure = failure.with_remark(refused.clause)
         elif self._queue.rooms and failure.fit_error and not failure.is_preempting:  # room is kept without these rules
             room = self._room_holding.in_the_way(entry)
             failure = failure.with_remark(room.cause(entry.pod.metadata.namespace).clause) if room else failure
@@ -325,7 +335,14 @@ class Batch:
         has_hold = self.held_room.of(entry.key) is not None
         self._late_rooms.failed(entry, is_nominated=decision.nominations is not None, has_hold=has_hold)
         behind = self._add_to_backlog(entry, size_of_gang(self._parts, entry, decision))
-        return replace(decision, stated=self.too_large(entry) or behind or of_room)
+        refused = None if decision.nominations else self._refusal(entry, decision.rejecting_plugins)
+        return replace(decision, stated=self.too_large(entry) or behind or refused or of_room)
+
+    def _refusal(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> WaitCause | None:
+        if not self._refusals.records:
+            return None
+        is_rejected = self._parts.profiles.by_name[entry.profile].filter_for.get(Checks.REFUSALS) in rejecting
+        return next(filter(None, map(self._refusals.cause, entry.members)), None) if is_rejected else None
 
     def too_large(self, entry: QueueEntry) -> WaitCause | None:
         """A team's users cannot read the nodes. Without queues, such a message stays that of kube-scheduler."""

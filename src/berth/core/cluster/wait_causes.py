@@ -14,6 +14,7 @@ class Wait(enum.Enum):
 
     TOO_LARGE = "the nodes that suit it are too small or too few, even when they are empty"
     BEHIND = "it waits behind the older {}, which is no larger"
+    REFUSED = "the kubelet of {} has refused such pods, so that node is closed to them for a while"
     OWN_ROOM = "room is held for it"
     HELD_QUOTA = "quota is held for the waiting {}"
     HELD_ROOM = "room is held for the waiting {}"

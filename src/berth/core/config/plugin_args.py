@@ -63,6 +63,8 @@ class ScoringStrategy(ArgsStruct, frozen=True):
     """The line for `RequestedToCapacityRatio`. Not allowed with the other types."""
 
 
+REFUSAL_FILTER: Final = "KubeletRefusals"
+NEED_REFUSAL_FILTER: Final = ("CapacityScheduling", "DevicePacking")  # each of these adds it to its profile
 MODEL_FILTER: Final = "CapacitySchedulingModels"  # the plugin that a `modelLabel` adds to each profile
 
 

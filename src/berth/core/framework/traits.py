@@ -26,10 +26,11 @@ class Checks(enum.Enum):
     DEVICES = enum.auto()  # a search on each node, which can take seconds
     POD_AFFINITY = enum.auto()
     SPREAD = enum.auto()
+    REFUSALS = enum.auto()  # the node is closed to the pod's job, because its kubelet has refused pods
 
 
-SPEC_CHECKS: Final = (Checks.NODE, Checks.MODEL, Checks.TAINTS, Checks.RESOURCES, Checks.HOST_PORTS)
-"""The rules that give the same result for pods with equal specs. More pods on a node never lift their rejections."""
+SPEC_CHECKS: Final = (Checks.NODE, Checks.MODEL, Checks.TAINTS, Checks.RESOURCES, Checks.HOST_PORTS, Checks.REFUSALS)
+"""The rules that give the same result for a job's pods with equal specs. More pods never lift their rejections."""
 
 ROOM_CHECKS: Final = (*SPEC_CHECKS, Checks.DEVICES)
 """The rules that reject a node for what it is or for what it lacks, whatever runs on other nodes."""

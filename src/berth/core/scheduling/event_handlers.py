@@ -4,7 +4,7 @@ Source: k8s pkg/scheduler/eventhandlers.go.
 """
 
 import logging
-from typing import Any
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -18,6 +18,7 @@ from berth.core.cluster.cache import CacheError
 from berth.core.cluster.kinds import NODE, POD
 from berth.core.cluster.nodes import zone_key
 from berth.core.cluster.objects import Kind
+from berth.core.cluster.refusals import Refusals
 from berth.core.framework.events import (
     ASSIGNED_POD_ADD,
     ASSIGNED_POD_DELETE,
@@ -27,6 +28,7 @@ from berth.core.framework.events import (
     ClusterEvent,
     Resource,
 )
+from berth.core.framework.traits import Checks
 from berth.core.log_lines import eventhandlers
 from berth.core.queueing.changes import detect_node_changes, detect_pod_changes
 from berth.core.scheduling.assembly import Parts
@@ -36,6 +38,9 @@ from berth.core.scheduling.resizes import follow_resize
 from berth.core.scheduling.wakeups import wake_pods
 
 _LOG = logging.getLogger(__name__)
+
+# As for a new node, the pods wake that other filters have rejected too: they may now preempt there.
+_NODE_OPENED: Final = ClusterEvent(Resource.NODE, Action.ADD, "NodeReopened")
 
 
 class EventHandlers:
@@ -49,6 +54,7 @@ class EventHandlers:
         self._queue = parts.queue
         self._profiles = parts.profiles
         self._others = bindings.others
+        self._refusals = parts.cluster.attached(Refusals)
         self._follows_resizes = parts.features.enabled(RESIZE_PREEMPTION)
         self._now = parts.observer.stopwatch
         self._handled = parts.observer.event_handled
@@ -171,6 +177,8 @@ class EventHandlers:
             self._cluster.update_pod(new)
         except QuantityError as fault:
             _LOG.error("pod %s changed on node %s: %s", new.key, new.spec.node_name, fault)
+        if self._refusals.records and new.status.start_time and not old.status.start_time:
+            self._pod_admitted(new)
         if new.metadata.deletion_timestamp != old.metadata.deletion_timestamp:
             self._others.pod_terminates(new)
         if self._follows_resizes and (is_resize_deferred(old) or is_resize_deferred(new)):
@@ -194,6 +202,7 @@ class EventHandlers:
                 self._others.room_freed(placed.node_name, placed.info)
             if pod.metadata.deletion_timestamp is None and self._was_refused(known):
                 self._parts.observer.pod_refused_by_kubelet()
+                self._pod_refused(known)
             try:
                 self._cluster.remove_pod(pod)
             except CacheError as fault:
@@ -216,6 +225,24 @@ class EventHandlers:
         is_ours = ended.spec.scheduler_name in self._profiles.by_name
         is_unadmitted = ended.status.phase == "Pending" and ended.status.start_time is None
         return is_ours and is_unadmitted and self._cluster.node(ended.spec.node_name) is not None
+
+    def _pod_refused(self, pod: Pod) -> None:
+        has_filter = Checks.REFUSALS in self._profiles.by_name[pod.spec.scheduler_name].filter_for
+        if has_filter and self._refusals.is_on and (placed := self._cluster.placed(pod.uid)):
+            self._refusals.refused(placed.info, placed.node_name, self._parts.tasks.now_s)
+
+    def _pod_admitted(self, pod: Pod) -> None:
+        if (placed := self._cluster.placed(pod.uid)) and self._refusals.admitted(placed.info, placed.node_name):
+            self._node_opened(pod.metadata.namespace, placed.node_name)
+
+    def open_nodes(self) -> None:
+        """Let pods try the refusing nodes whose pause is over."""
+        for namespace, name in self._refusals.expire(self._parts.tasks.now_s):
+            self._node_opened(namespace, name)
+
+    def _node_opened(self, namespace: str, name: str) -> None:
+        node = self._cluster.node(name)
+        wake_pods(self._parts, _NODE_OPENED, None, node, lambda each: each.pod.metadata.namespace == namespace)
 
     def _pending_pod_deleted(self, pod: Pod) -> None:
         nominated = pod.status.nominated_node_name or self._cluster.nominations.node_of(pod.uid)
@@ -276,6 +303,7 @@ class EventHandlers:
             eventhandlers.node_forgotten(name, zone_key(node.metadata.labels))
         except CacheError as fault:
             _LOG.warning("node deleted: %s", fault)
+        self._refusals.node_deleted(name)
         self._bindings.node_deleted(name)
         self._evictions.node_deleted(name)
 

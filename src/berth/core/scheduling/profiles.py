@@ -9,7 +9,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.feeds import Change, Feed
 from berth.core.cluster.objects import Follow, Kind
 from berth.core.config.faults import ConfigError, Fault, other, refuse
-from berth.core.config.plugin_args import MODEL_FILTER, CapacitySchedulingArgs
+from berth.core.config.plugin_args import MODEL_FILTER, NEED_REFUSAL_FILTER, REFUSAL_FILTER, CapacitySchedulingArgs
 from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerProfile, PluginEntry
 from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
@@ -170,7 +170,7 @@ def build_profiles(
 def _build(
     config: KubeSchedulerConfiguration, index: int, row: VersionRow, handle: Handle, registry: PluginRegistry
 ) -> Profile:
-    spec = _with_quotas(config, config.profiles[index])
+    spec = _with_refusals(_with_quotas(config, config.profiles[index]))
     known = frozenset(plugin.name for plugin in row.multi_point)  # a plugin may be named while its gate is off
     try:
         return build_profile(spec, registry, handle, upstream_plugins=known)
@@ -190,6 +190,13 @@ def _with_quotas(config: KubeSchedulerConfiguration, spec: KubeSchedulerProfile)
     if quotas.args.model_label and MODEL_FILTER not in spec.enabled_names():
         spec = _with_pre_filter(spec, MODEL_FILTER)
     return spec
+
+
+def _with_refusals(spec: KubeSchedulerProfile) -> KubeSchedulerProfile:
+    """Add the filter for refusing nodes, unless the profile could be one of kube-scheduler, and must decide alike."""
+    names = spec.enabled_names()
+    is_needed = any(name in names for name in NEED_REFUSAL_FILTER)
+    return _with_pre_filter(spec, REFUSAL_FILTER) if is_needed and REFUSAL_FILTER not in names else spec
 
 
 def _with_pre_filter(spec: KubeSchedulerProfile, name: str) -> KubeSchedulerProfile:

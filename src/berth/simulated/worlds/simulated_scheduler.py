@@ -14,6 +14,7 @@ from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.readers import READERS
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.group_forms import CUSTOM_FORMS
+from berth.core.cluster.refusals import Refusals
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.types import HeldRoomSettings
 from berth.core.extending.answers import SKIP
@@ -105,6 +106,7 @@ class SimulatedScheduler:
         self._has_user_plugins = bool(effective.user_plugins)
         config = effective.config
         self.cluster = Cluster(request_rules(effective.features))
+        self.cluster.attached(Refusals).is_on = False  # an undone trial removes pods that have not started
         self.scheduler = Scheduler(
             replace(config, extenders=tuple(replace(each, **_NO_VERBS) for each in config.extenders)),
             effective.row,

@@ -35,6 +35,7 @@ class Because(Part, frozen=True):
     - gate, no-scheduler, other-scheduler, preemption: the pod is not tried here, or waits for its victims.
     - kept-room, held-room: a placeholder keeps the room, or the leader has set room or quota aside for a job.
     - turn: another job goes first.
+    - refused: a node with room is closed, because its kubelet has refused such pods.
     - placeholder: the pod is a placeholder. It needs no node, so its state is ended.
     - group-*: its group is the cause.
     - quota-limit, quota-access: its team's queue is full, or does not take it.

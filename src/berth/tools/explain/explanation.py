@@ -13,7 +13,9 @@ from berth.core.cluster.cache import Cluster, PlacedPod
 from berth.core.cluster.dead_ends import dead_end_of
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.needed_members import devices_of
+from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.wait_causes import Wait, cause_in, without_cause
+from berth.core.config.plugin_args import REFUSAL_FILTER
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.extending.doubts import adapters_of
 from berth.core.framework.preemption.eligibility import FUTILE, PAUSED
@@ -369,6 +371,10 @@ def _tried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
     elif obstacle:
         first = _waits(pod, _lasting_first(questions, pod, obstacle, viewer))
         found = replace(first, message=found.message, nodes=found.nodes, preemption=found.preemption)
+    elif not attempt.victims and (refused := questions.cluster.attached(Refusals).cause(questions.cluster.info(pod))):
+        if found.because.subject == REFUSAL_FILTER:
+            return replace(_waits(pod, stated.worded(pod, refused)), message=found.message, nodes=found.nodes)
+        found = _led_by(found, refused.clause)
     if entry and questions.held_room.of(entry.key) and not obstacle:
         return _led_by(found, Wait.OWN_ROOM.value)
     return _led_by(found, stated.place_in_line(pod)) if entry and questions.queue.is_parked(entry) else found

@@ -27,6 +27,7 @@ _ON_OTHER_NODES: Final = "if the nodes that lack room are the wrong ones, check 
 _ON_SELECTORS: Final = "check its node selector and affinity"
 _USE: Final = re.compile(r" \S+ of (\d[\w.]*) used, (\d[\w.]*\w|\d) asked")
 _NO_NODE_COULD: Final = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
+ON_REFUSALS: Final = "read the reason in the status of the failed pods, and show it to those who run the cluster"
 _FOR_DAEMONS: Final = "ask for less, or have room made on its own node"
 
 
@@ -47,6 +48,7 @@ _RULES: Final = (
     _Rule(_OF_QUOTAS.plugin, "is rejected because queue ", ON_QUEUE_ACCESS),
     _OF_QUOTAS,
     _Rule("DynamicResources", COLLIDED, ON_COLLISION),
+    _Rule("KubeletRefusals", "had refused such pods", ON_REFUSALS),
     _Rule(_FIT, r"Insufficient [\w.-]+/", "wait for a free device, or have a node with such devices added"),
     _Rule(_FIT, "Too many pods", "have a node added"),
     _Rule(_FIT, "Insufficient ", "ask for less, or have a node added"),

@@ -18,7 +18,7 @@ from berth.core.cluster.wait_causes import OF_ANOTHER_NAMESPACE, Wait, WaitCause
 from berth.core.questions import Attempt, Questions
 from berth.tools.explain.document import HELD_ROOM, TURN, Because
 from berth.tools.explain.events import Events
-from berth.tools.explain.last_attempt import advice_on, last_message
+from berth.tools.explain.last_attempt import ON_REFUSALS, advice_on, last_message
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.words import SEES_ALL, Viewer
 
@@ -52,6 +52,7 @@ _WORDS: Final = {
         "ask for less, check its node selector and tolerations, or have nodes added; waiting does not help",
     ),
     Wait.BEHIND: _Words(TURN, "behind {}", _WAIT_OR_OUTRANK),
+    Wait.REFUSED: _Words("refused", "{} refuses such pods", ON_REFUSALS),
     Wait.OWN_ROOM: _Words(HELD_ROOM, "room is held for it", "wait until the pods in the held room have ended"),
     Wait.HELD_QUOTA: _Words(HELD_ROOM, "quota is held for {}", f"{_WAIT_OR_OUTRANK}; {_BACKFILL}"),
     Wait.HELD_ROOM: _Words(HELD_ROOM, "room is held for {}", f"{_WAIT_OR_OUTRANK}; {_BACKFILL}"),

@@ -198,7 +198,7 @@ class BindingWait:
             if claim.metadata.uid in cluster.device_claims.collided:
                 return unschedulable(collision_text(claim)).by(_REJECTER)
         skipped = {each.name for each in profile.reserve} | {name for name, it in profile.traits.items() if it.quotas}
-        skipped |= profile.checking(Checks.DEVICES, Checks.MODEL)
+        skipped |= profile.checking(Checks.DEVICES, Checks.MODEL, Checks.REFUSALS)
         nominated = [
             each.on(name)
             for each in cluster.nominations.pods_on(name)

@@ -208,6 +208,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
         awaiting_reports: those in it until their nodes have reported the end of the victims.
         shared_devices, collided, unwanted: see `DeviceClaims`.
         models: see `TriedModels`.
+        closed: the nodes that `Refusals` has closed to each pod.
     """
 
     t: Time
@@ -233,6 +234,7 @@ class DecisionLine(msgspec.Struct, rename="camel", omit_defaults=True, gc=False,
     collided: tuple[str, ...] = ()
     unwanted: tuple[str, ...] = ()
     models: Mapping[PodUid, str] = {}
+    closed: dict[PodKey, tuple[str, ...]] = {}
     group: GroupInputs | None = None
     extenders: ExtenderAnswers | None = None
 

@@ -12,6 +12,7 @@ from berth.api.meta import PodKey, PodUid
 from berth.core.cluster.kinds import NODE, POD, RESOURCE_SLICE
 from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.tried_models import TriedModels
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.status import Status
@@ -41,6 +42,7 @@ class Recorder:
     def __init__(self, parts: Parts, usage: RecordedUsage, journal: Journal) -> None:
         self._cluster = parts.cluster
         self._tasks = parts.tasks
+        self._refusals = parts.cluster.attached(Refusals)
         self._profiles = parts.profiles
         self._finders = parts.profiles.finders  # each new configuration replaces this mapping
         self._journal = journal
@@ -172,6 +174,7 @@ class Recorder:
             collided=tuple(sorted(claims.collided)),
             unwanted=tuple(sorted(claims.unwanted)),
             models=self._cluster.attached(TriedModels).by_pod,
+            closed={pod.key: names for pod in pods if (names := self._refusals.closed_to(pod))},
             extenders=None if extenders is None else _answers_of(extenders),
         )
 

@@ -21,6 +21,7 @@ from berth.core.cluster.kinds import RESOURCE_CLAIM
 from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_backoff import FUTILE_ROUNDS, MOST_ROUNDS, Round, Streak
+from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.tried_models import TriedModels
 from berth.core.framework.group_interface import PreemptionRound
 from berth.core.framework.interface import Victims
@@ -104,6 +105,7 @@ class Repeater:
         if line.cut_short:
             raise NotRepeatableError(_TIME_LIMIT)
         self._repetition.clear()
+        self._cluster.attached(Refusals).replay(line.closed)
         self._cluster.device_claims.are_shared = lambda: line.shared_devices
         self._cluster.device_claims.collided = set(line.collided)
         claims = self._cluster.objects.list(RESOURCE_CLAIM) if line.unwanted else ()
