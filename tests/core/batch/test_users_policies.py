@@ -182,6 +182,16 @@ def test_jobs_with_volumes_sleep_behind_those_whose_volumes_reach_the_same_nodes
         cluster.submit(name, pods, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": name}}])
     assert cluster.sleepers() == {"j1", "j3"}
     assert cluster.end("other").running() == {"busy": "n0", "j2": "n1"}
+    moved = merge_patch(cluster.world.get("PersistentVolume", "", "j1"), {"spec": volume})
+    cluster.end("j3").end("j2").queue.activate(cluster.world.waiting())  # so that both meet the closed node
+    cluster.run(3).world.put(moved)
+    assert cluster.run(3).running() == {"busy": "n0", "j1": "n1"}
+
+
+def test_room_is_held_if_the_awaited_pods_also_free_the_limit():
+    user = {"example.com/user": "u"}
+    cluster = Cluster(GpusPerUser).submit("s0", 1, 4, user).submit("s1", 1, 4, user).submit("large", 2, 8, user)
+    assert set(cluster.run(100).submit("s2", 1, 4, user).end("s0").end("s1").running()) == {"large"}
 
 
 @pytest.mark.parametrize(("plugin", "pods"), [(GpusPerUser, 1), (GpusPerUser, 2), (Licences, 1)])

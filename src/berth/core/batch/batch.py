@@ -13,6 +13,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from berth.api.meta import PodUid
+from berth.api.storage import PersistentVolume
 from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
 from berth.core.batch.autoscaler.reason_choice import ReasonChoice
 from berth.core.batch.autoscaler.scale_up_budget import ScaleUpBudget
@@ -36,6 +37,7 @@ from berth.core.batch.waiting.over_quota import OverQuota
 from berth.core.batch.waiting.unused_resources import UnusedEnds
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.groups import GroupKey
+from berth.core.cluster.kinds import PERSISTENT_VOLUME
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.room_texts import name_for
@@ -94,6 +96,7 @@ class Batch:
         self._configure()
         self.quotas.spec_changes.follow(lambda _old, _new: self._choose_order())
         self._backlog = Backlog()
+        parts.cluster.objects.feed(PERSISTENT_VOLUME).follow(self._volume_changed)
         self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
         self._over_quota = OverQuota(parts, self._budget.remove)
         self._reasons = ReasonChoice(parts, self._budget, self._over_quota)
@@ -178,6 +181,10 @@ class Batch:
             self._wake_for_quotas()  # a quota may have gated them
         if self.quotas.is_on:
             self._status.follow_use()
+
+    def _volume_changed(self, old: PersistentVolume | None, new: PersistentVolume | None) -> None:
+        if old and new and old.spec.node_affinity != new.spec.node_affinity:  # no event reaches a sleeper
+            self._backlog.clear()
 
     def _wake_for_quotas(self) -> None:
         self._follow_departures()

@@ -214,15 +214,19 @@ class Adapter:
     @property
     def has_steady_keys(self) -> bool:
         has_state = self.methods.reserve or self.methods.post_bind or self._link.changes
-        return not (has_state or self.has_outside_data or self._link.watched or self.reads_cluster)
+        return not (has_state or self.has_outside_data or self._link.watched or self._link.cluster_points)
 
     @property
-    def reads_cluster(self) -> bool:
-        return self._link.reads_cluster
+    def has_limit(self) -> bool:
+        return self._filters_by_cluster and not (self._is_cached or self.traits.is_bundled)
+
+    @property
+    def _filters_by_cluster(self) -> bool:
+        return not self._link.cluster_points.isdisjoint(("PreFilter", "Filter"))
 
     @property
     def reach(self) -> Scope:
-        if self.plugin.looks_at == "anything" or self.reads_cluster or self._has_refused_pods:
+        if not self._is_cached or self._filters_by_cluster or self._has_refused_pods:
             return Scope.CLUSTER
         is_fixed = self.plugin.looks_at == "node" and not (self._link.timed_points - {""} or self.methods.protect)
         return Scope.NODE if is_fixed else Scope.ROW

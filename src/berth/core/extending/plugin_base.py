@@ -69,7 +69,7 @@ class PluginLink:
         point: the extension point at which the core is calling the plugin, or has called it last.
         pod_uid: the pod of that call.
         reads: the fields of waiting pods on which its rejections have depended.
-        reads_cluster: its answers have depended on all nodes, on groups or on other waiting pods.
+        cluster_points: the points at which it has read all nodes, groups or other waiting pods.
         timed_points: those at which its answers have depended on the time.
         names_times: it has answered with `not_before`.
         methods: the methods that the plugin defines. They are known once its `__init__` has run.
@@ -98,7 +98,7 @@ class PluginLink:
         self.point = ""
         self.pod_uid = ""
         self.reads: set[FieldPath] = set()
-        self.reads_cluster = False
+        self.cluster_points: set[str] = set()
         self.timed_points: set[str] = set()
         self.names_times = False
         self.methods = Methods()
@@ -139,7 +139,8 @@ class PluginLink:
         background = BACKGROUND.get()
         if background is not None and background.is_thread:
             raise UsageError(f"{name} cannot be read in a thread: want an async def")
-        self.reads_cluster |= background is None
+        if background is None:
+            self.cluster_points.add(self.point)
 
 
 class _UnlessDefined(cached_property[list[Pod]]):

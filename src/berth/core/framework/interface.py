@@ -310,8 +310,8 @@ class UsersPlugin(ComparingPlugin, QueueSortPlugin, Protocol):
         """True if its `sort_key` depends only on its arguments. Otherwise its `likeness` covers that method."""
 
     @property
-    def reads_cluster(self) -> bool:
-        """True if it has looked beyond the nodes that it was asked about."""
+    def has_limit(self) -> bool:
+        """True if its rejections depend on the whole cluster, as those of a limit for each user do."""
 
 
 @runtime_checkable

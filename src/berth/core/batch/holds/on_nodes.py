@@ -25,7 +25,7 @@ from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
-from berth.core.batch.holds.users_limits import is_refused_without
+from berth.core.batch.holds.users_limits import awaits_limit_elsewhere
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.columns import distinct
@@ -288,8 +288,6 @@ class RoomHolding:
         has_waited_long = now_s >= job.wait.since_s + _LONGEST_WAIT_S
         if not (has_waited_long or fits_beside_busy_teams(self._cluster, job.pods)):
             return None
-        if is_refused_without(self._parts, job.pods, ()):  # its nodes would idle while a pod elsewhere runs
-            return None
         group = self._cluster.group_of(entry.pod)
         if len(job.pods) > 1 or (group and group.spec.min_resources) or self._held.of(entry.key):
             return self._plan(entry, place, stuck)
@@ -317,9 +315,10 @@ class RoomHolding:
         if (rival := self.hold_at(place)) is not None:
             rooms.open(rival)
         try:
-            return self._search.search(entry, stuck, self._held.of(entry.key))
+            plan = self._search.search(entry, stuck, self._held.of(entry.key))
         finally:
             rooms.close()
+        return None if plan and awaits_limit_elsewhere(self._parts, entry, plan) else plan
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place

@@ -9,12 +9,14 @@ from contextlib import ExitStack
 from msgspec.structs import replace
 
 from berth.api.log_record import muted
+from berth.core.batch.holds.life_cycle import Plan
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import UsersPlugin
 from berth.core.framework.profile import Profile
 from berth.core.framework.protocols import implements
 from berth.core.framework.traits import Checks
+from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.nodes.diagnosis import FitError
 from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
@@ -23,7 +25,14 @@ from berth.core.scheduling.nodes.find_nodes import Found, NodeFinder
 def limiting_plugins(profile: Profile) -> set[str]:
     """Return the users' filters that count over the whole cluster. Held room satisfies the others."""
     plugins = (*profile.pre_filter, *profile.filter)
-    return {it.name for it in plugins if implements(it, UsersPlugin) and it.reads_cluster}
+    return {it.name for it in plugins if implements(it, UsersPlugin) and it.has_limit}
+
+
+def awaits_limit_elsewhere(parts: Parts, entry: QueueEntry, plan: Plan) -> bool:
+    """Say whether the nodes of a plan would idle until pods on other nodes bring the job below such a limit."""
+    held = {member.pod.spec.node_name for member in plan.members}
+    there = [pod for pod in plan.awaited if pod.pod.spec.node_name in held]
+    return len(there) < len(plan.awaited) and is_refused_without(parts, parts.queue.needed_pods(entry), there)
 
 
 def is_refused_without(parts: Parts, pods: Sequence[PodInfo], ended: Sequence[PodInfo]) -> bool:

@@ -51,7 +51,7 @@ class _GroupShortage(RoomShortage):
             return False
         if self._inputs != (parts.profiles.finders[self._entry.profile], self._entry.tried):
             return False
-        if any(counter.closed and counter.closed.is_outdated() for counter, _ in self.need.shapes):
+        if any(counter.closed and counter.closed.is_outdated(members) for counter, members in self.need.shapes):
             return False
         self.unit = quotas and quotas.unit_of(self.need.minimum)
         if self.may_evict() or (quotas and self.unit and quotas.over_limit(self.unit)):

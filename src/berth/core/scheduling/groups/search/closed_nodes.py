@@ -56,9 +56,9 @@ class ClosedNodes:
     def epoch(self) -> Hashable:
         return tuple(plugin.epoch() for plugin in self.changing.values())
 
-    def is_outdated(self) -> bool:
-        """Say whether the sample stands for other pods no longer, as when its claim is gone."""
-        return closing_filters(self._profile, [self._sample], self._names) != self._closing
+    def is_outdated(self, pods: Sequence[PodInfo] = ()) -> bool:
+        """Say whether the sample or some *pods* have another likeness by now, as when a claim is gone."""
+        return closing_filters(self._profile, [self._sample, *pods], self._names) != self._closing
 
     def left_of(self, suits: Mask, hosts: Rows) -> Mask:
         """Return the suitable nodes without the closed ones. Only the *hosts* are large enough to matter."""
