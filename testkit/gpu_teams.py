@@ -2,10 +2,12 @@
 
 from pathlib import Path
 
-from testkit.live.quotas import GPU
+from testkit.live.quotas import GPU, a_gpu_node
 from testkit.worlds import a_workload, ended
 
-from berth.api.json_objects import merge_patch
+from berth.api.json_objects import JsonObject, merge_patch
+from berth.simulated.controllers.pods import is_active
+from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.testing import an_object
 
 CONFIG = Path(__file__).parents[1] / "examples" / "gpus" / "scheduler.yaml"
@@ -31,4 +33,21 @@ def played(*manifests):
     for each in manifests:
         world.apply(each)
         world.run(100)
+    return world
+
+
+def running(world: SimulatedCluster, name: str) -> list[JsonObject]:
+    """Return the pods of a workload that have a node, and neither have ended nor terminate."""
+    pods = (pod for pod in world.all("Pod") if pod["metadata"]["name"].partition("-")[0] == name)
+    return [pod for pod in pods if is_active(pod) and pod["spec"].get("nodeName")]
+
+
+def end(world: SimulatedCluster, pod: JsonObject, phase: str) -> None:
+    world.put(merge_patch(pod, {"status": {"phase": phase}}))
+
+
+def short_gang() -> SimulatedCluster:
+    """Return a world in which one of the four members of a/train terminates, and has no replacement yet."""
+    world = played(a_gpu_node("n", 4), queue("a", deserved=4), job("a", "train", 4))
+    world.delete(running(world, "train")[0])
     return world

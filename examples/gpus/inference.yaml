@@ -10,6 +10,8 @@ metadata:
   annotations: {berth.dev/arrives-after: 10m}  # only for berth simulate
 spec:
   replicas: 2
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}  # an update needs no extra GPU
   selector: {matchLabels: {app: serve}}
   template:
     metadata: {labels: {app: serve}}
@@ -21,3 +23,10 @@ spec:
         - name: main
           image: registry.k8s.io/pause:3.10  # in place of your server
           resources: {limits: {nvidia.com/gpu: 1}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: serve}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: serve}}

@@ -14,7 +14,7 @@ spec:
   completionMode: Indexed
   completions: 2
   parallelism: 2
-  backoffLimitPerIndex: 3  # count failures for each worker, or a large job pauses for ten minutes after an eviction
+  backoffLimitPerIndex: 100  # failures of each worker; when one is drained, all others fail
   maxFailedIndexes: 0
   podFailurePolicy:  # an eviction does not count as a failure
     rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]

@@ -7,7 +7,7 @@ spec:
   completionMode: Indexed
   parallelism: 2
   completions: 2
-  backoffLimitPerIndex: 3  # count failures for each pod, and not for the whole Job
+  backoffLimitPerIndex: 100  # failures of each pod; when one is drained, the others may fail
   maxFailedIndexes: 0  # end the Job once one pod has failed for good
   podFailurePolicy:  # an eviction does not count as a failure
     rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]
