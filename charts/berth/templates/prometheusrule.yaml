@@ -119,6 +119,15 @@ spec:
           annotations:
             summary: A gang or a pod keeps evicting others without starting.
             description: Find it with "kubectl get events -A --field-selector reason=PreemptionPaused".
+        # A Job may pause for ten minutes before it replaces a pod.
+        - alert: BerthGangBelowMinimum
+          expr: max by (pod_group) (berth_pod_group_missing_members{ {{- $job -}} } * on (job, instance) group_left () {{ $leads }}) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A gang has run with too few members for 15 minutes. Its other members probably idle.
+            description: The label pod_group names it. Look for a member that is Terminating on a dead node, or Pending.
         {{- with .extraRules }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -3,8 +3,35 @@
 Source: k8s pkg/scheduler/metrics/metrics.go.
 """
 
+from collections.abc import Iterable
+from itertools import islice
+from typing import Final
+
+from berth.core.cluster.groups import Group
+from berth.core.cluster.short_gangs import missing_members
 from berth.process.metrics import buckets
+from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.versioned import VersionedRegistry
+
+_MOST_SHORT_GANGS: Final = 1000  # users name their groups, so the number of series needs a bound
+
+
+class ShortGangMetrics:
+    """A series for each gang that runs below its minimum, so that an alert can time each gang on its own."""
+
+    def __init__(self, registry: MetricRegistry) -> None:
+        self._missing = registry.gauge(
+            "berth_pod_group_missing_members",
+            "Members that a running gang lacks for its minimum, by NAMESPACE/NAME. Other gangs have no series.",
+            ("pod_group",),  # Prometheus would rename a label "namespace", which its target has too
+        )
+
+    def refresh(self, groups: Iterable[Group]) -> None:
+        short = ((f"{it.namespace}/{it.name}", count) for it in groups if (count := missing_members(it)))
+        shown = dict(islice(short, _MOST_SHORT_GANGS))
+        for name, count in shown.items():
+            self._missing[name,].set(count)
+        self._missing.retain(lambda labels: labels[0] in shown)
 
 
 class GroupFamilies:

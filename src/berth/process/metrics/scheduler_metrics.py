@@ -15,6 +15,7 @@ from functools import cached_property, lru_cache
 from typing import Final
 
 from berth.core.batch.quotas.quotas import Quotas
+from berth.core.cluster.groups import Groups
 from berth.core.config.features import FeatureGates
 from berth.core.config.versions import VersionRow
 from berth.core.framework.status import Code
@@ -23,7 +24,7 @@ from berth.core.scheduler import SchedulerCounts
 from berth.core.scheduling.observer import Observer
 from berth.core.scheduling.shared_rules import AUDIT_LABELS
 from berth.process.metrics import buckets
-from berth.process.metrics.group_metrics import GroupFamilies, VictimSearchFamilies
+from berth.process.metrics.group_metrics import GroupFamilies, ShortGangMetrics, VictimSearchFamilies
 from berth.process.metrics.instruments import Counter, Gauge, MetricRegistry, Stability
 from berth.process.metrics.quota_metrics import QuotaMetrics
 from berth.process.metrics.versioned import VersionedRegistry
@@ -322,6 +323,7 @@ class SchedulerMetrics(Observer):
         registry.on_scrape(self._show_data_ages)
         self._evaluations = lru_cache(_MOST_PLUGIN_LISTS)(self._counters_of)
         self._quotas = QuotaMetrics(registry)
+        self._short_gangs = ShortGangMetrics(registry)
 
     # -- attempts -------------------------------------------------------------------------------------------------
 
@@ -396,6 +398,10 @@ class SchedulerMetrics(Observer):
     def watch_counts(self, counts: Callable[[], SchedulerCounts]) -> None:
         """Set the core's gauges at each scrape."""
         self._registry.on_scrape(lambda: self._set_gauges(counts()))
+
+    def watch_groups(self, groups: Groups) -> None:
+        """Look for gangs below their minimum at each scrape."""
+        self._registry.on_scrape(lambda: self._short_gangs.refresh(groups))
 
     def _set_gauges(self, counts: SchedulerCounts) -> None:
         queues = {**counts.queue, **counts.members}

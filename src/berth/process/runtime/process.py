@@ -86,6 +86,7 @@ class Process:
         )
         metrics.watch_counts(self.scheduler.counts)
         metrics.watch_quotas(self.scheduler.questions().quotas)
+        metrics.watch_groups(self.scheduler.questions().cluster.groups)
         qps = config.client_connection.qps
         burst = config.client_connection.burst
         self._client_metrics = client_metrics
