@@ -7,7 +7,7 @@ from contextlib import nullcontext
 import pytest
 from testkit.effort import cases
 from testkit.fakes.listing_api import ListingApi
-from testkit.gpu_teams import CONFIG, job, played, queue
+from testkit.gpu_teams import CONFIG, end, job, played, queue, running, short_gang
 from testkit.live.quotas import a_gpu_node
 from testkit.views import dump_of
 from testkit.worlds import a_workload, ended
@@ -50,6 +50,24 @@ def test_a_row_has_owner_queue_members_gpus_and_state(listed):
     assert list(listed(world, "--queue=b", "-ojson")) == []
     assert len(listed(world, "--queue=a", "-ojson")) == 3
     assert "--queue: want" in listed(world, "--queue=c", code=1)
+
+
+def test_a_gang_that_has_lost_a_member_is_below_its_minimum(listed):
+    world = short_gang()
+    assert listed(world, "-A", "-ojson")["job/train"]["missing"] == 1
+    row = listed(world, "-A").splitlines()[1]
+    assert " 3/4 " in row
+    assert row.endswith("below its minimum")
+    world.run(1)
+    row = listed(world, "-A").splitlines()[1]
+    assert " 3/4 " in row
+    assert "below its minimum, waits: " in row
+
+
+def test_a_gang_with_a_succeeded_member_runs(listed):
+    world = played(NODE, *TEAMS, job("a", "train", 4))
+    end(world, running(world, "train")[0], "Succeeded")
+    assert listed(world, "-A").splitlines()[1].endswith("runs")
 
 
 CAUSES = {

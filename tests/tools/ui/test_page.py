@@ -9,7 +9,7 @@ import pytest_asyncio
 from playwright.async_api import Browser, expect
 from testkit.browser import berth_ui, chromium, opened, saved_page, scheduler_with_ui
 from testkit.drivers.recordings import taped_world
-from testkit.gpu_teams import job, played, queue
+from testkit.gpu_teams import job, played, queue, short_gang
 from testkit.live import manifests
 from testkit.live.quotas import GPU, a_gpu_node, a_quota, team_pods
 from testkit.views import dump_of
@@ -220,6 +220,13 @@ async def test_a_queue_leads_to_its_jobs_and_nodes_show_teams_and_borrowed_pods(
         await page.get_by_role("button", name="colour by team").click()
         await expect(page.locator("#board .piece")).to_have_text(["a", "a", "a", "b"])
         await expect(page.locator("#board .piece.on-loan")).to_have_count(2)
+
+
+async def test_a_gang_below_its_minimum_stands_out(browser, tmp_path):
+    (tmp_path / "d.jsonl.zst").write_bytes(dump_of(short_gang()))
+    async with opened(browser, saved_page(tmp_path, "explain", "-A", tmp_path / "d.jsonl.zst")) as page:
+        await expect(page.locator("#job-table .warm")).to_have_text("below its minimum")
+        await expect(page.locator("#job-table")).to_contain_text("3/4")
 
 
 async def test_with_queues_the_page_begins_with_its_jobs_and_shows_held_room(browser, tmp_path):

@@ -12,6 +12,7 @@ from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.api.quotas import plain_resource
 from berth.core.cluster.groups import Group
+from berth.core.cluster.short_gangs import missing_members
 from berth.core.questions import Questions
 from berth.tools.explain.brief_causes import BriefCauses
 from berth.tools.explain.document import Part
@@ -43,6 +44,7 @@ class JobEntry(Part, frozen=True):
         cause: why its first waiting pod waits, in a few words.
         priority: that of its first pod inside its queue.
         suspended: the pods that a suspended Job would run. Its lists are empty.
+        missing: the members that its gang lacks for its minimum, while others run. Succeeded ones are not missing.
     """
 
     namespace: str
@@ -60,6 +62,7 @@ class JobEntry(Part, frozen=True):
     starting: tuple[str, ...] = ()
     priority: int = 0
     suspended: int = 0
+    missing: int = 0
 
 
 class Jobs(Part, frozen=True):
@@ -159,6 +162,7 @@ def _entry(
         cause=causes.of(causes.stated.first_in_line(waiting)) if waiting else "",
         starting=tuple(each.metadata.name for each in running if each.status.phase == "Pending"),
         priority=quotas.priority_of(pods[0]),
+        missing=sum(map(missing_members, cluster.groups.leaves(cluster.groups.root(group)))) if group else 0,
     )
 
 

@@ -21,9 +21,7 @@ def jobs_text(found: Jobs, *, with_namespaces: bool, width: float = math.inf) ->
         "namespace": [each.namespace * with_namespaces for each in found.jobs],
         "job": [each.name for each in found.jobs],
         "queue": [each.queue for each in found.jobs],
-        "pods": [
-            f"{len(each.running)}/{len(each.running) + len(each.waiting) + each.suspended}" for each in found.jobs
-        ],
+        "pods": [f"{len(each.running)}/{_pod_count(each)}" for each in found.jobs],
         "GPUs": [str(each.gpus or "") for each in found.jobs],
         "age": [_age(each, found.now_s) for each in found.jobs],
         "state": list(map(_state, found.jobs)),
@@ -49,6 +47,10 @@ def _table(columns: Mapping[str, Sequence[str]]) -> list[str]:
     return table([list(shown), *zip(*shown.values(), strict=True)], numbers) if shown else ["There are no jobs."]
 
 
+def _pod_count(job: JobEntry) -> int:
+    return len(job.running) + max(len(job.waiting), job.missing) + job.suspended
+
+
 def _age(job: JobEntry, now_s: float) -> str:
     try:
         return duration_text(now_s - parse_time(job.created).timestamp())
@@ -60,6 +62,8 @@ def _state(job: JobEntry, *, with_cause: bool = True) -> str:
     state = "starts" if job.starting else "borrows" if job.borrowed else "runs"
     if job.waiting or job.suspended:
         state = f"waits: {job.cause}" if with_cause else "waits"
+    if job.missing:
+        state = f"below its minimum, {state}" if job.waiting else "below its minimum"
     if 0 < len(job.reclaimable) < len(job.running):
         return f"{state} * ({counted(len(job.reclaimable), 'pod')})"
     return f"{state} *" if job.reclaimable else state

@@ -13,9 +13,12 @@ export function teamsOfPods({ jobs = [] }) {
   return new Map(jobs.flatMap(entries));
 }
 
-const stateOf = ({ waiting, suspended, cause, starting = [], borrowed = [] }) =>
-  waiting.length || suspended ? `waits: ${cause}` : starting.length ? "starts" : borrowed.length ? "borrows" : "runs";
-const podCount = ({ running, waiting, suspended = 0 }) => running.length + waiting.length + suspended;
+function stateOf({ waiting, suspended, cause, missing, starting = [], borrowed = [] }) {
+  if (waiting.length || suspended) return `${missing ? "below its minimum, " : ""}waits: ${cause}`;
+  return missing ? "below its minimum" : starting.length ? "starts" : borrowed.length ? "borrows" : "runs";
+}
+
+const podCount = ({ running, waiting, suspended = 0, missing = 0 }) => running.length + Math.max(waiting.length, missing) + suspended;
 
 /** The value of each column, for sorting. */
 const COLUMNS = {
@@ -72,6 +75,6 @@ function jobRow(job, nowS) {
     `${running.length}/${podCount(job)}`,
     gpus || "-",
     created ? durationText(nowS - Date.parse(created) / 1000) : "-",
-    [cause ? make("span.warm", {}, stateOf(job)) : stateOf(job), reclaimable.length > 0 && make("span.tag.warm", {}, `reclaim could evict ${part}`)],
+    [cause || job.missing ? make("span.warm", {}, stateOf(job)) : stateOf(job), reclaimable.length > 0 && make("span.tag.warm", {}, `reclaim could evict ${part}`)],
   ];
 }
