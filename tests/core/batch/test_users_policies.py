@@ -188,6 +188,18 @@ def test_jobs_with_volumes_sleep_behind_those_whose_volumes_reach_the_same_nodes
     assert cluster.run(3).running() == {"busy": "n0", "j1": "n1"}
 
 
+def test_a_hold_ends_when_its_room_is_free_and_a_plugin_refuses_the_job():
+    class Bans(Plugin):
+        banned = ""
+
+        def pre_filter(self, pod):
+            return "it is banned" if pod.metadata.labels["app"] == self.banned else None
+
+    cluster = Cluster(Bans).submit("busy").submit("gang", 2, then_s=1500).submit("plain", 2, 4)
+    cluster.plugin(Bans).banned = "gang"
+    assert set(cluster.end("busy").running()) == {"plain"}
+
+
 def test_room_is_held_if_the_awaited_pods_also_free_the_limit():
     user = {"example.com/user": "u"}
     cluster = Cluster(GpusPerUser).submit("s0", 1, 4, user).submit("s1", 1, 4, user).submit("large", 2, 8, user)

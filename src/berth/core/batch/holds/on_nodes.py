@@ -218,6 +218,8 @@ class RoomHolding:
                 own.hurried_s = self._parts.tasks.now_s
                 own.hurried_awaited = own.fewest_awaited
                 job.wait.search_at_s = 0.0
+            elif own and self._is_complete_in_vain(own, rejecting):
+                job.wait.search_at_s = 0.0
             self._life_cycle.advance(self, job, partial(self._queue.activate, [entry.pod]))
         own = self._held.of(entry.key)
         room = own or self.in_the_way(entry)
@@ -237,6 +239,12 @@ class RoomHolding:
         kept_out = self._queue.groups.kept_out
         passed = partial(self.passed, entry, in_question=in_question)
         return kept_out.in_the_way(self._cluster, entry.members, lambda room: passed([room]))
+
+    def _is_complete_in_vain(self, hold: Hold, rejecting: AbstractSet[str]) -> bool:
+        """Say whether all awaited pods have ended, and a user's plugin refuses the job."""
+        traits = self._parts.profiles.by_name[hold.entry.profile].traits
+        is_refused = any(name in rejecting and it.is_users and not it.reads_node_reports for name, it in traits.items())
+        return is_refused and not any(self._cluster.placed(pod.uid) for pod in hold.awaited)
 
     def _has_room_elsewhere(self, hold: Hold) -> bool:
         """Say whether a gang should search at once, before small pods take room that has come free outside its hold.
