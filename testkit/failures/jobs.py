@@ -1,0 +1,170 @@
+"""The controllers of a `FailureStage`. They differ in how they replace a lost pod, and none runs out of retries."""
+
+import math
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import ClassVar, Final
+
+from testkit.failures.stage import GRACE_S, HOUR_S, NODE_GPUS, FailureStage, Member
+from testkit.operators.orders import GROUP, a_pod_group, pod_spec
+
+from berth.api.json_objects import JsonObject, merge_patch
+
+_NOTICED_S: Final = 20  # the other ranks exit this long after one is lost
+_FIRST_PAUSE_S: Final = 10  # of Kubernetes' Job controller
+_LONGEST_PAUSE_S: Final = 600
+_LOSSES: Final = "batch.kubernetes.io/job-index-failure-count"
+
+
+@dataclass(eq=False)
+class Run:
+    """A time in which all pods of a job work."""
+
+    start_s: float
+    end_s: float = math.inf
+    has_failed: bool = False
+
+
+@dataclass(eq=False)
+class Job:
+    """An indexed Job, which is submitted at once. It saves its work each hour, and needs *resume_s* after each start.
+
+    Its *annotations* stand on its PodGroup and its pods.
+    """
+
+    controller: ClassVar[tuple[str, str] | None] = "batch/v1", "Job"
+    stops_whole: ClassVar[bool] = True
+
+    stage: FailureStage
+    team: str
+    name: str
+    size: int = 1
+    gpus: int = NODE_GPUS
+    work_s: float = math.inf
+    resume_s: float = 0
+    annotations: dict[str, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.members: list[Member] = []
+        self.runs: list[Run] = []
+        self._saved_s = 0.0
+        self._losses = Counter[int]()
+        self._owned: list[JsonObject] = []
+        if self.controller:
+            version, kind = self.controller
+            spec = {"parallelism": self.size, "selector": {"matchLabels": {"job": self.name}}}
+            metadata = {"name": self.name, "namespace": self.team, "uid": self.name}
+            self._owned.append({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
+        if self.size > 1:
+            group = a_pod_group(self.team, self.name, self.size)
+            self._owned.append(merge_patch(group, {"metadata": {"annotations": self.annotations}}))
+        for obj in self._owned:
+            self.stage.create(obj)
+        self.create_pods()
+
+    def works(self) -> bool:
+        return bool(self.runs) and self.runs[-1].end_s == math.inf
+
+    def useful_gpu_s(self) -> float:
+        return self.size * self.gpus * (self._saved_s + self._unsaved_s())
+
+    def returns_s(self) -> list[float]:
+        """Return the time from each failure to the next start, or until now."""
+        starts_s = [*(run.start_s for run in self.runs), self.stage.now_s][1:]
+        return [next_s - run.end_s for run, next_s in zip(self.runs, starts_s, strict=True) if run.has_failed]
+
+    def create_pods(self) -> None:
+        self._is_over = False
+        for rank in range(self.size):
+            self._create_pod(rank)
+
+    def end_pods(self, *, has_succeeded: bool) -> None:
+        """The PodGroup stays."""
+        self._is_over = True
+        if self.works():
+            self._saved_s += self._unsaved_s()
+            self.runs[-1].end_s = self.stage.now_s
+        for member in list(self.members):
+            if has_succeeded:
+                self.stage.end(member, "Succeeded")
+            else:
+                self.stage.evict(member, reason="")
+
+    def member_ready(self) -> None:
+        if sum(member.is_ready and not member.is_leaving for member in self.members) == self.size:
+            self.runs.append(Run(self.stage.now_s))
+            self.stage.after(self.resume_s + self.work_s - self._saved_s, self._finish, self.runs[-1])
+
+    def member_gone(self, member: Member) -> None:
+        self.members.remove(member)
+        if not self._is_over:
+            self._replace(member.rank)
+
+    def stop(self, *, is_preempted: bool = False) -> None:
+        if not self.works():
+            return
+        self._saved_s += self._unsaved_s() // HOUR_S * HOUR_S
+        self.runs[-1].end_s = self.stage.now_s
+        self.runs[-1].has_failed = not is_preempted
+        for member in self.members if self.stops_whole else ():
+            member.is_ready = False
+            self.stage.after(_NOTICED_S + member.rank % 4, self.stage.crash, member)
+
+    def _unsaved_s(self) -> float:
+        return max(0, self.stage.now_s - self.runs[-1].start_s - self.resume_s) if self.works() else 0
+
+    def _finish(self, run: Run) -> None:
+        if run.end_s == math.inf:
+            self.end_pods(has_succeeded=True)
+            self.stage.after(60, self.stage.delete, *self._owned)
+
+    def _replace(self, rank: int) -> None:
+        self.stage.after(min(_FIRST_PAUSE_S << self._losses[rank], _LONGEST_PAUSE_S), self._create_pod, rank)
+        self._losses[rank] += 1
+
+    def _create_pod(self, rank: int) -> None:
+        annotations = self.annotations | ({GROUP: self.name} if self.size > 1 else {})
+        metadata: JsonObject = {
+            "name": f"{self.name}-{rank}-{next(self.stage.numbers)}",
+            "namespace": self.team,
+            "labels": {"job": self.name},
+            "annotations": annotations | {_LOSSES: str(self._losses[rank])},
+        }
+        if self.controller:
+            version, kind = self.controller
+            owner = {"apiVersion": version, "kind": kind, "name": self.name, "uid": self.name, "controller": True}
+            metadata["ownerReferences"] = [owner]
+        spec = pod_spec(4 * self.gpus, self.gpus, GRACE_S, requests_gpus=True)
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+        self.members.append(self.stage.add_member(self, rank, pod))
+
+
+class JobSet(Job):
+    """Deletes all pods after a loss, and creates the new ones when the last has gone."""
+
+    def _replace(self, _rank: int) -> None:
+        for member in self.members:
+            self.stage.after(1, self.stage.evict, member, "")
+        if not self.members:
+            self.stage.after(2, self.create_pods)
+
+
+class PyTorchJob(Job):
+    """Replaces only the lost pod."""
+
+    controller = "kubeflow.org/v1", "PyTorchJob"
+    stops_whole = False
+
+    def _replace(self, rank: int) -> None:
+        self.stage.after(1, self._create_pod, rank)
+
+
+class Service(PyTorchJob):
+    controller = "apps/v1", "ReplicaSet"
+
+
+class Notebook(Job):
+    controller = None
+
+    def _replace(self, rank: int) -> None:
+        pass
