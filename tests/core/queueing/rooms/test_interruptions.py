@@ -1,0 +1,323 @@
+"""A gang returns after a failure, and harms no more jobs than it may."""
+
+import itertools
+import math
+
+import pytest
+from testkit.drivers.recordings import Tape
+from testkit.failures.jobs import Job, JobSet, Notebook, PyTorchJob, Service
+from testkit.failures.stage import HOUR_S, RACK, FailureStage, failure_config
+from testkit.live.quotas import quantities
+
+STEADY_S = 700  # a run of this length is not short
+SOON_S = 120
+FREE_NODE_S = 900  # after the failure in `full`
+
+either_way = pytest.mark.parametrize(
+    "preempts",
+    [
+        pytest.param(True, id="with the setting"),
+        pytest.param(False, id="without", marks=[pytest.mark.slow, pytest.mark.repeated]),
+    ],
+)
+
+
+def a_stage(nodes=6, *, preempts=True, **guarantees):
+    return FailureStage(failure_config(preempts=preempts), nodes, guarantees or {"a": 4, "b": 1})
+
+
+def submit(stage, name, size=1, kind=Job, team="a", **fields):
+    job = kind(stage, team, name, size, **fields)
+    stage.play(5)
+    return job
+
+
+def full(stage, kind=Job, others=2, **fields):
+    """Start a gang of four nodes, then the *others* of team b, and then a backlog of the gang's team."""
+    gang = submit(stage, "gang", 4, kind, **fields)
+    for number in range(others):
+        submit(stage, f"other{number}", team="b", work_s=math.inf if number else STEADY_S + FREE_NODE_S)
+    for number in range(5):
+        Job(stage, "a", f"young{number}")
+    stage.play(STEADY_S)
+    return gang
+
+
+def return_s(gang, within_s=FREE_NODE_S + SOON_S):
+    assert not gang.works()
+    gang.stage.play(within_s, gang.works)
+    return gang.returns_s()[-1] if gang.works() else math.inf
+
+
+def drained(gang):
+    gang.stage.drain(gang.members[1].node)
+    return gang
+
+
+def victims(stage):
+    return sorted(job.name.rstrip("0123456789") for job in set(stage.victims))
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("preempts", [False, True])
+@pytest.mark.parametrize("limit", [None, 32])
+def test_a_drained_gang_reclaims_one_node(preempts, limit):
+    stage = a_stage(preempts=preempts)
+    stage.set_queue("a", capability=limit and quantities(limit))
+    assert return_s(drained(full(stage))) < SOON_S
+    assert victims(stage) == ["other"]
+
+
+@either_way
+def test_a_gang_keeps_its_nodes_through_the_growing_pauses_of_its_job(preempts):
+    stage = a_stage(preempts=preempts)
+    gang = full(stage)
+    for _ in range(3):
+        stage.crash(gang.members[0])
+        assert return_s(gang) < SOON_S
+        stage.play(STEADY_S)
+    assert not stage.victims
+
+
+@either_way
+@pytest.mark.parametrize(
+    ("kind", "fail", "guarantee"),
+    [
+        pytest.param(JobSet, FailureStage.lose_gpu, 4, id="a GPU is lost"),
+        pytest.param(Job, FailureStage.drain, 3, id="the gang borrows"),
+        pytest.param(Job, FailureStage.drain, 6, id="the guarantees exceed the cluster"),
+    ],
+)
+def test_a_gang_without_a_victim_gets_the_next_free_node(preempts, kind, fail, guarantee):
+    stage = a_stage(preempts=preempts, a=guarantee, b=2)
+    gang = full(stage, kind, others=4 if kind is JobSet else 2)
+    fail(stage, gang.members[1].node)
+    assert return_s(gang) == pytest.approx(FREE_NODE_S, abs=30)
+    assert not stage.victims
+
+
+@either_way
+def test_a_member_on_a_dead_node_keeps_its_guarantee(preempts):
+    stage = a_stage(preempts=preempts)
+    gang = full(stage)
+    stage.kill(gang.members[1].node, 120)
+    assert return_s(gang) < 120 + SOON_S
+    assert victims(stage) == ["other"]
+
+
+@pytest.mark.parametrize("kind", [Job, JobSet])
+def test_a_gang_returns_when_its_dead_node_is_cleared_late(kind):
+    stage = a_stage()
+    gang = full(stage, kind, others=1)
+    stage.kill(gang.members[1].node, 800)
+    assert return_s(gang) < 800 + SOON_S
+    assert victims(stage) == ["young"]
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("kind", [Job, JobSet, PyTorchJob])
+@pytest.mark.parametrize("preempts", [True, False])
+def test_only_the_setting_lets_a_gang_evict_a_later_job_of_its_team(preempts, kind):
+    stage = a_stage(preempts=preempts)
+    gang = drained(full(stage, kind, others=0))
+    assert (return_s(gang) < SOON_S) == preempts
+    assert victims(stage) == ["young"] * preempts
+    reasons = [event.note.rpartition(": ")[2] for event in stage.recorded if event.reason == "Preempted"]
+    assert reasons == ["a gang of a that had started earlier needed the room to return after a failure"] * preempts
+
+
+def test_the_victim_is_in_the_rack_of_the_gang():
+    stage = FailureStage(failure_config(preempts=True), 6, {"a": 5}, rack_size=3)
+    gang = submit(stage, "gang", 2, annotations={"berth.dev/topology": RACK})
+    for number in range(5):
+        submit(stage, f"young{number}")
+    assert return_s(drained(gang)) < SOON_S
+    assert victims(stage) == ["young"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "of_queue", "is_spared"),
+    [
+        pytest.param({}, {}, False, id="a small job goes"),
+        pytest.param({"size": 2}, {}, False, id="an equal gang goes"),
+        pytest.param({"size": 3}, {}, True, id="a larger gang stays"),
+        pytest.param({"kind": Service}, {}, True, id="a service stays"),
+        pytest.param({"kind": Notebook}, {}, True, id="a notebook stays"),
+        pytest.param({"annotations": {"volcano.sh/preemptable": "false"}}, {}, True, id="an unpreemptable pod stays"),
+        pytest.param(
+            {"size": 2, "annotations": {"volcano.sh/preemptable": "false"}}, {}, True, id="an unpreemptable gang stays"
+        ),
+        pytest.param({}, {"berth.dev/min-run-time": "2h"}, True, id="a job stays for its minimum run time"),
+        pytest.param({}, {"berth.dev/min-run-time": "15m"}, False, id="a job goes when that time ends"),
+    ],
+)
+def test_which_later_work_is_spared(fields, of_queue, is_spared):
+    nodes = 2 + fields.get("size", 1)
+    stage = a_stage(nodes, a=nodes)
+    stage.set_queue("a", of_queue)
+    gang = submit(stage, "gang", 2)
+    later = submit(stage, "later", **fields)
+    stage.play(STEADY_S)
+    return_s(drained(gang))
+    assert (later.works(), gang.works()) == (is_spared, not is_spared)
+
+
+def test_an_earlier_job_is_spared():
+    stage = a_stage(3, a=3)
+    submit(stage, "earlier")
+    assert return_s(drained(submit(stage, "gang", 2))) == math.inf
+    assert not stage.victims
+
+
+@either_way
+def test_the_earlier_of_two_interrupted_gangs_returns(preempts):
+    stage = a_stage(4, preempts=preempts, a=4)
+    earlier = submit(stage, "earlier", 2)
+    later = drained(submit(stage, "later", 2))
+    drained(earlier)
+    stage.play(STEADY_S)
+    assert (len(earlier.runs), len(later.runs), stage.victims) == (2, 1, [])
+
+
+@either_way
+@pytest.mark.parametrize("repair_s", [HOUR_S - 120, HOUR_S + 120])
+def test_a_gang_that_cannot_return_frees_its_nodes_and_may_evict_for_an_hour(preempts, repair_s):
+    stage = a_stage(2, preempts=preempts, a=2)
+    gang = submit(stage, "gang", 2)
+    young = submit(stage, "young")
+    stage.drain("n0")
+    stage.play(SOON_S)
+    assert young.works()
+    stage.play(repair_s - SOON_S)
+    stage.repair("n0")
+    stage.play(SOON_S)
+    evicts = preempts and repair_s < HOUR_S
+    assert (gang.works(), young.works()) == (evicts, not evicts)
+
+
+@either_way
+def test_a_failure_does_not_make_a_gang_the_first_victim_of_reclaim(preempts):
+    stage = a_stage(preempts=preempts, a=4, b=2)
+    stage.crash(full(stage, others=0).members[0])
+    stage.play(SOON_S)
+    submit(stage, "lender", 2, team="b")
+    assert victims(stage) == ["young", "young"]
+
+
+@either_way
+def test_a_gang_in_a_fast_loop_loses_its_nodes(preempts):
+    stage = a_stage(preempts=preempts)
+    gang = full(stage, JobSet)
+    for _ in range(5):
+        assert gang.works()
+        stage.crash(gang.members[0])
+        stage.play(SOON_S)
+    assert (gang.works(), stage.victims) == (False, [])
+
+
+@pytest.mark.slow
+def test_a_gang_loses_its_nodes_once_it_pauses_nearly_as_long_as_it_runs():
+    stage = a_stage(2, a=2)
+    gang = submit(stage, "gang", 2)
+    young = submit(stage, "young")
+    while gang.works() and len(gang.runs) < 12:
+        stage.play(STEADY_S)
+        stage.crash(gang.members[0])
+        return_s(gang)
+    assert (young.works(), stage.victims) == (True, [])
+
+
+@either_way
+@pytest.mark.parametrize("past", ["has succeeded", "was deleted", "has never run"])
+def test_an_old_pod_group_gives_a_new_job_no_place(preempts, past):
+    stage = a_stage(2, preempts=preempts, a=2)
+    names = ("first", "old") if past == "has never run" else ("old", "first")
+    jobs = {name: submit(stage, name, 2, work_s=400) for name in names}
+    second = submit(stage, "second", 2)
+    jobs["old"].end_pods(has_succeeded=past == "has succeeded")
+    stage.play(SOON_S)
+    jobs["old"].create_pods()
+    stage.play(400)
+    assert (second.works(), stage.victims) == (True, [])
+
+
+def test_a_gang_that_returns_larger_evicts_nobody():
+    stage = a_stage(2, a=2)
+    gang = submit(stage, "gang", 2, JobSet, gpus=1)
+    submit(stage, "young")
+    gang.gpus = 8
+    stage.evict(gang.members[0])
+    assert (return_s(gang), stage.victims) == (math.inf, [])
+
+
+@either_way
+def test_a_gang_that_evicts_its_own_pod_gets_only_its_own_nodes(preempts):
+    stage = a_stage(preempts=preempts)
+    gang = full(stage, others=0)
+    stage.evict(gang.members[1])
+    assert return_s(gang) < SOON_S
+    assert not stage.victims
+
+
+def test_a_reclaimed_gang_evicts_nobody():
+    stage = a_stage(4, a=2, b=2)
+    gang = submit(stage, "gang", 4)
+    young = submit(stage, "young")
+    submit(stage, "lender", 2, team="b", work_s=300)
+    assert (return_s(gang), young.works(), victims(stage)) == (math.inf, True, ["gang"])
+
+
+def test_a_new_leader_knows_the_start_of_a_running_gang():
+    stage = a_stage()
+    gang = full(stage, others=0)
+    stage.restart()
+    stage.play(60)
+    assert return_s(drained(gang)) < SOON_S
+
+
+def test_a_leader_that_begins_during_the_interruption_evicts_no_job_of_the_team():
+    stage = a_stage()
+    gang = drained(full(stage, others=0))
+    stage.after(27, stage.restart)
+    assert (return_s(gang), stage.victims) == (math.inf, [])
+
+
+@pytest.mark.parametrize(
+    ("config", "annotations"),
+    [
+        pytest.param({}, {"berth.dev/elastic": "false"}, id="it is not elastic"),
+        pytest.param({"jobRules": "v0.4"}, {}, id="the old rules apply"),
+    ],
+)
+def test_a_gang_keeps_neither_place_nor_room(config, annotations):
+    stage = FailureStage(failure_config(preempts=True) | config, 6, {"a": 4})
+    gang = drained(full(stage, others=0, annotations=annotations))
+    assert (return_s(gang, SOON_S), stage.victims) == (math.inf, [])
+    assert len(stage.bound("young")) == 5
+
+
+@pytest.mark.parametrize(
+    ("begins_s", "segment_events"),
+    [
+        pytest.param(0, math.inf, id="it begins before the drain"),
+        pytest.param(25, math.inf, id="it begins while the last member terminates"),
+        pytest.param(35, math.inf, id="it begins among the new pods"),
+        pytest.param(0, 5, id="it has many segments", marks=[pytest.mark.slow, pytest.mark.repeated]),
+    ],
+)
+def test_a_recording_repeats_the_eviction(begins_s, segment_events):
+    config = failure_config(preempts=True)
+    profile = config["profiles"][0]
+    for plugins in (profile["plugins"]["multiPoint"]["enabled"], profile["pluginConfig"]):
+        plugins[:] = [each for each in plugins if each["name"] != "DevicePacking"]  # a replay loads no plugins
+    stage = FailureStage(config, 6, {"a": 4})
+    gang = full(stage, others=0)
+    stage.after(1, drained, gang)
+    stage.play(begins_s)
+    assert not stage.victims
+    tape = Tape(stage.scheduler)
+    events = itertools.count(1)
+    stage.after_event = lambda: next(events) % segment_events or tape.cut()
+    stage.play(SOON_S)
+    assert (gang.works(), victims(stage)) == (True, ["young"])
+    tape.check()
