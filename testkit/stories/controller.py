@@ -3,6 +3,7 @@
 import math
 import random
 from collections import Counter
+from contextlib import nullcontext
 from typing import Final
 
 from testkit.stories.leader import Leader
@@ -33,6 +34,7 @@ class JobController:
         self._ranks: dict[str, int] = {}  # of the same pods
         self._owned: dict[str, list[JsonObject]] = {}  # the objects that go with a pod; with the job under ""
         self._gone_at_s: dict[str, float] = {}  # of the terminating pods
+        self._on_failed_nodes: set[str] = set()
         self._end_s = math.inf
         self._done_at_s: dict[str, float] = {}  # of the running pods of a stream
         self._replace_at_s = math.inf  # no pod is created while it is finite
@@ -76,7 +78,7 @@ class JobController:
                 has_changed = True
             elif "deletionTimestamp" in pod["metadata"]:
                 if now_s >= self._gone_at_s.setdefault(name, now_s + self.job.grace_s):
-                    self.lose(pod)
+                    self._end_grace(pod)
                     has_changed = True
             elif "nodeName" in pod["spec"] and "startTime" not in pod.get("status", {}):
                 self._start(pod)
@@ -106,6 +108,22 @@ class JobController:
             if (allowed := max(0, job.disruptions - missing)) != self._allowed:
                 self._allowed = allowed
                 self._api.put(self._api.manifests.budget(job, allowed))
+
+    def evict(self, pod: JsonObject, dead_s: int) -> None:
+        """The pod's node is drained, or has died."""
+        name = pod["metadata"]["name"]
+        reason = "DeletionByTaintManager" if dead_s else "EvictionByEvictionAPI"
+        mark = {"type": "DisruptionTarget", "status": "True", "reason": reason}
+        others = [each for each in items(section(pod, "status"), "conditions") if each["type"] != mark["type"]]
+        metadata = {"deletionTimestamp": timestamp(self._api.now_s + self.job.grace_s)}
+        self._api.put(merge_patch(pod, {"metadata": metadata, "status": {"conditions": [*others, mark]}}))
+        self._gone_at_s[name] = self._api.now_s + (dead_s or self.job.grace_s)
+        self._on_failed_nodes.add(name)
+        self.update_budget()
+
+    def _end_grace(self, pod: JsonObject) -> None:
+        with self._api.judge.outside_change() if pod["metadata"]["name"] in self._on_failed_nodes else nullcontext():
+            self.lose(pod)
 
     def lose(self, pod: JsonObject) -> None:
         name = pod["metadata"]["name"]

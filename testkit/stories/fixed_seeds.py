@@ -12,10 +12,12 @@ from testkit.stories.racks import on_racks
 from testkit.stories.story import Story, read_story
 from testkit.stories.streams import a_stream_story
 from testkit.stories.tellings import (
+    FAILURE_PERIOD,
     MODEL_PERIOD,
     OPERATOR_PERIOD,
     POLICY_PERIOD,
     STREAM_PERIOD,
+    failure_story,
     has_services,
     in_parts,
     operator_story,
@@ -31,6 +33,7 @@ SERVICE_SEEDS: Final = list(filter(has_services, FIXED_SEEDS))
 MODEL_SEEDS: Final = FIXED_SEEDS[::MODEL_PERIOD]
 OPERATOR_SEEDS: Final = [seed * OPERATOR_PERIOD for seed in FIXED_SEEDS]
 POLICY_SEEDS: Final = FIXED_SEEDS[:: 2 * POLICY_PERIOD]
+FAILURE_SEEDS: Final = FIXED_SEEDS[1 :: 3 * FAILURE_PERIOD]
 STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS]
 FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
@@ -51,6 +54,7 @@ def tested_stories() -> Iterator[tuple[str, Story]]:
     yield from ((f"seed {seed} on racks", story_of(seed, has_racks=True)) for seed in RACK_SEEDS)
     yield from ((f"seed {seed} with models", with_models(a_story(seed), seed)) for seed in MODEL_SEEDS)
     yield from ((f"seed {seed} with policies", policy_story(seed)) for seed in POLICY_SEEDS)
+    yield from ((f"seed {seed} with failures", failure_story(seed)) for seed in FAILURE_SEEDS)
     for seed in PART_SEEDS:
         yield f"seed {seed} in parts", story_of(seed, has_parts=True)
         yield f"seed {seed} on racks, in parts", story_of(seed, has_racks=True, has_parts=True)

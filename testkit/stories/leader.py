@@ -101,6 +101,7 @@ class Leader(GroupSimulation):
             judges_turns=not (features.extender_ms or features.other_scheduler),
             has_holds=features.holds,
             has_extender=bool(features.extender_ms),
+            interrupted_preempt=features.interrupted_preempt,
             models=MODELS if features.models else ("",),
         )
 

@@ -83,6 +83,7 @@ class Manifests:
             args |= _PACKING
         of_quotas = {"halfLife": "0s"} if features.forgets_use else {}
         of_quotas |= {"modelLabel": MODEL_LABEL} if features.models else {}
+        of_quotas |= {"interruptedGangsPreempt": True} if features.interrupted_preempt else {}
         first = _profile(
             SCHEDULERS["first"],
             [*(gangs + quotas if features.gangs_first else quotas + gangs), *users, *self.racks.plugin_args],
@@ -164,6 +165,8 @@ class Manifests:
         pod["metadata"] |= {"creationTimestamp": timestamp(now_s), "annotations": annotations}
         if role.owner:
             pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-set")
+        elif self._features.job_owners and job.shape in ("batch", "plain"):
+            pod = _owned(pod, "PyTorchJob", job.name)
         if self._has_claim(role):
             pod = merge_patch(pod, self._use_of_claim(job, name))
         pod = self._with_policies(pod, job)
@@ -234,7 +237,7 @@ class Manifests:
 
 def _owned(obj: JsonObject, kind: str, name: str) -> JsonObject:
     uid = f"uid-of-{obj['metadata']['namespace']}-{name}"
-    version = "v1" if kind == "Pod" else "apps/v1"
+    version = {"Pod": "v1", "PyTorchJob": "kubeflow.org/v1"}.get(kind, "apps/v1")
     owner = {"apiVersion": version, "kind": kind, "name": name, "uid": uid, "controller": True}
     return merge_patch(obj, {"metadata": {"ownerReferences": [owner]}})
 

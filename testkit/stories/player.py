@@ -24,8 +24,10 @@ from testkit.stories.story import (
     Job,
     KillLeader,
     Node,
+    NodeFails,
     NodeGoes,
     NodeHealth,
+    NodesReturn,
     PodFails,
     Queue,
     Reload,
@@ -35,13 +37,14 @@ from testkit.stories.story import (
     Wait,
 )
 
-from berth.api.json_objects import JsonObject
+from berth.api.json_objects import JsonObject, merge_patch
 from berth.core.scheduling.groups.search import greedy, large_groups
 
 # The first is longer than a backoff. The second is longer than a gang waits for further members, and shorter than the
 # five minutes after which Berth retries pods without an event.
 _QUIET_S: Final = (11.0, 70.0)
 _KINDS: Final = {Wait: "wait", Rest: "rest"}
+_UNREACHABLE: Final = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}
 _PART_SIZE: Final = 2  # so a gang of three has two parts
 _LEAST_STEP_S: Final = 1e-6  # time moves on even if a timer is overdue
 
@@ -55,6 +58,7 @@ class Player(Leader):
         self._nodes: dict[str, Node] = {}
         self._kubelets = Kubelets(self, features.numa_lag_s)
         self._disruptions = DisruptionController(self)
+        self._failed: set[str] = set()
         self._packs = False
         self._moved_s = 0.0
         self._turns = Turns()
@@ -79,6 +83,8 @@ class Player(Leader):
                 self.put(*self.manifests.of_node(step))
             case NodeGoes(name) if name in self._nodes:
                 self._remove_node(self._nodes.pop(name))
+            case NodeFails() | NodesReturn():
+                self._happen_to_nodes(step)
             case NodeHealth() if self.features.health:
                 self.report_health(step)
             case Queue():
@@ -104,6 +110,22 @@ class Player(Leader):
                 job.edit_groups(step)
             case EditPods():
                 job.edit_pods(step.queue)
+
+    def _happen_to_nodes(self, step: NodeFails | NodesReturn) -> None:
+        nodes = self.listed("nodes")
+        if isinstance(step, NodesReturn):
+            for name in sorted(self._failed & nodes.keys()):
+                self.replace(self.manifests.of_node(self._nodes[name])[-1])
+            self._failed.clear()
+            return
+        used = (pod["spec"]["nodeName"] for job in step.jobs if job in self.jobs for pod in self.jobs[job].running())
+        if name := next((each for each in used if each in nodes), None):
+            self._failed.add(name)
+            spec = {"taints": [_UNREACHABLE]} if step.dead_s else {"unschedulable": True}
+            self.put(merge_patch(nodes[name], {"spec": spec}))
+            for job in self.jobs.values():
+                for pod in (each for each in job.running() if each["spec"]["nodeName"] == name):
+                    job.evict(pod, step.dead_s)
 
     def _remove_node(self, node: Node) -> None:
         self.delete(*(each for each in self.manifests.of_node(node) if each["kind"] != "DeviceClass"))

@@ -49,6 +49,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         health: True if a user's filter follows the steps `NodeHealth`.
         sorts: True if a user's plugin orders the jobs of one priority by their keys.
         protects: True if a user's plugin preempts, whose `protect` spares nothing.
+        job_owners: True if a PyTorchJob controls the pods of the shapes "batch" and "plain".
+        interrupted_preempt: the setting `interruptedGangsPreempt`.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -76,6 +78,8 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     health: bool = False
     sorts: bool = False
     protects: bool = False
+    job_owners: bool = False
+    interrupted_preempt: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
@@ -103,6 +107,17 @@ class NodeGoes(_Step, frozen=True):
     """A node is deleted, with its pods."""
 
     name: str
+
+
+class NodeFails(_Step, frozen=True):
+    """A node of the first of the *jobs* that runs is drained. With *dead_s* it dies, and its pods stay so long."""
+
+    jobs: tuple[str, ...]
+    dead_s: int = 0
+
+
+class NodesReturn(_Step, frozen=True):
+    """The failed nodes take pods again."""
 
 
 class Queue(_Step, frozen=True):
@@ -226,6 +241,8 @@ Step = (
     Node
     | NodeHealth
     | NodeGoes
+    | NodeFails
+    | NodesReturn
     | Queue
     | Job
     | End

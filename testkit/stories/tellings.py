@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 from testkit.stories.drawing import a_story
+from testkit.stories.failures import with_failures
 from testkit.stories.models import with_models
 from testkit.stories.numa import with_zones
 from testkit.stories.operators import with_operators
@@ -19,6 +20,7 @@ MODEL_PERIOD: Final = 3  # such a story has twice the nodes, and is judged once 
 OPERATOR_PERIOD: Final = 2
 OWNER_PERIOD: Final = 5
 POLICY_PERIOD: Final = 2  # the odd seeds, which have no story with operators
+FAILURE_PERIOD: Final = 2
 _WITHOUT_LAUNCHER: Final = ("batch", "deployment", "master")
 
 
@@ -53,6 +55,10 @@ def owner_story(seed: int) -> Story:
 
 def policy_story(seed: int) -> Story:
     return with_policies(a_story(seed), seed)
+
+
+def failure_story(seed: int) -> Story:
+    return with_failures(a_story(seed), seed)
 
 
 def has_services(seed: int) -> bool:
@@ -94,5 +100,7 @@ def _with_own_draws(seed: int) -> Iterator[tuple[str, Story]]:
         yield f"{seed}-models", with_models(a_story(seed), seed)
     if seed % POLICY_PERIOD == 1:
         yield f"{seed}-policies", policy_story(seed)
+    if seed % FAILURE_PERIOD == 0:
+        yield f"{seed}-failures", failure_story(seed)
     if seed % STREAM_PERIOD == 0:
         yield f"{seed}-stream", a_stream_story(seed)

@@ -19,6 +19,8 @@ def judge_node(snapshot: Snapshot, pod: Pod, node_name: str) -> Iterator[Violati
         yield Violation("volume", f"{pod.name} is bound to {node_name}, and its volume is in the zone {pod.zone}")
     if not node.suits_plugins(pod):
         yield Violation("plugin", f"{pod.name} is bound to {node_name}, which the user's plugin refuses")
+    if node.has_failed:
+        yield Violation("taint", f"{pod.name} is bound to {node_name}, which is drained or dead")
     if node.is_tainted and not pod.tolerates:
         yield Violation("taint", f"{pod.name} is bound to {node_name}, whose taint it does not tolerate")
     sharers = snapshot.sharers(pod)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from testkit.stories.judge.guarantees import Guarantee, giving_levels
+from testkit.stories.judge.interruptions import may_displace
 from testkit.stories.judge.snapshot import CRITICAL, GPU, Amounts, Pod, Queue, Snapshot, names, total
 from testkit.stories.judge.units import (
     ORDERS,
@@ -45,7 +46,8 @@ def judge_preemption(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Vio
     by_priority_alone = not taker.queue and taker.priority >= CRITICAL
     for queue in dict.fromkeys(victim.queue for victim in it.victims):
         if queue == taker.queue or by_priority_alone:
-            if any(victim.priority >= taker.priority for victim in it.victims if victim.queue == queue):
+            important = (victim for victim in it.victims if victim.queue == queue and victim.priority >= taker.priority)
+            if not all(may_displace(it.before, taker, victim) for victim in important):
                 yield Violation("Q5 priority", f"{it}, which is not less important")
         elif not (queue and taker.queue):
             yield Violation("Q2 no queue", f"{it}, but only one side has a queue")

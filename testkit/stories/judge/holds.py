@@ -94,6 +94,7 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
     holder = hold.unit.first
     group = pod.group
     goes_first = pod.priority > holder.priority or (hold.yields_to_keys and pod.sorts_before(holder))
+    goes_first |= pod.returns_before(holder)
     if pod.owner == holder.owner or goes_first or pod.has_deadline or pod.was_promised:
         return True
     if pod.runs_with_others and (
@@ -102,7 +103,8 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
         return True
     members = group.members if group else [pod]
     created = min(member.created for member in members if not member.node or member.uid in bound_with)
-    if pod.priority == holder.priority and created <= max(each.created for each in hold.members):
+    is_older = created <= max(each.created for each in hold.members) and not holder.returns_before(pod)
+    if pod.priority == holder.priority and is_older:
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
         return bool(pod.queue) and not hold.at and _may_reclaim(snapshot, pod, _surely_older(hold, pod))

@@ -6,7 +6,7 @@ Q1  No binding takes a queue over its limit, or takes room that is never lent.
 Q2  No owned unit is evicted for another queue, and only a due unit reclaims.
 Q3  At rest, no due unit waits for room that borrowed units hold.
 Q4  At rest, no unit within its limits waits while nodes without promises fit it.
-Q5  Evictions end. Inside a queue, only a more important unit evicts.
+Q5  Evictions end. Inside a queue, only a more important unit evicts, or a gang with the right of `interruptions.py`.
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
 Besides, no node is overfilled, and gangs and segments start and go whole. On racks, no hard limit is broken, and "fits"
@@ -38,6 +38,7 @@ from testkit.stories.judge.evictions import Preemption, judge_preemption
 from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.holds import judge_hold, judge_kept_out, judge_size
 from testkit.stories.judge.insight import Insight
+from testkit.stories.judge.interruptions import Interruptions
 from testkit.stories.judge.kept_room import KeptRooms
 from testkit.stories.judge.late_members import LateMembers, judge_stalled
 from testkit.stories.judge.models import count_models, judge_model
@@ -105,6 +106,7 @@ class Judge:
         judges_turns: bool,
         has_holds: bool,
         has_extender: bool,
+        interrupted_preempt: bool = False,
         models: Sequence[str] = ("",),
     ) -> None:
         self._models = models
@@ -139,6 +141,8 @@ class Judge:
         self._short_gangs = ShortGangs()
         self._kept_rooms = KeptRooms()
         self._late_members = LateMembers(clock)
+        self._interruptions = Interruptions(clock, preempts=interrupted_preempt)
+        self._failing: set[str] = set()  # the members that terminate on failed nodes
         self._rounds = Rounds()
         self._deadlines = Deadlines(self._promises, has_holds=has_holds)
         self._shares = Shares()
@@ -155,6 +159,10 @@ class Judge:
     def snapshot(self, model: str = "", nodes: Mapping[str, str] | None = None) -> Snapshot:
         """Waiting pods that may have any GPU model count for this one, or for that of their *nodes*."""
         snapshot = Snapshot(self._objects, self._admitted, self._stale_marks)
+        for pod in snapshot.bound:
+            if pod.overdue_s <= self._clock():
+                pod.queue = ""
+        self._interruptions.describe(snapshot)
         if any(self._models):
             nodes = {**self.insight.nominated(), **self.insight.placed(), **(nodes or {})}
             count_models(snapshot, model or self._models[0], nodes, self.insight.held_models())
@@ -186,6 +194,7 @@ class Judge:
         if group := pod.group:
             self._short_gangs.binding(group)
             if len(group.running) + 1 == group.minimum:
+                self._interruptions.gang_is_whole(group)
                 self._promises.gang_is_whole(group.key)
                 self.chapters[-1].started[group.uid] = group.key
 
@@ -228,6 +237,9 @@ class Judge:
         self._failures.clear()
         if group := snapshot.pods[uid].group:
             self._short_gangs.eviction(group)
+            self._interruptions.forget(group)
+            if len(group.running) >= group.minimum:
+                self._interruptions.gang_is_whole(group)
         self._kept_rooms.end(snapshot.pods[uid])
         self._evictions += 1
         if self._evictions > _MOST_EVICTIONS_PER_POD * len(snapshot.pods):
@@ -265,7 +277,7 @@ class Judge:
                 self.note([stays] if has_ended and is_old else judge_size(hold))
 
     def event_handled(self) -> None:
-        self._promises.see(self.insight.holds())
+        self._promises.see(self.insight.holds(), (obj["metadata"]["uid"] for obj in self._objects))
         self._promises.late_rooms = self.insight.late_rooms()
         chosen = self.insight.chosen()
         if new := [uid for uid in chosen if uid not in self._chosen]:
@@ -281,12 +293,14 @@ class Judge:
             self.note((*self._deadlines.look(snapshot, now_s), *self._shares.look(snapshot)))
 
     def leader_began(self) -> None:
+        self._interruptions.leader_began(self.snapshot())
         self._promises.leader_began(self.snapshot())
         self._kept_rooms.end()
         self._deadlines.start_anew()
 
     def leader_died(self) -> None:
         """Its holds are lost, and no event says for whom it evicted the last victims."""
+        self._interruptions.leader_died()
         self._promises.leader_died()
         self._stale_marks |= self._marked
         for pod in (each for each in self.snapshot().pods.values() if each.uid in self._marked):
@@ -390,6 +404,9 @@ class Judge:
         after = self.snapshot()
         lost = lost_members(before, after)
         self._kept_rooms.changed(after, lost, self._clock())
+        self._failing |= {pod.uid for pod in lost if pod.uid in after.pods and after.pods[pod.uid].is_leaving}
+        lost += [pod for pod in before.bound if pod.group and pod.uid in self._failing and pod.uid not in after.pods]
+        self._interruptions.changed(after, lost)
         self._deadlines.start_anew()
         self._shares = Shares()
         for pod in lost:

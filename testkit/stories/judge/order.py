@@ -47,7 +47,7 @@ def judge_turn(snapshot: Snapshot, bound: Pod, failures: Sequence[Failure]) -> I
 
 def judge_guarantee_first(snapshot: Snapshot, bound: Pod, node: str, promises: Promises) -> Iterator[Violation]:
     """No pod borrows the room of a due pod. A queue goes by its first unit, so all that wait there must be alike."""
-    if not bound.queue or bound.runs_with_others or bound.was_promised:
+    if not bound.queue or bound.runs_with_others or bound.was_promised or (bound.group and bound.group.is_urgent):
         return
     waiting = [pod for pod in snapshot.pods.values() if not pod.node and snapshot.path(pod.queue)]
     for pod in {pod.queue: pod for pod in waiting if pod.queue != bound.queue and not pod.group}.values():
@@ -73,7 +73,7 @@ def _taken_by(snapshot: Snapshot, pod: Pod, node: str) -> Promise:
 
 
 class GangStarts:
-    """The rule of age: no gang takes the place of one in its queue that goes first by priority, key and age."""
+    """No gang takes the place of one in its queue that goes first by priority, kept place, key and age."""
 
     def __init__(self, promises: Promises) -> None:
         self._promises = promises
@@ -105,6 +105,8 @@ def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod, promises: Promises)
         return False
     if first.priority != pod.priority:
         return first.priority > pod.priority
+    if first.kept_place != pod.kept_place:
+        return first.returns_before(pod)
     if promises.passes_by_key(pod, unit):
         return False
     if promises.passes_by_key(first, Waiting([pod], pod.demand, Amounts())):

@@ -1,8 +1,7 @@
 """`Promises`: follows the room and the quota that are set aside for waiting pods."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
 from typing import Final
 
 from testkit.stories.judge.insight import Held, Seat
@@ -14,7 +13,7 @@ _CREATED_S: Final = 10.0  # the manual's time for the new pods of a gang that re
 _TRIED_S: Final = 10.0  # the longest backoff of these pods
 _WITHOUT_GROUP_S: Final = 2.0  # the manual's time for a new PodGroup
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
-_PASSED_S: Final = 1800.0  # the manual's time for which lower keys pass an older job
+_PASSED_S: Final = 1800.0  # the manual's time for which lower keys pass a hold, from the first room that comes free
 
 
 @dataclass(eq=False)
@@ -46,11 +45,6 @@ class Hold:
         return [pod for pod in group.members if not pod.node] if group else self.unit.pods
 
 
-def yields_to_keys(unit: Waiting, now_s: float) -> bool:
-    """Say whether younger jobs with a lower `sort_key` may still pass a unit."""
-    return now_s <= datetime.fromisoformat(max(pod.created for pod in unit.pods)).timestamp() + _PASSED_S
-
-
 class Promises:
     """Knows of holds, of the room of lost members, of allocated devices, and of nominations."""
 
@@ -60,8 +54,13 @@ class Promises:
         self._held: dict[Held, float] = {}  # with the start of each
         self.late_rooms: Mapping[str, Sequence[Seat]] = {}  # by the key of the group; `LateMembers` judges their size
         self._lost: dict[str, tuple[float, Pod]] = {}  # members, with the time of their loss, by uid
+        self._gathered_s: dict[str, float] = {}  # when room first came free for the hold of a pod, by its uid
 
-    def see(self, holds: Sequence[Held]) -> None:
+    def see(self, holds: Sequence[Held], existing_uids: Iterable[str]) -> None:
+        existing = set(existing_uids) if self._held or holds else set()
+        for held in (*self._held, *holds):
+            if not (held.awaited and held.awaited <= existing):
+                self._gathered_s = {seat.uid: self._clock() for seat in held.seats} | self._gathered_s
         starts_s = {(held.at, held.seats, held.is_of_guarantee): since_s for held, since_s in self._held.items()}
         self._held = {held: starts_s.get((held.at, held.seats, held.is_of_guarantee), self._clock()) for held in holds}
 
@@ -92,6 +91,7 @@ class Promises:
 
     def leader_died(self) -> None:
         self._held.clear()
+        self._gathered_s.clear()
         self.late_rooms = {}
         self._lost.clear()
 
@@ -108,11 +108,15 @@ class Promises:
                     )
                 demand = sum(nodes.values(), Amounts())
                 uids = frozenset(seat.uid for seat in seats)
-                yields = yields_to_keys(unit, self._clock())
+                yields = self._yields_to_keys(unit)
                 yield Hold(unit, at, {} if at else nodes, since_s, demand, uids, is_of_guarantee, awaited, yields)
 
     def passes_by_key(self, pod: Pod, unit: Waiting) -> bool:
-        return pod.sorts_before(unit.first) and yields_to_keys(unit, self._clock())
+        return pod.sorts_before(unit.first) and self._yields_to_keys(unit)
+
+    def _yields_to_keys(self, unit: Waiting) -> bool:
+        now_s = self._clock()
+        return all(now_s <= self._gathered_s.get(pod.uid, now_s) + _PASSED_S for pod in unit.pods)
 
     def behind_hold(self, snapshot: Snapshot, unit: Waiting) -> Waiting:
         """Return a unit with the demand of the older job for which its queue holds room."""
@@ -121,6 +125,8 @@ class Promises:
             is_own_room = not hold.at and hold.unit.first.queue == first.queue
             is_younger = max(pod.created for pod in unit.pods) >= min(pod.created for pod in hold.members)
             is_behind = is_younger or hold.unit.first.sorts_before(first)
+            if first.kept_place != hold.unit.first.kept_place and first.priority == hold.unit.first.priority:
+                is_behind = hold.unit.first.returns_before(first)
             if is_own_room and is_behind and _keeps_out(snapshot, hold, unit):
                 return replace(unit, older=total(hold.unit.pods) | hold.unit.min_resources)
         return unit

@@ -4,6 +4,7 @@ import math
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Final
 
 from testkit.stories.judge.limits import Limits, Place, limits_of, place_of
@@ -20,6 +21,7 @@ _PRODUCT: Final = "nvidia.com/gpu.product"
 _ZONED: Final = "example.com/zoned"
 _PICKY: Final = "example.com/picky"
 _NOT_YET: Final = "9999"  # sorts after all times
+_LEAST_GRACE_S: Final = 5  # a pod without a grace period also needs time to end
 _FOREIGN: Final = "default-scheduler"
 _RAY_TASKS: Final = ("headgroup", "submittergroup")
 _VOLCANO: Final = "scheduling.volcano.sh/v1beta1"
@@ -38,6 +40,12 @@ class Node:
     is_tainted: bool = False
     zone: str = ""
     health: str = "healthy"
+    is_cordoned: bool = False
+    is_dead: bool = False
+
+    @property
+    def has_failed(self) -> bool:
+        return self.is_cordoned or self.is_dead
 
     def suits_plugins(self, pod: "Pod") -> bool:
         is_healthy_enough = self.health == "healthy" or (self.health == "degraded" and not pod.is_fragile)
@@ -47,7 +55,8 @@ class Node:
         return pod.zone in ("", self.zone)
 
     def admits(self, pod: "Pod") -> bool:
-        return self.suits_plugins(pod) and self.reaches_volume(pod) and (pod.tolerates or not self.is_tainted)
+        is_open = not self.has_failed and (pod.tolerates or not self.is_tainted)
+        return is_open and self.suits_plugins(pod) and self.reaches_volume(pod)
 
     def is_sure_for(self, pod: "Pod", left: Amounts) -> bool:
         """Say whether a NUMA zone surely has room for a pod. A node with zones has two of equal size."""
@@ -73,6 +82,7 @@ class Group:
     """A PodGroup. *keeps_room* is True if its `minResources` count while it runs, as Volcano's do.
 
     The *minimum* and the *tasks* include what the manual says about the jobs of the *operator* "ray" or "lws".
+    While it is interrupted, its *kept_place* is its first start. `interruptions.py` sets that and its rights.
     """
 
     key: str
@@ -85,6 +95,9 @@ class Group:
     manifest: JsonObject
     members: list["Pod"] = field(default_factory=list)
     operator: str = ""
+    kept_place: str = _NOT_YET
+    is_urgent: bool = False
+    evicts_later_jobs: bool = False
 
     @property
     def running(self) -> list["Pod"]:
@@ -118,6 +131,7 @@ class Pod:
         tolerates: True if it may run on tainted nodes.
         replica_size: the size of its replica of a LeaderWorkerSet, or 0.
         zone: the only one that reaches its volume, if there is such a limit.
+        overdue_s: from then on, a terminating pod counts in no queue, as for a ResourceQuota.
     """
 
     uid: str
@@ -155,11 +169,21 @@ class Pod:
     zone: str = ""
     is_fragile: bool = False
     sort_key: int = 0
+    overdue_s: float = math.inf
 
     def sorts_before(self, other: "Pod") -> bool:
         """A user's key decides only within one queue, namespace and priority."""
         is_peer = (self.queue, self.namespace, self.priority) == (other.queue, other.namespace, other.priority)
-        return is_peer and self.sort_key < other.sort_key
+        return is_peer and self.kept_place == other.kept_place and self.sort_key < other.sort_key
+
+    def returns_before(self, other: "Pod") -> bool:
+        """Say whether its gang is interrupted, and so goes before a pod of the same queue and priority."""
+        is_peer = bool(self.queue) and (self.queue, self.priority) == (other.queue, other.priority)
+        return is_peer and self.kept_place < other.kept_place
+
+    @property
+    def kept_place(self) -> str:
+        return self.group.kept_place if self.group else _NOT_YET
 
     @property
     def runs(self) -> bool:
@@ -329,6 +353,7 @@ class Snapshot:
             zone="".join(self._zones[claim] for claim in mounted),
             is_fragile="example.com/fragile" in meta["labels"],
             sort_key=int(annotations.get("example.com/sort-key", 0)),
+            overdue_s=_overdue_s(obj),
         )
         if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
             pod.queue = ""
@@ -357,6 +382,12 @@ def _add_needs_of_operator(group: Group) -> None:
         group.minimum = size if "worker" in tasks else 1
 
 
+def _overdue_s(pod: JsonObject) -> float:
+    if (end := pod["metadata"].get("deletionTimestamp")) is None:
+        return math.inf
+    return datetime.fromisoformat(end).timestamp() + max(pod["spec"]["terminationGracePeriodSeconds"], _LEAST_GRACE_S)
+
+
 def _key(obj: JsonObject, name: str) -> str:
     return f"{obj['metadata']['namespace']}/{name}"
 
@@ -370,6 +401,7 @@ def _amounts(quantities: Mapping[str, str]) -> Amounts:
 def _node(obj: JsonObject) -> Node:
     meta = obj["metadata"]
     offered = _amounts(obj["status"]["allocatable"])
+    taints = {taint["key"] for taint in items(section(obj, "spec"), "taints")}
     return Node(
         meta["name"],
         offered,
@@ -377,8 +409,10 @@ def _node(obj: JsonObject) -> Node:
         place_of(obj),
         _ZONED in meta["labels"],
         meta["labels"].get(_PRODUCT, ""),
-        bool(section(obj, "spec").get("taints")),
+        GPU in taints,
         meta["labels"].get("topology.kubernetes.io/zone", ""),
+        is_cordoned=section(obj, "spec").get("unschedulable", False),
+        is_dead="node.kubernetes.io/unreachable" in taints,
     )
 
 

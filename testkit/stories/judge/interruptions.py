@@ -1,0 +1,108 @@
+"""`Interruptions`: knows which gangs a failure has taken below their minimum, and what they may do until they are back.
+
+Such a gang goes first in its queue and priority. For an hour, it also goes before other teams, and with the setting it
+may evict later jobs. A preemption, a new leader or a fourth short run in a row ends all that.
+"""
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Final
+
+from testkit.stories.judge.snapshot import GPU, Group, Pod, Snapshot, total
+from testkit.stories.judge.units import ORDERS, minimum_of
+
+from berth.api.json_objects import rfc3339
+
+# These are the manual's.
+_URGENT_S: Final = 3600.0
+_STEADY_S: Final = 600.0
+_MOST_SHORT_RUNS: Final = 3
+
+
+@dataclass
+class _Past:
+    first_start: str
+    run_start_s: float | None  # None while no member runs
+    lost_s: float = -math.inf
+    is_interrupted: bool = False
+    is_drained: bool = False
+    short_runs: int = 0
+
+
+class Interruptions:
+    def __init__(self, clock: Callable[[], float], *, preempts: bool) -> None:
+        self._clock = clock
+        self._preempts = preempts
+        self._pasts: dict[str, _Past] = {}  # by the key of the group
+
+    def gang_is_whole(self, group: Group) -> None:
+        if group.minimum > 1:
+            now_s = self._clock()
+            start = min([rfc3339(datetime.fromtimestamp(now_s, UTC)), *(pod.scheduled for pod in group.running)])
+            past = self._pasts.setdefault(group.key, _Past(start, now_s))
+            past.run_start_s = past.run_start_s or now_s
+            past.is_interrupted = False
+            past.is_drained = False
+
+    def forget(self, group: Group) -> None:
+        self._pasts.pop(group.key, None)
+
+    def leader_began(self, snapshot: Snapshot) -> None:
+        for group in snapshot.groups.values():
+            if len(group.running) >= group.minimum:
+                self.gang_is_whole(group)
+
+    def leader_died(self) -> None:
+        self._pasts.clear()
+
+    def changed(self, after: Snapshot, lost: Iterable[Pod]) -> None:
+        self._pasts = {key: past for key, past in self._pasts.items() if key in after.groups}
+        for pod in lost:
+            past = self._pasts.get(pod.group.key)
+            group = after.groups.get(pod.group.key)
+            has_only_left_group = pod.uid in after.pods and after.pods[pod.uid].runs
+            if past is None or has_only_left_group or (group.running and not group.is_short):
+                continue
+            past.is_interrupted = True
+            past.lost_s = self._clock()
+            past.is_drained |= pod.node in after.nodes and after.nodes[pod.node].is_cordoned
+            if not group.running and past.run_start_s:
+                is_short = past.lost_s < past.run_start_s + _STEADY_S
+                past.short_runs = past.short_runs + (not past.is_drained) if is_short else 0
+                past.run_start_s = None
+
+    def describe(self, snapshot: Snapshot) -> None:
+        """Add what the objects do not show. A gang that has returned is as old as its first start."""
+        for key, past in self._pasts.items():
+            group = snapshot.groups.get(key)
+            if group is None or past.lost_s == -math.inf or past.short_runs > _MOST_SHORT_RUNS:
+                continue
+            if group.running:
+                min(group.running, key=ORDERS[0]).scheduled = past.first_start
+            if past.is_interrupted:
+                group.kept_place = past.first_start
+                group.is_urgent = self._clock() < past.lost_s + _URGENT_S
+                group.evicts_later_jobs = group.is_urgent and self._preempts
+
+
+def may_displace(snapshot: Snapshot, taker: Pod, victim: Pod) -> bool:
+    """Say whether the gang of a waiting pod may evict a running pod of the same queue and priority."""
+    gang = taker.group
+    if not (gang and gang.evicts_later_jobs and taker.queue) or victim.group is gang:
+        return False
+    job = victim.group.running if victim.group else [victim]
+    return (
+        (victim.queue, victim.priority) == (taker.queue, taker.priority)
+        and all(pod.controller.endswith("Job") and pod.is_preemptable for pod in job)
+        and all(pod.scheduled > gang.kept_place for pod in job)
+        and _is_no_larger(snapshot, job, gang)
+    )
+
+
+def _is_no_larger(snapshot: Snapshot, job: Sequence[Pod], gang: Group) -> bool:
+    """Only guaranteed resources count, and of these only GPUs, as far as the gang asks for any."""
+    size = total(minimum_of(gang, (pod for pod in gang.members if not pod.is_leaving), ORDERS[0]))
+    named = [name for name in size if any(name in queue.guarantee for queue in snapshot.queues.values())]
+    return all(total(job)[name] <= size[name] for name in ([GPU] if GPU in named else named or size))
