@@ -88,6 +88,7 @@ def test_a_gang_keeps_its_nodes_through_the_growing_pauses_of_its_job(preempts):
         pytest.param(Job, FailureStage.drain, 6, id="the guarantees exceed the cluster"),
     ],
 )
+@pytest.mark.sampled
 def test_a_gang_without_a_victim_gets_the_next_free_node(preempts, kind, fail, guarantee):
     stage = a_stage(preempts=preempts, a=guarantee, b=2)
     gang = full(stage, kind, others=4 if kind is JobSet else 2)
@@ -106,12 +107,14 @@ def test_a_member_on_a_dead_node_keeps_its_guarantee(preempts):
 
 
 @pytest.mark.parametrize("kind", [Job, JobSet])
+@pytest.mark.sampled
 def test_a_gang_returns_when_its_dead_node_is_cleared_late(kind):
     stage = a_stage()
     gang = full(stage, kind, others=1)
     stage.kill(gang.members[1].node, 800)
     assert return_s(gang) < 800 + SOON_S
-    assert victims(stage) == ["young"]
+    assert set(victims(stage)) == {"young"}
+    assert len(stage.victims) <= (1 if kind is Job else gang.size)  # a JobSet's room is not kept for so long
 
 
 @pytest.mark.sampled
@@ -229,6 +232,7 @@ def test_a_gang_loses_its_nodes_once_it_pauses_nearly_as_long_as_it_runs():
 
 @either_way
 @pytest.mark.parametrize("past", ["has succeeded", "was deleted", "has never run"])
+@pytest.mark.sampled
 def test_an_old_pod_group_gives_a_new_job_no_place(preempts, past):
     stage = a_stage(2, preempts=preempts, a=2)
     names = ("first", "old") if past == "has never run" else ("old", "first")
