@@ -48,5 +48,8 @@ class Shortage(Protocol):
     def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
         """Say whether some users' plugins still close each node that they have closed to the entry."""
 
+    def has_reopened_node(self) -> bool:
+        """Say whether a filter has opened a node that it had closed to the entry."""
+
     def lasts_on_empty_nodes(self) -> bool:
         """Say whether some nodes suit the entry, but would lack room even without any pod, and if all were up."""

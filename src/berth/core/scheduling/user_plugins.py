@@ -107,6 +107,9 @@ class UserPlugins:
         came_again = self._changed[notice] = notice in self._changed
         if not came_again:
             wake_pods(self._parts, notice.cluster_event, None, None)
+            queue = self._parts.queue
+            waiting = queue.sub_queues.unschedulable.awake.values()
+            queue.activate([entry.pod for entry in waiting if entry.shortage and entry.shortage.has_reopened_node()])
 
     def _note_deferred(self, notice: Deferred) -> None:
         """Keep the earliest time of each pod. The attempt at that time brings the later ones again."""

@@ -107,9 +107,11 @@ class RoomShortage:
         return self._cause_on_all_nodes(access)
 
     def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
-        counters = [shape.counter for shape in self.need.shapes]
-        are_counted = all(it.closed and plugins <= it.closed.changing.keys() for it in counters)
-        return are_counted and self._openings == [counter.openings() for counter in counters]
+        closed = (shape.counter.closed for shape in self.need.shapes)
+        return all(it and it.rows and plugins <= it.changing.keys() for it in closed) and not self.has_reopened_node()
+
+    def has_reopened_node(self) -> bool:
+        return self._openings != [shape.counter.openings() for shape in self.need.shapes]
 
     def lasts_on_empty_nodes(self) -> bool:
         suitable = [(shape.counter, shape.counter.suitable_rows()) for shape in self.need.shapes]

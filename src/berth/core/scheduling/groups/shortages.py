@@ -101,7 +101,7 @@ class Shortages:
             self._parts.profiles.finders[entry.profile],
             entry.info,
             None if unit else entry.info.priority,
-            closing_filters(profile, entry.members, rejecting),
+            closing_filters(profile, entry.members, rejecting | self._against_evictions(profile, unit)),
             counts_requests=profile.filter_for.get(Checks.RESOURCES) in rejecting,
         )
         need = Need([Shape(count, entry.members)], 1, entry.members)
@@ -129,7 +129,8 @@ class Shortages:
         leaf = decision.leaves[0].leaf
         minimum = leaf.with_needed_members().members
         unit = group.quotas and group.quotas.unit_of(minimum)
-        need = self._need_of(profile, leaf, minimum, decision.rejecting_plugins, has_queue=bool(unit))
+        rejecting = decision.rejecting_plugins | self._against_evictions(profile, unit)
+        need = self._need_of(profile, leaf, minimum, rejecting, has_queue=bool(unit))
         entry.shortage = shortage = _GroupShortage(self._parts, need, unit, entry, decision)
         if not self._has_devices(entry.members):
             of_groups = {plugin.name for plugin in (*profile.gang_plugins.values(), profile.topology_plugin) if plugin}
@@ -156,6 +157,12 @@ class Shortages:
         topology = profile.topology_plugin
         level = topology.required_level(leaf.group, leaf.members) if topology else None
         return Need(shapes, needed - sum(map(len, specs[MAX_SHAPES:])), minimum, leaf.group, level)
+
+    def _against_evictions(self, profile: Profile, unit: object) -> set[str]:
+        """Return the users' filters that may have made a preemption fail. A full node is rejected before they run."""
+        quotas = self._cluster.groups.quotas
+        names = {plugin.name for plugin in profile.filter if profile.traits[plugin.name].is_users}
+        return names if names and quotas and unit and quotas.may_evict(unit) else set()
 
     def _is_beyond_counts(self, profile: Profile, entry: QueueEntry, rejecting: AbstractSet[str]) -> bool:
         """Say whether slots prove nothing: a user's plugin may take any victims, or the entry does not lack slots."""

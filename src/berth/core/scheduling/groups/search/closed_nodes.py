@@ -1,7 +1,7 @@
 """`ClosedNodes`: the nodes that bound volumes or users' filters close to a pod, whatever runs there.
 
 For example, a health filter closes a node, which runs empty. If that node had slots, each waiting job would seem to
-fit. A filter is asked only for a job that it has rejected, so the others cost nothing.
+fit. A filter is asked only for a job that it has rejected or that may evict, so the others cost nothing.
 """
 
 from collections.abc import Hashable, Sequence
@@ -40,6 +40,7 @@ class ClosedNodes:
 
     Attributes:
         changing: those of the filters that have data of their own, by name.
+        rows: the closed nodes.
         openings: grows whenever a closed node opens.
     """
 
@@ -49,7 +50,7 @@ class ClosedNodes:
         self._profile = profile
         self._sample = sample
         self._closing = closing
-        self._closed: set[int] = set()
+        self.rows: set[int] = set()
         self.changing = {name: it for name in self._names if implements(it := profile.plugins[name], Epochal)}
         self.openings = 0
 
@@ -63,8 +64,8 @@ class ClosedNodes:
     def left_of(self, suits: Mask, hosts: Rows) -> Mask:
         """Return the suitable nodes without the closed ones. Only the *hosts* are large enough to matter."""
         closed = self._ask(hosts)
-        self.openings += not closed or not closed >= self._closed
-        self._closed = closed
+        self.openings += not closed >= self.rows
+        self.rows = closed
         is_open = suits.copy()
         is_open[list(closed)] = False
         return is_open
