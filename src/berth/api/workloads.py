@@ -54,15 +54,33 @@ class StatefulSet(ApiStruct, frozen=True):
 class JobSpec(ApiStruct, frozen=True):
     parallelism: int = 1
     completions: int | None = None
+    suspend: bool = False
 
     @property
     def pods_at_once(self) -> int:
         return self.parallelism if self.completions is None else min(self.parallelism, self.completions)
 
 
+class JobCondition(ApiStruct, frozen=True):
+    type: str = ""
+    status: str = ""
+
+
+class JobStatus(ApiStruct, frozen=True):
+    conditions: tuple[JobCondition, ...] = ()
+
+
 class Job(ApiStruct, frozen=True):
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: JobSpec = JobSpec()
+    status: JobStatus = JobStatus()
+
+    @property
+    def replaces_pods(self) -> bool:
+        has_failed = any(
+            it.type in ("FailureTarget", "Failed") and it.status == "True" for it in self.status.conditions
+        )
+        return not (has_failed or self.spec.suspend or self.metadata.deletion_timestamp)
 
 
 class DaemonSet(ApiStruct, frozen=True):

@@ -72,6 +72,14 @@ def test_one_job_tries_after_each_pause(stage):
         assert stage.refused == refused
 
 
+def test_an_uncordoned_node_opens_at_once(stage):
+    stage.play(200, *(job("a", f"j{number}", gpus=8) for number in range(8)))
+    stage.is_broken = False
+    for is_cordoned in (True, False):
+        stage.play(5, gpu_node("bad") | {"spec": {"unschedulable": is_cordoned}})
+    assert stage.running() == ["bad"]
+
+
 def test_a_mended_node_gets_one_job_and_then_all(stage):
     stage.play(5, job("a", "x"), job("a", "y"))
     stage.play(30, *(job("a", f"j{number}") for number in range(4)))

@@ -28,6 +28,7 @@ from berth.core.cluster.wait_causes import Wait, WaitCause
 _FIRST_PAUSE_S: Final = 30.0  # a device plugin restarts within that time
 _GROWTH: Final = 4  # each try costs a job a retry, so the pauses grow fast
 _LONGEST_PAUSE_S: Final = 3600.0  # a mended node should not idle for longer
+_HEAD_START_S: Final = 90.0  # of the jobs that a node has not refused; enough for a try and its verdict
 _VERDICT_S: Final = 60.0  # a kubelet that runs admits or refuses a pod within seconds
 _REPEATED_WITHIN_S: Final = 900.0  # a Job replaces a failed pod within ten minutes
 _FORGOTTEN_AFTER_S: Final = 6 * 3600.0  # well beyond the longest pause, so that a quiet hour does not reset it
@@ -125,7 +126,7 @@ class Refusals:
         if record.is_tried or not record.pause_s:
             record.pause_s = min(record.pause_s * _GROWTH, _LONGEST_PAUSE_S) or _FIRST_PAUSE_S
         record.is_tried = False
-        record.close(now_s + record.pause_s, now_s + min(record.pause_s * _GROWTH, 2 * _LONGEST_PAUSE_S))
+        record.close(now_s + record.pause_s, now_s + record.pause_s + _HEAD_START_S)
 
     def placed(self, pods: Iterable[PodInfo], now_s: float) -> None:
         """Close the nodes that these pods try, until their kubelets have answered."""
@@ -141,9 +142,12 @@ class Refusals:
         """Forget a node's refusals of such pods. Returns True if it was closed."""
         return node_name in self._records_of(pod) and self._forget(_such(pod), node_name).jobs_until_s > 0
 
-    def node_deleted(self, name: str) -> None:
-        for such in [such for such, records in self.records.items() if name in records]:
+    def forget_node(self, name: str) -> list[str]:
+        """Forget all refusals of a node. Returns their namespaces."""
+        refused = [such for such, records in self.records.items() if name in records]
+        for such in refused:
             self._forget(such, name)
+        return [such.namespace for such in refused]
 
     @property
     def next_end_s(self) -> float:

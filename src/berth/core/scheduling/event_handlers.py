@@ -286,6 +286,9 @@ class EventHandlers:
         self._others.room_freed(name)
         spent_s = self._now() - start_s
         if old is not None:
+            if old.spec.unschedulable and not new.spec.unschedulable:  # somebody has repaired it
+                for namespace in self._refusals.forget_node(name):
+                    self._node_opened(namespace, name)
             for event in detect_node_changes(old, new, self._parts.features.gates):
                 wake_pods(self._parts, event, old, new, spent_s=spent_s)
             return
@@ -303,7 +306,7 @@ class EventHandlers:
             eventhandlers.node_forgotten(name, zone_key(node.metadata.labels))
         except CacheError as fault:
             _LOG.warning("node deleted: %s", fault)
-        self._refusals.node_deleted(name)
+        self._refusals.forget_node(name)
         self._bindings.node_deleted(name)
         self._evictions.node_deleted(name)
 

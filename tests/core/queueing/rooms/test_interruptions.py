@@ -9,6 +9,8 @@ from testkit.failures.jobs import Job, JobSet, Notebook, PyTorchJob, Service
 from testkit.failures.stage import HOUR_S, RACK, FailureStage, failure_config
 from testkit.live.quotas import quantities
 
+from berth.api.json_objects import merge_patch
+
 STEADY_S = 700  # a run of this length is not short
 SOON_S = 120
 FREE_NODE_S = 900  # after the failure in `full`
@@ -325,3 +327,21 @@ def test_a_recording_repeats_the_eviction(begins_s, segment_events):
     stage.play(SOON_S)
     assert (gang.works(), victims(stage)) == (True, ["young"])
     tape.check()
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{}, {"spec": {"suspend": True}}, {"status": {"conditions": [{"type": "Failed", "status": "True"}]}}],
+    ids=["it pauses", "suspended", "failed for good"],
+)
+def test_no_room_waits_for_the_pause_of_a_job_that_has_stopped(change):
+    stage = a_stage(2, a=2)
+    gang = submit(stage, "gang", 2)
+    gang._losses.update({0: 3, 1: 3})
+    for seconds in (150, 30):
+        stage.crash(gang.members[0])
+        stage.play(seconds)
+    stage.create(merge_patch(gang._owned[0], change))
+    other = submit(stage, "other")
+    stage.play(40)
+    assert other.works() is bool(change)

@@ -14,7 +14,9 @@ from itertools import islice
 from typing import Final
 
 from berth.api.pod import Pod
+from berth.api.workloads import Job
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.group_kinds import JOB
 from berth.core.cluster.group_specs import ELASTIC_ANNOTATION
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.pods import PlacedPod, PodInfo
@@ -86,6 +88,13 @@ class KeptRoom:
         self.interruptions = Interruptions(cluster.groups)
         self._rooms = rooms
         self._vacancies: KeyedHeap[GroupKey, Vacancy] = KeyedHeap()  # by `next_end_s`
+        cluster.objects.feed(JOB).follow(self._job_changed)
+
+    def _job_changed(self, old: Job | None, new: Job | None) -> None:
+        """Let no room wait for the pause of a Job that has stopped."""
+        if old and old.replaces_pods and not (new and new.replaces_pods):
+            rooms = (room for room in self._vacancies if room.group.namespace == old.metadata.namespace)
+            self._cluster.groups.changed.update(dict.fromkeys(GroupKey(room.owner) for room in rooms))
 
     @property
     def next_end_s(self) -> float:

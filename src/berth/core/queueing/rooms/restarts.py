@@ -13,8 +13,10 @@ from typing import Final
 
 import msgspec
 
+from berth.api.meta import ObjectMeta
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
+from berth.core.cluster.group_kinds import JOB, owner_of
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.kueue_gangs import has_ended
 from berth.core.cluster.pods import PodInfo
@@ -46,6 +48,7 @@ class Run(msgspec.Struct):
         is_empty: since its stop, all old pods have gone.
         is_final: no restart is expected.
         created_within_s: the new pods must exist so soon after the last old one.
+        paused_after: the lost pod after which its Job pauses for so long.
         awaits_until_s: they must exist by then.
     """
 
@@ -58,6 +61,7 @@ class Run(msgspec.Struct):
     is_empty: bool = False
     is_final: bool = False
     created_within_s: float = _CREATED_WITHIN_S
+    paused_after: ObjectMeta | None = None
     awaits_until_s: float = math.inf
 
     @property
@@ -108,6 +112,7 @@ class Restarts:
         has_failed = is_disrupted(pod) or pod.metadata.deletion_timestamp is None
         if has_failed and is_of_job(pod) and self._groups.has_job_rules:
             run.created_within_s = max(run.created_within_s, after_pause_s(pod))
+            run.paused_after = pod.metadata
 
     def _note_cause(self, run: Run, old: Pod) -> None:
         if is_disrupted(old) or is_preempted(old):
@@ -157,6 +162,10 @@ class Restarts:
             is_short = now_s - run.started_s < max(_STEADY_S, _STEADY_PAUSES * run.created_within_s)
             run.short_runs = run.short_runs + (not run.is_drained) if is_short else 0
             run.is_final |= run.is_in_a_loop
+        if run.paused_after and self._cluster.objects.version(JOB):  # an old role may not let Berth read Jobs
+            job = owner_of(self._cluster.objects, run.paused_after)
+            if job is None or not job.replaces_pods:
+                run.created_within_s = REPLACED_BY_JOB_WITHIN_S
         if not (old or run.is_empty):
             run.is_empty = True
             if now_s < run.awaits_until_s and run.created_within_s > REPLACED_BY_JOB_WITHIN_S:
