@@ -8,7 +8,7 @@ kind: JobSet
 metadata: {name: solve}
 spec:
   failurePolicy:  # with the podFailurePolicy below, an eviction does not count as a restart
-    maxRestarts: 3
+    maxRestarts: 100  # a drain does count if another worker fails first; lower this while you try a new script
     rules: [{name: evicted, action: RestartJobSetAndIgnoreMaxRestarts, onJobFailureReasons: [PodFailurePolicy]}]
   replicatedJobs:
     - name: worker
