@@ -303,6 +303,17 @@ class Batch:
             self._budget.remove(pod.uid)
         self._backlog.leave(entry.uid)
         self._over_quota.due_pods.note_start(entry.members)
+        if self.quotas.interrupted_gangs_preempt:
+            self._wake_interrupted(entry)
+
+    def _wake_interrupted(self, started: QueueEntry) -> None:
+        """Wake the interrupted gangs of a queue, because they may evict the job that has started there."""
+        groups = self._parts.cluster.groups
+        for group in (group for key in groups.interruptions for group in groups.of_job(key)):
+            is_urgent = groups.interruption_of(group, urgent_at_s=self._parts.tasks.now_s)
+            pod = next(group.waiting(), None) if is_urgent and group.missing else None
+            if pod and self.quotas.queue_of(pod) is self.quotas.queue_of(started.pod):
+                self._queue.activate([pod])
 
     def binding_begins(self, pod: PodInfo) -> None:
         if self.quotas.is_on:
