@@ -10,6 +10,7 @@ from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.kinds import PERSISTENT_VOLUME_CLAIM, RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import StandIn
 from berth.core.framework.profile import Profile
 from berth.core.framework.status import SUCCESS, Status
 from berth.core.queueing.entries import QueueEntry
@@ -134,9 +135,12 @@ class OtherSchedulers:
         if not (waiting := (*self._cluster.nominations.pods_on(name), *self.binding_wait.pods_on(name))):
             return
         keeping = self.placeholders.keeping_off(pod.spec.scheduler_name, pod.priority, name)
+        # The other scheduler sees room as free that is set aside, but our pod must evict for it again.
+        has_unseen_room = any(isinstance(own.pod, StandIn) and own.uid not in keeping for own in waiting)
         for own in waiting:
+            is_kept = own.uid in keeping and not has_unseen_room
             want_devices = needs_devices(self._cluster, own) and needs_devices(self._cluster, placed.info)
-            if own.uid not in keeping or want_devices or exclude_each_other(self._cluster, own, placed.info):
+            if not is_kept or want_devices or exclude_each_other(self._cluster, own, placed.info):
                 room_taken(self._cluster, own, self._tasks.now_s)
 
     def attempt_failed(self, entry: QueueEntry) -> None:
