@@ -103,6 +103,10 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
         return True
     members = group.members if group else [pod]
     created = min(member.created for member in members if not member.node or member.uid in bound_with)
+    if group and group.running and pod.queue == holder.queue:  # an executor is as old as its driver
+        asked = Amounts({name: pod.demand[name] for name in group.min_resources})
+        if +asked and asked <= group.min_resources - total(group.running):
+            created = min(member.created for member in group.running)
     is_older = created <= max(each.created for each in hold.members) and not holder.returns_before(pod)
     if pod.priority == holder.priority and is_older:
         return True  # it or its group has waited longer

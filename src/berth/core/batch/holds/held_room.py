@@ -176,9 +176,10 @@ class HeldRoom:
             oldest = _oldest_members(entry.root)
         pods = entry.members or (entry.info,)  # a group has members only from its first attempt on
         since_s = wait.since_s if wait else waits_since_s(pods, self._clock())
+        is_judged = wait is not None or (isinstance(entry, GroupEntry) and entry.job_since_s < since_s)
         for hold in holds:
             passes = hold is own or (bool(oldest) and any(pod.uid in oldest for pod in hold.awaited))
-            if wait is not None and not hold.is_due and hold.entry.info.priority == entry.info.priority:
+            if is_judged and not hold.is_due and hold.entry.info.priority == entry.info.priority:
                 judge = hold.overtaking.goes_first if entry.is_group else hold.overtaking.passes_by_standing
                 passes |= bool(judge(pods, since_s, overtaking, in_question=in_question))
             if passes or hold.overtaking.passes_by_sort_key(pods, since_s, in_question=in_question):
