@@ -12,6 +12,7 @@ DESCRIBED = (
     "DefaultPreemption",
     "CapacityScheduling",
     "CapacitySchedulingModels",
+    "KubeletRefusals",
     "Coscheduling",
     "VolcanoGangs",
     "KueueGangs",

@@ -102,7 +102,7 @@ class LineEncoder:
             return _without_texts(obj)
         conditions = getattr(getattr(obj, "status", None), "conditions", ())
         for condition in conditions:
-            if condition.message:
+            if getattr(condition, "message", ""):  # that of a Job is not read
                 return replace(obj, status=replace(obj.status, conditions=_without_texts(conditions)))
         return obj
 
