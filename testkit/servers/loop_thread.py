@@ -28,13 +28,13 @@ class LoopThread:
 
     def stop(self) -> None:
         """Cancel the remaining tasks, and stop the thread."""
-        self.call(_end_all())
+        self.call(end_other_tasks())
         self.loop.call_soon_threadsafe(self.loop.stop)
         self._thread.join()
         self.loop.close()
 
 
-async def _end_all() -> None:
+async def end_other_tasks() -> None:
     await end(*(asyncio.all_tasks() - {asyncio.current_task()}))
 
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
+import socket
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Self
 
 from aiohttp import web
-from testkit.servers.loop_thread import LoopThread
+from testkit.servers.loop_thread import LoopThread, accept_waiting_connections, end_other_tasks
 
 from berth.simulated.sandbox.certificates import make_identity
 from berth.simulated.sandbox.inputs import utc_now
@@ -39,9 +40,8 @@ class HoldingWebhook:
         self._identity = make_identity(utc_now())
         self._thread = LoopThread("webhook")
         self._released = asyncio.Event()
-        self._runner: web.ServerRunner | None = None
-        self._port = 0
-        self._open: set[asyncio.Transport] = set()
+        self._listener = socket.create_server((LOOPBACK, 0))
+        self.port: int = self._listener.getsockname()[1]
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -55,7 +55,7 @@ class HoldingWebhook:
     def configuration(self) -> dict[str, Any]:
         """The ValidatingWebhookConfiguration for this webhook."""
         client = {
-            "url": f"https://{LOOPBACK}:{self._port}/",
+            "url": f"https://{LOOPBACK}:{self.port}/",
             "caBundle": base64.b64encode(self._identity.ca_pem).decode(),
         }
         webhook = {
@@ -78,23 +78,22 @@ class HoldingWebhook:
         self._thread.loop.call_soon_threadsafe(self._released.set)
 
     async def _start(self) -> None:
-        self._runner = web.ServerRunner(web.Server(self._review), shutdown_timeout=0.1)
+        self._server = web.Server(self._review)
+        self._runner = web.ServerRunner(self._server, shutdown_timeout=0.1)
         await self._runner.setup()
-        await web.TCPSite(self._runner, LOOPBACK, 0, ssl_context=self._identity.ssl_context()).start()
-        self._port = self._runner.addresses[0][1]
+        await web.SockSite(self._runner, self._listener, ssl_context=self._identity.ssl_context()).start()
 
     async def _stop(self) -> None:
-        self._released.set()
-        for transport in self._open:
+        """Close all connections. The API server opens spare ones, which may be in their handshake or never used."""
+        self._thread.loop.remove_reader(self._listener)
+        await accept_waiting_connections()
+        for connection in self._server.connections:
             with suppress(AttributeError):  # Debian 12's Python raises it if TLS has been closed twice
-                transport.abort()
-        if self._runner is not None:
-            await self._runner.cleanup()
-        await asyncio.sleep(0)  # the loop closes sockets in its next iteration
+                connection.transport.abort()
+        await end_other_tasks()
+        await self._runner.cleanup()
 
     async def _review(self, request: web.BaseRequest) -> web.StreamResponse:
-        if request.transport is not None:
-            self._open.add(request.transport)
         asked = json.loads(await request.read())["request"]
         if asked["name"].startswith("slow-"):
             await self._hold()
