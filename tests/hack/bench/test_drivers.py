@@ -1,6 +1,7 @@
 """A short form of the benchmark of drivers. A mend for one set-up has often broken another."""
 
 import math
+from collections import Counter
 
 import pytest
 from hack.bench import drivers
@@ -25,6 +26,20 @@ def test_executors_use_their_kept_room_although_not_all_of_them_fit():
 
 def test_drivers_spread_over_a_pool_of_their_own():
     assert drivers.most_drivers_on_a_node(2, 60, executors=6, run_s=3600, is_apart=True) == 4
+
+
+@pytest.mark.parametrize("services", [[], [2]], ids=["an empty pool", "a service on the other node"])
+def test_one_running_job_lets_a_burst_spread_over_a_pool_for_drivers(services):
+    pool = drivers.Pool([16] * 2, services)
+    pool.add_pool("executors", [96] * 3)
+    burst = [Spark(f"j{number}", arrival_s=60, executors=6, is_apart=True) for number in range(7)]
+    drivers.play(pool, [Spark("first", is_apart=True), *burst], 100)
+    pods = Counter(pod["spec"].get("nodeName") for pod in pool.listed("pods") if "driver" in pod["metadata"]["name"])
+    assert min(pods["main-0"], pods["main-1"]) >= 3
+
+
+def test_a_first_burst_leaves_a_node_to_executors_of_unknown_size():
+    assert Burst([16] * 2, [], 16, 2, jobs=8).played() < math.inf
 
 
 def test_the_benchmark_sees_a_deadlock():

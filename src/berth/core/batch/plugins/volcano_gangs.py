@@ -104,7 +104,8 @@ class VolcanoGangs(CustomGangs):
 
     def pre_score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Status:
         del state, rows
-        return SUCCESS if self._for_executors(pod) and not self._cluster.groups.repeats_0_6 else SKIP
+        applies = self._for_executors(pod) and not self._cluster.groups.repeats_0_6
+        return SUCCESS if applies and not self._crowding.is_pool_for_drivers(pod) else SKIP
 
     def score(self, state: CycleState, pod: PodInfo, rows: Rows) -> Scores:
         """Prefer the fuller half of the nodes, and those that hold the whole job. The other scores choose among them.
@@ -116,8 +117,6 @@ class VolcanoGangs(CustomGangs):
         table = self._cluster.table
         rest = self._for_executors(pod)
         shares = np.min([free_amounts(table, name, rows) / amount for name, amount in rest.items()], axis=0)
-        if self._crowding.is_pool_for_drivers(pod, rows.item(shares.argmin())):
-            return np.zeros(len(rows), dtype=np.int64)
         holds_job = slots_on_nodes(table, rows, rest, taken=pod.asked) > 0
         return np.where(holds_job | (shares <= np.median(shares)), MAX_NODE_SCORE, 0)
 

@@ -25,7 +25,7 @@ import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cache
-from itertools import islice
+from itertools import islice, permutations
 from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
@@ -150,14 +150,19 @@ class Crowding:
             f'If its own late members use other nodes, give it the annotation {ELSEWHERE_ANNOTATION}: "true"'
         )
 
-    def is_pool_for_drivers(self, driver: PodInfo, row: int) -> bool:
-        """Say whether a node runs drivers like this one, and suits none of their executors."""
+    def is_pool_for_drivers(self, driver: PodInfo) -> bool:
+        """Say whether drivers like this one run, and its nodes suit none of their executors.
+
+        Only an executor can show that: `minResources` name neither its nodes nor its size. One with devices says
+        nothing about those without.
+        """
         wishes = node_wishes(driver)
-        others = (it for it in self._cluster.table.pods(row).values() if node_wishes(it) == wishes)
-        groups = filter(None, (self._cluster.group_of(it.pod) for it in others))
-        pairs = [list(islice(group.scheduled_members(), 2)) for group in groups if group.scheduled > 1]
-        suiting = (sum(row in self._suitable.rows_for(pod) for pod in pods) for pods in pairs)
-        return bool(pairs) and all(count <= 1 for count in suiting)
+        started = (group for group in self._cluster.groups if group.scheduled > 1 and may_have_late_members(group))
+        pairs = (pair for group in started for pair in permutations(islice(group.scheduled_members(), 2)))
+        late = (it for first, it in pairs if node_wishes(first) == wishes and not any(map(is_extended, it.asked)))
+        pool = _Pool(self._suitable, frozenset(self._suitable.rows_for(driver).tolist()))
+        are_elsewhere = (not pool.may_take(executor) for executor in late)
+        return next(are_elsewhere, False) and all(are_elsewhere)
 
     def _ahead_of(self, driver: PodInfo, crowd: Iterable[_Short], now_s: float, *, passes_others: bool) -> list[_Short]:
         """Return the jobs for which a driver waits: older ones, unless it outranks them in its own queue."""
