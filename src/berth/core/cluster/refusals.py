@@ -37,7 +37,7 @@ MOST_RECORDS: Final = 1024  # bounds the memory, and the time of a review
 
 
 class _Such(NamedTuple):
-    """What the pods have in common that share their refusals."""
+    """A kind of pod: its namespace, and the devices that it asks for. Refusals are counted for each kind."""
 
     namespace: str
     devices: frozenset[str]

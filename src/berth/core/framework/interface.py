@@ -295,7 +295,10 @@ class ComparingPlugin(Plugin, Protocol):
 
     @property
     def reach(self) -> Scope:
-        """What else its answers about a pod with a `likeness` depend on."""
+        """What it reads besides the pod: one node, also that node's pods, or more.
+
+        For a pod whose `likeness` is None, it may read anything.
+        """
 
     def likeness(self, pod: PodInfo) -> bytes | None:
         """Return a key that is equal for pods that get equal answers. None in doubt."""
