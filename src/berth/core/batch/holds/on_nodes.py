@@ -25,7 +25,7 @@ from berth.core.batch.holds.busy_teams import fits_beside_busy_teams
 from berth.core.batch.holds.held_room import HeldRoom, Hold, HoldWait
 from berth.core.batch.holds.life_cycle import SHORTEST_PERIOD_S, LifeCycle, Plan, WaitingJob
 from berth.core.batch.holds.room_search import RoomSearch, is_waiting_gang
-from berth.core.batch.holds.users_limits import awaits_limit_elsewhere
+from berth.core.batch.holds.users_limits import idles_for_limit
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.columns import distinct
@@ -326,7 +326,7 @@ class RoomHolding:
             plan = self._search.search(entry, stuck, self._held.of(entry.key))
         finally:
             rooms.close()
-        return None if plan and awaits_limit_elsewhere(self._parts, entry, plan) else plan
+        return None if plan and idles_for_limit(self._parts, entry, plan) else plan
 
     def put(self, hold: Hold, place: Hashable, plan: Plan, lent_until_s: float | None) -> str:
         del place

@@ -3,14 +3,18 @@
 For example, a plugin allows each user 8 GPUs, and the job's user has them. Quota that other users free is of no use.
 """
 
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import ExitStack
 
+import numpy as np
 from msgspec.structs import replace
 
 from berth.api.log_record import muted
 from berth.core.batch.holds.life_cycle import Plan
+from berth.core.cluster.nodes import NodeTable
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.slots import free_amounts
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.interface import UsersPlugin
 from berth.core.framework.profile import Profile
@@ -28,11 +32,24 @@ def limiting_plugins(profile: Profile) -> set[str]:
     return {it.name for it in plugins if implements(it, UsersPlugin) and it.has_limit}
 
 
-def awaits_limit_elsewhere(parts: Parts, entry: QueueEntry, plan: Plan) -> bool:
-    """Say whether the nodes of a plan would idle until pods on other nodes bring the job below such a limit."""
-    held = {member.pod.spec.node_name for member in plan.members}
-    there = [pod for pod in plan.awaited if pod.pod.spec.node_name in held]
-    return len(there) < len(plan.awaited) and is_refused_without(parts, parts.queue.needed_pods(entry), there)
+def idles_for_limit(parts: Parts, entry: QueueEntry, plan: Plan) -> bool:
+    """Say whether such a limit would still refuse a job once the room of its plan is free."""
+    if not limiting_plugins(parts.profiles.by_name[entry.profile]):
+        return False
+    held = defaultdict[str, Counter[str]](Counter)
+    for member in plan.members:
+        held[member.pod.spec.node_name].update(member.asked)
+    ended = [pod for pod in plan.awaited if _is_in_the_way(parts.cluster.table, pod, held[pod.pod.spec.node_name])]
+    return len(ended) < len(plan.awaited) and is_refused_without(parts, parts.queue.needed_pods(entry), ended)
+
+
+def _is_in_the_way(table: NodeTable, pod: PodInfo, held: Counter[str]) -> bool:
+    """Say whether a pod uses something of which its node has less free than is *held*. Claims count in doubt."""
+    if not held:
+        return False
+    rows = np.array([table.row_of(pod.pod.spec.node_name)])
+    lacking = (name for name, amount in held.items() if free_amounts(table, name, rows).item() < amount)
+    return bool(pod.pod.spec.resource_claims) or any(map(pod.taken.get, lacking))
 
 
 def is_refused_without(parts: Parts, pods: Sequence[PodInfo], ended: Sequence[PodInfo]) -> bool:
