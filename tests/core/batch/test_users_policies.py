@@ -2,6 +2,7 @@
 
 import runpy
 from collections import Counter
+from itertools import pairwise
 
 import pytest
 import yaml
@@ -118,9 +119,29 @@ def test_a_key_that_follows_outside_data_keeps_no_job_asleep(pods):
     cluster = Cluster(ByUser).submit("busy")
     for name in ("x1", "y1", "y2"):
         cluster.submit(name, pods, labels={"user": name[0]})
-    assert cluster.sleepers() == {"y2"}
+    assert cluster.sleepers() == {"y1", "y2"}
     cluster.plugin(ByUser).first = "y"
     assert set(cluster.end("busy").running()) == {"y1"}
+
+
+@SIZES
+@pytest.mark.parametrize("limits", [{}, {"deserved": 8}], ids=["room", "guarantee"])
+def test_jobs_sleep_although_each_has_its_own_key_from_a_watch(pods, limits):
+    class Ranks(Plugin):
+        maps = Watch("v1", "configmaps")
+
+        def sort_key(self, pod, _queued_s):
+            name = pod.metadata.labels["app"]
+            return int(self.maps.get(name, "a") is None), name
+
+    cluster = Cluster(Ranks, **limits).submit("busy")
+    for number in range(5):
+        cluster.submit(f"j{number}", pods)
+    assert cluster.sleepers() == {"j1", "j2", "j3", "j4"}
+    for name in ("j2", "j4"):
+        cluster.world.apply(an_object("v1", "ConfigMap", name, namespace="a"))
+    for ending, starting in pairwise(("busy", "j2", "j4", "j0", "j1", "j3")):
+        assert set(cluster.end(ending).running()) == {starting}
 
 
 def test_without_quotas_the_key_decides_between_equal_pods_that_have_waited():
@@ -198,6 +219,18 @@ def test_a_hold_ends_when_its_room_is_free_and_a_plugin_refuses_the_job():
     cluster = Cluster(Bans).submit("busy").submit("gang", 2, then_s=1500).submit("plain", 2, 4)
     cluster.plugin(Bans).banned = "gang"
     assert set(cluster.end("busy").running()) == {"plain"}
+
+
+@pytest.mark.parametrize("zone", ["z0", "z1"], ids=["on the held node", "elsewhere"])
+@pytest.mark.parametrize("order", [("cpu", "gang"), ("gang", "cpu")], ids=["before the hold", "after it"])
+def test_no_gpu_idles_until_a_pod_without_gpus_returns_a_licence(zone, order):
+    cluster = Cluster(Licences, nodes=2).submit("busy", nodeSelector={"zone": "z0"}).submit("other")
+    cluster.world.apply(an_object("example.com/v1", "Licence", "solver", spec={"seats": 2}))
+    for name in order:
+        pods, gpus, own_zone = (1, 0, zone) if name == "cpu" else (2, 8, "z0")
+        cluster.submit(name, pods, gpus, {"example.com/licence": "solver"}, then_s=100, nodeSelector={"zone": own_zone})
+    assert set(cluster.submit("plain", 2).end("busy").running()) == {"other", "cpu", "plain"}
+    assert set(cluster.end("cpu").end("plain").running()) == {"other", "gang"}
 
 
 def test_room_is_held_if_the_awaited_pods_also_free_the_limit():

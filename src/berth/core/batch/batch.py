@@ -95,7 +95,7 @@ class Batch:
         self._fair_order = partial(FairOrder, self.quotas, needed_pods=parts.queue.needed_pods)
         self._configure()
         self.quotas.spec_changes.follow(lambda _old, _new: self._choose_order())
-        self._backlog = Backlog()
+        self._backlog = Backlog(self._users_key)
         parts.cluster.objects.feed(PERSISTENT_VOLUME).follow(self._volume_changed)
         self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
         self._over_quota = OverQuota(parts, self._budget.remove)
@@ -270,6 +270,14 @@ class Batch:
 
     def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
         return self._room_holding.needs_attempt(entry, cause)
+
+    def woken(self, entry: QueueEntry) -> None:
+        if (sort := self._queue.users_sort) and not sort.has_steady_keys:
+            self._backlog.follow_keys(entry)
+
+    def _users_key(self, entry: QueueEntry) -> object:
+        sort = self._queue.users_sort
+        return sort.sort_key(entry.sort_info, entry.since_s) if sort else ()
 
     def left(self, uid: PodUid, departure: Departure) -> None:
         if not self._is_on:

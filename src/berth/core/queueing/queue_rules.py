@@ -53,6 +53,10 @@ class QueueRules(Protocol):
         """Follow a change of a group's object or members."""
         return
 
+    def woken(self, _entry: QueueEntry, /) -> None:
+        """Note that an entry that has failed before can be popped again."""
+        return
+
     def left(self, _uid: PodUid, _departure: Departure, /) -> None:
         """Forget an entry, and let those go on that wait behind it."""
         return

@@ -172,6 +172,7 @@ class SubQueues:
         self._retry_order.enter(entry)
         if is_woken:
             self.order.note_waking(entry)
+            self._rules.woken(entry)
 
     def _enter(self, key: PodKey, place: str) -> None:
         if self._place_of.get(key, place) != place:

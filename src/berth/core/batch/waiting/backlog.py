@@ -5,10 +5,12 @@ stay awake. The second and the fifth sleep behind the first, and the fourth behi
 before that one, so no event, timer or hold concerns it. It gets an attempt when that one waits for room no longer.
 
 With a user's `sort_key`, the one ahead must go first by that too. The key decides on free room, and age on holds.
+Keys may change, so they are compared again when the one ahead is woken. Until then, none of them could start.
 """
 
 from bisect import bisect_left
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
+from functools import cache
 from operator import attrgetter, le
 from typing import Any, NamedTuple
 
@@ -20,13 +22,14 @@ from berth.core.queueing.entries import QueueEntry
 class JobSize(NamedTuple):
     """Entries of one *line* differ only in their *size*, which is a list of amounts, and in their *age*.
 
-    The older has the lesser age, and no two are equal.
+    The older has the lesser age, and no two are equal. Jobs with the same *likeness* for a user's `sort_key` keep
+    their order when its data changes.
     """
 
     line: Hashable
     size: tuple[int, ...]
     age: tuple[Seniority, float, str]
-    sort_key: Any = ()
+    likeness: bytes | None = None
 
 
 class _Waiter(NamedTuple):
@@ -42,7 +45,9 @@ class Backlog:
         woken: the entries that sleep no longer, and are still to get their attempt.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, sort_key: Callable[[QueueEntry], Any] = lambda _: ()) -> None:
+        self._sort_key = sort_key
+        self._keys: dict[PodUid, Any] = {}  # the last answers, so that a search need not ask for each older job
         self._waiters: dict[PodUid, _Waiter] = {}
         self._ahead: dict[PodUid, _Waiter] = {}  # by sleeper
         self._lines: dict[Hashable, dict[tuple[int, ...], list[_Waiter]]] = {}  # by size, the oldest first
@@ -60,7 +65,8 @@ class Backlog:
             waiter = self._waiters[entry.uid] = _Waiter(entry, job, {})
             equals = self._lines.setdefault(job.line, {}).setdefault(job.size, [])
             equals.insert(_index(equals, job), waiter)
-        if not may_sleep or (ahead := self._ahead_of(job)) is None:
+        key = self._ask_key(entry)
+        if not may_sleep or (ahead := self._ahead_of(job, key)) is None:
             return None
         ahead.sleepers[entry.uid] = entry
         self._ahead[entry.uid] = ahead
@@ -68,6 +74,24 @@ class Backlog:
 
     def has_sleepers(self, entry: QueueEntry) -> bool:
         return entry.uid in self._waiters and bool(self._waiters[entry.uid].sleepers)
+
+    def follow_keys(self, entry: QueueEntry) -> None:
+        """Wake those behind an entry whose key has become lower than that of the one ahead of them."""
+        key_of = cache(self._ask_key)
+        waiters = [self._waiters[entry.uid]] if entry.uid in self._waiters else []
+        while waiters:
+            ahead = waiters.pop()
+            for behind in [self._waiters[uid] for uid in ahead.sleepers]:
+                are_alike = ahead.job.likeness is not None and ahead.job.likeness == behind.job.likeness
+                if are_alike or key_of(ahead.entry) <= key_of(behind.entry):
+                    waiters.append(behind)
+                else:
+                    self.woken.append(behind.entry)
+                    self._awaken(behind.entry)
+
+    def _ask_key(self, entry: QueueEntry) -> Any:
+        self._keys[entry.uid] = self._sort_key(entry)
+        return self._keys[entry.uid]
 
     def _awaken(self, entry: QueueEntry) -> None:
         if ahead := self._ahead.pop(entry.uid, None):
@@ -78,6 +102,7 @@ class Backlog:
         if (waiter := self._waiters.pop(uid, None)) is None:
             return
         entry, job, sleepers = waiter
+        del self._keys[uid]
         self._awaken(entry)
         line = self._lines[job.line]
         del line[job.size][_index(line[job.size], job)]
@@ -94,19 +119,20 @@ class Backlog:
         for uid in list(self._waiters):
             self.leave(uid)
 
-    def _ahead_of(self, job: JobSize) -> _Waiter | None:
+    def _ahead_of(self, job: JobSize, key: Any) -> _Waiter | None:
         """Return the youngest older entry of the same size, or else of a smaller one. That will wait longest."""
         line = self._lines[job.line]
-        if ahead := _last_before(line[job.size], job):
+        if ahead := self._last_before(line[job.size], job, key):
             return ahead
         smaller = (equals for size, equals in line.items() if all(map(le, size, job.size)))
-        older = (ahead for equals in smaller if (ahead := _last_before(equals, job)))
+        older = (ahead for equals in smaller if (ahead := self._last_before(equals, job, key)))
         return max(older, key=attrgetter("job.size", "job.age"), default=None)
 
-
-def _last_before(equals: list[_Waiter], job: JobSize) -> _Waiter | None:
-    older = (equals[index] for index in reversed(range(_index(equals, job))))
-    return next((waiter for waiter in older if waiter.job.sort_key <= job.sort_key), None)
+    def _last_before(self, equals: list[_Waiter], job: JobSize, key: Any) -> _Waiter | None:
+        if count := _index(equals, job):
+            self._ask_key(equals[count - 1].entry)  # or no job would sleep while all keys fall
+        older = (equals[index] for index in reversed(range(count)))
+        return next((waiter for waiter in older if self._keys[waiter.entry.uid] <= key), None)
 
 
 def _index(equals: list[_Waiter], job: JobSize) -> int:

@@ -75,8 +75,6 @@ def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: A
         return None
     sort = parts.queue.users_sort
     deciding = {*rejecting, *(plugin.name for plugin in profile.post_filter)}
-    if sort and not sort.has_steady_keys:
-        deciding.add(sort.name)
     wishes_of = {pod.uid: _wishes(profile, pod, deciding) for pod in {*entry.members, *pods}}
     if not all(wishes_of.values()) or (len(pods) < len(entry.members) and len(set(wishes_of.values())) > 1):
         return None
@@ -86,8 +84,8 @@ def _size(parts: Parts, entry: QueueEntry, pods: Sequence[PodInfo], rejecting: A
     size = (*demand.values(), *(amount for (_, asked), count in shapes for amount in (count, *dict(asked).values())))
     line = unit.queue, entry.info.pod.metadata.namespace, entry.profile, tuple(demand), names
     seniority = seniority_of(parts.cluster.groups, pods[0].pod, entry.since_s)
-    sort_key = sort.sort_key(entry.sort_info, entry.since_s) if sort and sort.has_steady_keys else ()
-    return JobSize(line, size, (seniority, entry.initial_attempt_timestamp_s or 0.0, entry.key), sort_key)
+    likeness = sort.likeness(entry.sort_info) if sort and not sort.has_steady_keys else None
+    return JobSize(line, size, (seniority, entry.initial_attempt_timestamp_s or 0.0, entry.key), likeness)
 
 
 def _lacks_only_room(profile: Profile, rejecting: AbstractSet[str]) -> bool:
