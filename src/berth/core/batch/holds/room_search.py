@@ -3,8 +3,8 @@
 For example, a gang needs two whole nodes. n1 runs three pods of Jobs, n2 one, n3 two, and n4 one pod of a Deployment.
 That one never ends, so the gang gets n2 and n3, and awaits three pods.
 
-This is the search of preemption, with the pods that may end as its victims. So it follows all filters and topology
-domains, and has the same limits. It runs as a question: nothing is evicted, and no later decision depends on it.
+Most plans are counted; see `CountedPlans`. For rules that counts cannot express, this is the what-if of preemption,
+with the pods that may end as its victims. Both run as a question: nothing is evicted, and no decision depends on them.
 
 A hold repeats its search for hours. While the inputs of a group's search are the same, it gets the last result again.
 It moves only to nodes where fewer pods must end. Otherwise holds would chase each other.
@@ -21,6 +21,8 @@ from msgspec.structs import replace
 
 from berth.api.log_record import muted
 from berth.api.meta import PodUid
+from berth.core.batch.holds.counted_ends import COMPARED_DOMAINS
+from berth.core.batch.holds.counted_plans import CountedPlans
 from berth.core.batch.holds.fillers import fillers
 from berth.core.batch.holds.life_cycle import Plan
 from berth.core.batch.quotas.quotas import quotas_of
@@ -52,7 +54,6 @@ from berth.core.scheduling.verdicts import QuestionFinders
 # Other pods wait, so a search has a time limit. It is three times that of an attempt, because searches are rare, and
 # one for a gang of the cluster's size takes all pods off their nodes.
 _LONGEST_SEARCH_S: Final = 3.0
-_COMPARED_DOMAINS: Final = 2  # the rack of the present hold, and the most promising other one; each costs a whole plan
 
 
 class _Lack(enum.Enum):
@@ -95,8 +96,24 @@ class RoomSearch:
         """
         with self._question(entry) as finder:
             arguments = set(stuck), set(own.node_names if own else ()), set(self._cluster.nominations.pods())
-            found = self._cached(entry, arguments, lambda: self._search_beside(finder, entry, stuck, own))
+            found = self._cached(entry, arguments, lambda: self._plan(finder, entry, stuck, own))
         return found if isinstance(found, Plan) and found.awaited else None
+
+    def _plan(self, finder: NodeFinder, entry: QueueEntry, stuck: Collection[PodUid], own: Room | None) -> Plan | _Lack:
+        plan = self._counted(finder, entry, stuck, own) or self._search_beside(finder, entry, stuck, own)
+        if isinstance(plan, Plan) and isinstance(entry, GroupEntry):
+            return Plan([*plan.members, *fillers(self._cluster, entry.root, plan.members, plan.awaited)], plan.awaited)
+        return plan
+
+    def _counted(
+        self, finder: NodeFinder, entry: QueueEntry, stuck: Collection[PodUid], own: Room | None
+    ) -> Plan | None:
+        offers = [self._ending_in(own), self._ending()] if own else [self._ending()]
+        plans = CountedPlans(self._cluster, finder, self._ranking, offers, stuck)
+        if not isinstance(entry, GroupEntry):
+            return plans.for_pod(entry.info)
+        with self._what_if(finder, entry) as what_if:
+            return plans.for_group(what_if) if what_if else None
 
     def _search_beside(
         self, finder: NodeFinder, entry: QueueEntry, stuck: Collection[PodUid], own: Room | None
@@ -191,24 +208,32 @@ class RoomSearch:
         preferred: Collection[str],
     ) -> Plan | _Lack:
         cluster = self._cluster
-        leaves = {leaf.group.key: leaf for leaf in _needed_leaves(self._parts, entry)}
-        tree = subtree_of(cluster.groups, entry.root, leaves)
-        if not tree.whole.members:
-            return _Lack.MEMBERS
         rows = [row for row in map(cluster.table.row_of, preferred) if row is not None]
-        with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
-            search.greedy.begin_what_ifs(_LONGEST_SEARCH_S)
-            what_if = GroupWhatIf(search, cluster.groups, entry.root, tree.untried(), None, None)
+        with self._what_if(finder, entry) as what_if:
+            if what_if is None:
+                return _Lack.MEMBERS
             own = frozenset(what_if.leaves)  # their running members wait for the others
             units = victim_units(cluster, self._ranking, ending, own, protected=stuck)
             if not len(units.ranked.pods):
                 return _Lack.VICTIMS
             victims = VictimSearch(cluster, what_if, units, _NoBudgets(), rows)
-            plan = victims.search(like_upstream=False, most_domains=_COMPARED_DOMAINS)
+            plan = victims.search(like_upstream=False, most_domains=COMPARED_DOMAINS)
             if not isinstance(plan, VictimPlan):
                 return _Lack.TIME if victims.must_stop() else _Lack.ROOM
-        awaited = [pod for unit in plan.units for pod in unit.pods]
-        return Plan([*plan.members, *fillers(cluster, entry.root, plan.members, awaited)], awaited)
+        return Plan(plan.members, [pod for unit in plan.units for pod in unit.pods])
+
+    @contextmanager
+    def _what_if(self, finder: NodeFinder, entry: GroupEntry) -> Iterator[GroupWhatIf | None]:
+        """Begin a search for the needed members of a group, if it has any."""
+        cluster = self._cluster
+        leaves = {leaf.group.key: leaf for leaf in _needed_leaves(self._parts, entry)}
+        tree = subtree_of(cluster.groups, entry.root, leaves)
+        if not tree.whole.members:
+            yield None
+            return
+        with GroupSearch(finder, cluster, tree.whole.members, 0) as search:
+            search.greedy.begin_what_ifs(_LONGEST_SEARCH_S)
+            yield GroupWhatIf(search, cluster.groups, entry.root, tree.untried(), None, None)
 
     def _ending(self) -> VictimRanks:
         """Offer the pods that may end as victims, all of one rank."""

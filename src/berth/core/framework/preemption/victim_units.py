@@ -284,7 +284,7 @@ def select_units(units: VictimUnits, statuses: NodeStatuses, budgets: Budgets, r
 def _reprieve(what_if: WhatIfFilters, units: VictimUnits, order: Indices, is_victim: Mask) -> None:
     """Put the pods back in *order*, one unit per node and step, and mark the victims."""
     nodes = units.ranked.pods.nodes
-    steps = _sums_by_node(nodes[order], units.is_head[order].astype(np.int64))
+    steps = sums_by_node(nodes[order], units.is_head[order].astype(np.int64))
     for step in range(1, int(steps.max()) + 1):
         pods = order[steps == step]
         is_head = units.is_head[pods]
@@ -304,12 +304,12 @@ def _violating(units: VictimUnits, budgets: Budgets) -> Amounts:
     for allowed, covered in budgets.covering(pods, units.ranked.ranks):
         counts = units.count_in_unit(covered)
         heads = np.flatnonzero(counts)
-        excess = _sums_by_node(pods.nodes[heads], counts[heads]) - allowed
+        excess = sums_by_node(pods.nodes[heads], counts[heads]) - allowed
         violating[heads] = np.maximum(violating[heads], np.minimum(excess, counts[heads]))
     return violating
 
 
-def _sums_by_node(nodes: Indices, amounts: Amounts) -> Amounts:
+def sums_by_node(nodes: Indices, amounts: Amounts) -> Amounts:
     """Return the running sums of *amounts*, which start again on each node. The *nodes* ascend."""
     sums = np.cumsum(amounts)
     return sums - np.maximum.accumulate(np.where(np.diff(nodes, prepend=_NONE), sums - amounts, 0))

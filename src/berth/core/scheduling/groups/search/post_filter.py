@@ -67,6 +67,7 @@ class GroupWhatIf:
 
     Attributes:
         obstacles: the plugins that have rejected members in a what-if. On full nodes, a lack of room hides them.
+        levels: those on which the group should take few domains.
     """
 
     def __init__(
@@ -100,8 +101,8 @@ class GroupWhatIf:
         self.needed = min(search.needed(leaf) for leaf in self._leaves if leaf.members)
         self.domains = domains_of(search, root, self._leaves, self.needed)
         self.segment_domains = segment_domains_of(self._profile, self._leaves)
-        self._levels = next(filter(None, map(self._levels_for, self._leaves)), ())
-        self.is_placed_close = bool(self._levels)
+        self.levels = next(filter(None, map(self._levels_for, self._leaves)), ())
+        self.is_placed_close = bool(self.levels)
         self.is_refused_by_report = not self._profile.report_readers().isdisjoint(failed.rejecting_plugins)
         self._requests: dict[bytes, dict[str, int]] = {}  # by spec
         by_extenders = search.greedy.extenders.protected_pods() if search.greedy.extenders else set()
@@ -183,20 +184,20 @@ class GroupWhatIf:
         has_segments = self._profile.topology_plugin is not None and bool(segments_of(leaf.group, leaf.members))
         return levels_for(self.search, leaf, has_segments=has_segments)
 
-    def _rows_with(self, members: Sequence[PodInfo]) -> Rows:
+    def rows_with(self, members: Sequence[PodInfo]) -> Rows:
         return rows_of(self._table, chain(members, *(leaf.scheduled_members() for leaf in self.leaves)))
 
     def closest(self, rows: Rows, slots: Amounts, count: int, beside: Rows) -> Rows:
         by_row = np.zeros(len(self._table.live), dtype=np.int64)
         by_row[rows] = slots
-        used = np.append(beside, self._rows_with(()))
-        near = Near(self._levels, used)
-        chosen = closest_slots(self._levels, rows, by_row, np.zeros_like(by_row), count, near.distances)
-        racks = self._levels[-1].paths
+        used = np.append(beside, self.rows_with(()))
+        near = Near(self.levels, used)
+        chosen = closest_slots(self.levels, rows, by_row, np.zeros_like(by_row), count, near.distances)
+        racks = self.levels[-1].paths
         return rows[np.isin(racks[rows], racks[chosen])]
 
     def count_domains(self, members: Sequence[PodInfo]) -> tuple[int, ...]:
-        return count_domains(self._levels, self._rows_with(members)) if self._levels else ()
+        return count_domains(self.levels, self.rows_with(members)) if self.levels else ()
 
     def may_repel(self, pod: PodInfo) -> bool:
         claims = self._claims.intersection(each.persistent_volume_claim for each in pod.volumes)

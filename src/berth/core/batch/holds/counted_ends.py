@@ -1,0 +1,240 @@
+"""`CountedEnds`: chooses the pods that a hold awaits, by counting slots. No filter runs, and no pod is moved.
+
+For example, three members need a whole node each. n1 is free, n2 runs two single pods, and n3 four. A gang runs on n4
+and n5. Running sums over each node's pods give the price of its next slot: two ends, four ends, and half a gang. So
+the members get n1, n2 and n3.
+
+The choice is greedy, and has the aim of preemption: few gangs, which mostly run long, then few pods, then few racks.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from itertools import chain, islice
+from typing import Final, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from berth.api.requests import PODS
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, distinct
+from berth.core.cluster.groups import Group
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.topology.tree import Level
+from berth.core.framework.preemption.ranking import RankedPods
+from berth.core.framework.preemption.victim_units import membership, sums_by_node
+from berth.core.scheduling.groups.search.fewest_domains import Near, closest_slots
+
+COMPARED_DOMAINS: Final = 2  # the most promising racks; each costs a whole choice
+# The prices are so far apart that one gang outweighs the pods of any plan, and one pod those that terminate.
+_TERMINATING: Final = 1
+_POD: Final = 10**3
+_GANG: Final = 10**9
+_NO_GANG: Final = 0
+
+_Room = Mapping[str, Amounts]
+"""The amounts that are free on each node. They are negative where more is promised to others."""
+
+
+class Equals(NamedTuple):
+    """Members with the same *requests*. *suits* marks the nodes that would take them if they were empty."""
+
+    number: int
+    requests: Mapping[str, int]
+    suits: Mask
+
+    def slots(self, room: _Room, nodes: Indices | slice = slice(None)) -> Amounts:
+        """*room* has the amounts of these *nodes* only."""
+        slots: Amounts = np.minimum.reduce([room[name] // amount for name, amount in self.requests.items()])
+        return np.maximum(slots, 0) * self.suits[nodes]
+
+
+class _Offers(NamedTuple):
+    """The cheapest further slots of some *nodes*: their numbers, the price of one, and the *pods* that must end."""
+
+    nodes: Indices
+    slots: Amounts
+    prices: NDArray[np.float64]
+    pods: Indices
+
+
+class CountedEnds:
+    """Chooses among the *ending* pods for one job, which should take few domains on the *levels*.
+
+    Nodes and pods are indices into those of *ending*. The job runs on the *used* rows already.
+    """
+
+    def __init__(self, cluster: Cluster, ending: RankedPods, room: _Room, levels: Sequence[Level], used: Rows) -> None:
+        pods = ending.pods
+        self._capacity = len(cluster.table.live)
+        self._ending = ending
+        self._nodes = pods.nodes
+        self._room = room
+        self._levels = levels
+        self._used = used
+        self._amounts = {name: pods.weights(partial(_share, name), by_family=True) for name in room}
+        self._prices = pods.weights(_price, by_family=True)
+        self._gangs = pods.weights(partial(_gang_number, cluster, {}), by_family=True)
+
+    def choose(self, job: Sequence[Equals], domains: Indices | None) -> list[PodInfo] | None:
+        """Return the pods whose end gives each member a slot, or None. All must go to one of the nodes' *domains*."""
+        emptied = self._without(self._room, np.arange(len(self._nodes)))
+        job = [equals._replace(suits=equals.slots(emptied) > 0) for equals in job]
+        job.sort(key=lambda equals: equals.slots(emptied).sum())  # the largest members have the least choice
+        tries = [job] if domains is None else self._by_domain(job, domains, emptied)
+        best = min(
+            chain.from_iterable(map(self._choices, islice(tries, COMPARED_DOMAINS))), key=self._loss, default=None
+        )
+        return None if best is None else list(map(self._ending.pods.pod, best.tolist()))
+
+    def _loss(self, pods: Indices) -> int:
+        return int(_GANG * np.count_nonzero(distinct(self._gangs[pods])) + self._prices[pods].sum())
+
+    def _without(self, room: _Room, pods: Indices) -> dict[str, Amounts]:
+        """Return the room after the end of some pods."""
+        after = {name: amounts.copy() for name, amounts in room.items()}
+        for name, amounts in after.items():
+            np.add.at(amounts, self._nodes[pods], self._amounts[name][pods])
+        return after
+
+    def _by_domain(self, job: Sequence[Equals], domains: Indices, emptied: _Room) -> Iterator[Sequence[Equals]]:
+        """Yield the job within each domain that is large enough, by the estimated price for its largest members."""
+        is_large = np.all([np.bincount(domains, equals.slots(emptied)) >= equals.number for equals in job], axis=0)
+        is_large[ABSENT] = False
+        first = job[0]
+        free = first.slots(self._room)
+        offers = self._offers(first, self._room, self._prices, np.zeros(len(self._nodes), dtype=np.bool_), first.number)
+        order = np.lexsort((offers.prices, domains[offers.nodes]))
+        nodes = offers.nodes[order]
+        codes = domains[nodes]
+        more = (first.slots(emptied) - free)[nodes]
+        lacking = first.number - np.bincount(domains, free)[codes] - (sums_by_node(codes, more) - more)
+        prices = np.bincount(codes, lacking.clip(0, more) * offers.prices[order], len(is_large))
+        for code in sorted(np.flatnonzero(is_large).tolist(), key=prices.item):
+            yield [equals._replace(suits=equals.suits & (domains == code)) for equals in job]
+
+    def _choices(self, job: Sequence[Equals]) -> Iterator[Indices]:
+        """If single pods do not suffice, choose again without a preference for them. One large gang may do."""
+        if (pods := self._choose(job, self._prices)) is None:
+            return
+        yield pods
+        if self._gangs[pods].any() and not self._gangs[pods].all():
+            is_single = (self._gangs == _NO_GANG) & (self._prices == _POD)
+            if (pods := self._choose(job, self._prices + _GANG * is_single)) is not None:
+                yield pods
+
+    def _choose(self, job: Sequence[Equals], prices: Amounts) -> Indices | None:
+        room = self._room
+        is_awaited = np.zeros(len(self._nodes), dtype=np.bool_)
+        for equals in job:
+            if (pods := self._gather(equals, room, prices, is_awaited.copy())) is None:
+                return None
+            pods = self._needed(equals, room, pods)
+            is_awaited[pods] = True
+            room = self._without(room, pods)
+            placed = np.diff(np.minimum(equals.slots(room).cumsum(), equals.number), prepend=0)
+            room = {name: amounts - placed * equals.requests.get(name, 0) for name, amounts in room.items()}
+        return np.flatnonzero(is_awaited)
+
+    def _gather(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask) -> Indices | None:
+        """Take the cheapest slots until there are enough. Returns the further pods to await."""
+        gathered = self._nodes[:0]
+        while (lacking := equals.number - int((slots := equals.slots(room)).sum())) > 0:
+            offers = self._offers(equals, room, prices, is_awaited, lacking)
+            if not len(offers.nodes):
+                return None
+            nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots))
+            pods = offers.pods[np.isin(self._nodes[offers.pods], nodes)]
+            if self._is_of_new_gang(pods, is_awaited).any():  # that gang's other pods get cheaper
+                pods = pods[self._nodes[pods] == nodes[0]]
+            is_awaited[pods] = True
+            room = self._without(room, pods)
+            gathered = np.append(gathered, pods)
+        return gathered
+
+    def _is_of_new_gang(self, pods: Indices, is_awaited: Mask) -> Mask:
+        is_new = np.ones(len(self._ending.pods.samples) + 1, dtype=np.bool_)
+        is_new[self._gangs[is_awaited]] = False
+        is_new[_NO_GANG] = False
+        return is_new[self._gangs[pods]]
+
+    def _offers(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, lacking: int) -> _Offers:
+        """The pods of a gang share its price, by their part in the *lacking* slots that it can give."""
+        slots = equals.slots(room)
+        pods = np.flatnonzero(equals.suits[self._nodes] & ~is_awaited)
+        worths = np.minimum(self._worths(equals, room, slots, pods), lacking)
+        pods = pods[worths > 0]
+        worths = worths[worths > 0]
+        gangs = self._gangs[pods]
+        shares = self._is_of_new_gang(pods, is_awaited) * worths / np.bincount(gangs, worths).clip(max=lacking)[gangs]
+        prices = prices[pods] + (_GANG * shares).astype(np.int64)
+
+        order = np.lexsort((-self._ending.starts_us[pods], gangs, prices / worths, self._nodes[pods]))
+        pods = pods[order]
+        nodes = self._nodes[pods]
+        after = {name: room[name][nodes] + sums_by_node(nodes, self._amounts[name][pods]) for name in equals.requests}
+        gains = np.minimum(equals.slots(after, nodes) - slots[nodes], lacking)
+        by_slot = sums_by_node(nodes, prices[order]) / np.maximum(gains, 1)
+
+        lasts = np.flatnonzero(gains)
+        lasts = lasts[np.lexsort((-gains[lasts], by_slot[lasts], nodes[lasts]))]
+        lasts = lasts[np.diff(nodes[lasts], prepend=-1) != 0]
+        last_on = np.full(len(slots), -1)
+        last_on[nodes[lasts]] = lasts
+        return _Offers(nodes[lasts], gains[lasts], by_slot[lasts], pods[np.arange(len(pods)) <= last_on[nodes]])
+
+    def _worths(self, equals: Equals, room: _Room, slots: Amounts, pods: Indices) -> NDArray[np.float64]:
+        """Estimate the slots that each pod's end gives, as a mean over the resources that its node's next one lacks."""
+        sums = np.zeros(len(pods))
+        counts = np.zeros(len(pods))
+        for name, request in equals.requests.items():
+            gaps = ((slots + 1) * request - room[name])[self._nodes[pods]]
+            amounts = self._amounts[name][pods]
+            sums += (gaps > 0) * np.where(amounts < gaps, amounts / np.maximum(gaps, 1), 1 + (amounts - gaps) / request)
+            counts += gaps > 0
+        return sums / counts
+
+    def _closest_of_cheapest(self, offers: _Offers, lacking: int, taken: Indices) -> Indices:
+        """Return enough of the nodes with the lowest price, near those that are *taken*. Younger pods break ties."""
+        is_cheapest = offers.prices < offers.prices.min() + 1
+        rows = self._ending.rows
+        slots = np.zeros(self._capacity, dtype=np.int64)
+        slots[rows[offers.nodes]] = offers.slots
+        starts_us = np.full(self._capacity, self._ending.starts_us.max())
+        np.minimum.at(starts_us, rows[self._nodes[offers.pods]], self._ending.starts_us[offers.pods])
+        chosen: Rows = rows[offers.nodes[is_cheapest]]
+        if self._levels:
+            near = Near(self._levels, np.append(self._used, rows[taken]))
+            return np.searchsorted(rows, closest_slots(self._levels, chosen, slots, starts_us, lacking, near.distances))
+        chosen = chosen[np.lexsort((-starts_us[chosen], -slots[chosen]))]
+        chosen = chosen[slots[chosen].cumsum() - slots[chosen] < lacking]
+        return np.searchsorted(rows, chosen)
+
+    def _needed(self, equals: Equals, room: _Room, pods: Indices) -> Indices:
+        """Leave out the pods that later ones have made needless, the dearest first."""
+        pods = pods[np.lexsort((self._prices[pods], self._gangs[pods] != _NO_GANG))]
+        while True:
+            nodes = self._nodes[pods]
+            after = self._without(room, pods)
+            slots = equals.slots(after)
+            beside = equals.slots({name: after[name][nodes] - self._amounts[name][pods] for name in after}, nodes)
+            needless = np.flatnonzero(slots[nodes] - beside <= slots.sum() - equals.number)
+            if not len(needless):
+                return pods
+            pods = np.delete(pods, needless[-1])
+
+
+def _share(resource: str, pod: PodInfo) -> int:
+    return 1 if resource == PODS else pod.taken.get(resource, 0)
+
+
+def _price(pod: PodInfo) -> int:
+    return _TERMINATING if pod.pod.metadata.deletion_timestamp else _POD
+
+
+def _gang_number(cluster: Cluster, numbers: dict[Group, int], pod: PodInfo) -> int:
+    """Number the gang that a pod ends with. A member beyond the minimum may end alone."""
+    member = membership(cluster.groups, pod)
+    if member.gang is None or member.spare > 0 or pod.pod.metadata.deletion_timestamp:
+        return _NO_GANG
+    return numbers.setdefault(member.gang, len(numbers) + 1)
