@@ -35,9 +35,9 @@ from e2e.volcano.manager import install_definitions
 from hack.bench.batch import OWN_DEFINITIONS, VOLCANO, volcano_command, volcano_definitions
 from hack.bench.drain import MeasurementError
 from hack.bench.full_clusters import CoreAlone, RealServer
+from hack.bench.full_plugins import config_with
 from hack.bench.full_scene import PHASES, Figures, Scene, Settings
 from hack.bench.run import built_assets, scheduler_configuration
-from testkit.operators.stage import guide_config
 from testkit.servers.client import ApiError
 from testkit.servers.controlplane import ControlPlane, ControlPlaneError
 
@@ -63,7 +63,7 @@ def on_real_server(scheduler: str, settings: Settings, options: argparse.Namespa
         if scheduler == VOLCANO:
             command = volcano_command(plane)
         else:
-            config = scheduler_configuration(plane, **guide_config())
+            config = scheduler_configuration(plane, **config_with(()))
             command = [_python_of(scheduler, options), "-m", "berth", f"--config={config}", "--secure-port=0"]
         scene = Scene(RealServer(plane, command, stack), settings, always_grouped=scheduler == VOLCANO)
         return played(scene, options.phases)

@@ -27,7 +27,10 @@ class SparesNothing(Plugin):
 
 
 def config_with(plugins: Collection[type[Plugin]]) -> JsonObject:
+    """Return the guide's configuration. No gang is interrupted here, and 0.6.0 would refuse the setting for that."""
     config = guide_config()
+    for plugin in config["profiles"][0]["pluginConfig"]:
+        plugin["args"].pop("interruptedGangsPreempt", None)
     points = config["profiles"][0]["plugins"]["multiPoint"]
     points["enabled"] += [{"name": plugin.__name__} for plugin in plugins]
     if SparesNothing in plugins:

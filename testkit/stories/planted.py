@@ -226,8 +226,8 @@ FAULTS: Final = (
     Fault(
         "a woken job forgets the room that came free before its turn",
         "queueing/freed_room.py",
-        "releases = self._log[index:]",
-        "releases = self._log[index : index + 1]",
+        "return self._log[index:]",
+        "return self._log[index : index + 1]",
     ),
     Fault("a job sleeps behind a larger one", "batch/waiting/backlog.py", "all(map(le, size, job.size))", "True"),
     Fault("weights are ignored", _READERS, "weight=max(1, spec.weight)", "weight=1"),

@@ -268,8 +268,11 @@ class Batch:
     def access_of(self, entry: QueueEntry) -> Access:
         return _TeamAccess(entry, self._room_holding, self._model_cycles)
 
-    def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
-        return self._room_holding.needs_attempt(entry, cause)
+    def has_step(self, entry: QueueEntry) -> bool:
+        return self._room_holding.has_step(entry)
+
+    def is_message_outdated(self, entry: QueueEntry, cause: Lack) -> bool:
+        return self._room_holding.is_message_outdated(entry, cause)
 
     def woken(self, entry: QueueEntry) -> None:
         if (sort := self._queue.users_sort) and not sort.has_steady_keys:

@@ -62,6 +62,14 @@ class QuotaView(Protocol):
     def may_evict(self, unit: Any) -> bool:
         """Say whether a guarantee covers a unit, or it outranks pods of its queue."""
 
+    def less_important(self, unit: Any) -> Sequence[object]: ...
+
+    def borrows(self, unit: Any) -> bool:
+        """Say whether no guarantee covers a unit, on any GPU model."""
+
+    def use_key(self, unit: Any) -> Hashable:
+        """Return a key that changes if the answer of `borrows` may change."""
+
     def crowds_out(self, rival: Any, unit: Any, others: Sequence[Any]) -> bool:
         """Say whether a limit that it shares with a *rival* would refuse a unit, after the rival and the *others*."""
 

@@ -4,6 +4,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
+import numpy as np
+
 from berth.api.dra import DeviceClass
 from berth.api.node import Node
 from berth.api.pod import Pod
@@ -18,7 +20,7 @@ from berth.core.cluster.objects import Kind
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.events import Action, ClusterEvent, Hint, Registration, Resource
 from berth.core.framework.handle import Handle
-from berth.core.framework.status import SUCCESS, Status, unresolvable, unschedulable
+from berth.core.framework.status import SUCCESS, Code, Status, unresolvable, unschedulable
 from berth.core.plugins.gang_scheduling import GangScheduling
 from berth.core.plugins.helpers.hints import before_and_after
 from berth.core.plugins.node_resources.device_resources import with_device_class
@@ -98,6 +100,22 @@ class CustomGangs(GangScheduling):
         del group, members
         return SUCCESS if self._cluster_grows() else self._check_free(wanted, self._cluster.table.live_rows())
 
+    def lacking(self, group: Group, members: Sequence[PodInfo]) -> Mapping[str, int]:
+        """Return the amounts that must come free, on whatever nodes, before a group has its `minResources`."""
+        rows = self._cluster.table.live_rows()
+        if self.pre_place(group, members, len(members), rows).code is not Code.UNSCHEDULABLE:
+            return {}
+        taken = self.set_aside(group, members)
+        gaps = {
+            name: each + taken.get(name, 0) - self.free(name, rows) for name, each in self.min_resources(group).items()
+        }
+        return {name: gap for name, gap in gaps.items() if gap > 0}
+
+    def set_aside(self, group: Group, members: Sequence[PodInfo]) -> Mapping[str, int]:
+        """Return the free amounts that a group must leave to others."""
+        del group, members
+        return {}
+
     def _check_free(self, wanted: Mapping[str, int], rows: Rows) -> Status:
         gaps = []
         for name, each in wanted.items():
@@ -110,7 +128,7 @@ class CustomGangs(GangScheduling):
         index = table.resource_index(resource)
         if index is None:
             return 0
-        free: list[int] = (table.allocatable[index, rows] - table.requested[index, rows]).clip(min=0).tolist()
+        free: list[int] = np.maximum(table.allocatable[index] - table.requested[index], 0)[rows].tolist()
         return sum(free)  # NumPy's sum could overflow
 
 

@@ -4,12 +4,15 @@ For example, a pod with one GPU ends, and a hundred teams wait. Their jobs of tw
 woken. The first takes the GPU, and the others go back to sleep when their turn comes, each with the timer that it had.
 
 Only an entry with a `Shortage` is treated so. The hints *call* it at the event, and it is judged before the next pop.
-So pods that end together cost one judgement. It gets its attempt in any case if another event or a timer concerns it.
+So pods that end together cost one judgement, and equal jobs share most of it. An entry is not even called for nodes
+that cannot give what it lacks. It gets its attempt in any case if another event or a timer concerns it.
 """
 
+import enum
 import logging
-from collections.abc import Callable, Collection, Hashable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
+from functools import cache
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
@@ -27,6 +30,8 @@ from berth.core.queueing.sub_queues import SubQueues
 
 _LOG = logging.getLogger(__name__)
 
+_BROKE_OFF: Final = "%s: the check of its shortage broke off, so it is tried"
+
 
 class Release(NamedTuple):
     """An event that may free room on some nodes. *pod* has had that room, unless it is that of a claim."""
@@ -41,6 +46,18 @@ class Call(NamedTuple):
     strategy: Strategy
     label: str
     since: int
+
+
+class Use(enum.Enum):
+    """What an attempt could do for an entry."""
+
+    NONE = enum.auto()
+    MESSAGE = enum.auto()
+    PROGRESS = enum.auto()  # place it, evict for it, or search for room to hold
+
+
+Releases = Sequence[tuple[Collection[str], Hashable]]
+"""The nodes and the queue of each."""
 
 
 class _Woken(NamedTuple):
@@ -74,53 +91,87 @@ class FreedRoom:
         self.called: dict[QueueEntry, Call] = {}
         self.woken: dict[QueueEntry, _Woken] = {}
         self._log: list[tuple[Collection[str], Hashable]] = []  # nodes and queue of each release that these must know
+        self._last: tuple[object, Freed] | None = None  # with the state of the cluster that its answers are for
 
-    def note(self, release: Release) -> None:
+    def note(self, release: Release, entries: Sequence[QueueEntry]) -> list[QueueEntry]:
+        """Log a release. Returns those of the *entries* that it may concern, unless they are called already."""
         self.woken = {entry: it for entry, it in self.woken.items() if self._sub_queues.get(entry.key) is entry}
         if not (self.called or self.woken):
             self._log.clear()
         quotas = self._cluster.groups.quotas
         self._log.append((release.node_names, quotas.queue_of(release.pod) if quotas and release.pod else None))
+        entries = [entry for entry in entries if entry not in self.called]
+        if not any(entry.shortage for entry in entries):
+            return entries
+        freed = self._freed_by(self._log[-1:])
+        return [entry for entry in entries if not _ignores(entry, freed)]
 
     def call(self, entry: QueueEntry, strategy: Strategy, label: str) -> None:
         """Note that the last release may help an entry."""
         self.called[entry] = Call(strategy, label, len(self._log) - 1)
 
-    def served(self) -> Iterator[tuple[QueueEntry, Call]]:
-        """Judge the called entries, and yield those to wake."""
-        freed: dict[int, Freed] = {}
+    def served(self) -> Iterator[tuple[QueueEntry, Call, Use]]:
+        """Judge the called entries, and yield those for which an attempt is of use."""
+        freed_since = cache(lambda index: self._freed_by(self.since(index)))
+        oldest: dict[tuple[int, Hashable], QueueEntry] = {}
         called = self.called
         self.called = {}
         for entry, call in called.items():
-            if self._sub_queues.unschedulable.awake.get(entry.key) is entry:
-                if call.since not in freed:
-                    freed[call.since] = self._freed_since(call.since)
-                if not self._is_futile(entry, freed[call.since], meets_holds=True):
-                    self.woken[entry] = _Woken(self._sub_queues.timer_s(entry.key), call.since)
-                    yield entry, call
+            if self._sub_queues.unschedulable.awake.get(entry.key) is not entry:
+                continue
+            if entry.shortage and freed_since(call.since).rooms:
+                key = call.since, entry.shortage.team
+                oldest[key] = min(oldest.get(key, entry), entry, key=_queued_s)
+            if (use := self._use(entry, freed_since(call.since))) is not Use.NONE:
+                yield entry, call, use
+        for (since, _), entry in oldest.items():  # the holds there note each team, even if it needs more than is free
+            self.rules.access_of(entry).passed(freed_since(since).rooms)
+
+    def note_waking(self, entry: QueueEntry, call: Call) -> None:
+        """Let a served entry be judged again at its turn."""
+        self.woken[entry] = _Woken(self._sub_queues.timer_s(entry.key), call.since)
 
     def sleeps_until_s(self, entry: QueueEntry) -> float | None:
         """If others have taken the room that woke a popped entry, return its timer. None if it gets its attempt."""
         woken = self.woken.pop(entry, None)
         if woken is None or woken.timer_s <= self._clock() or (isinstance(entry, GroupEntry) and entry.has_changed):
             return None
-        return woken.timer_s if self._is_futile(entry, self._freed_since(woken.since), meets_holds=False) else None
+        return None if self.is_of_use(entry, self.since(woken.since)) else woken.timer_s
 
-    def _freed_since(self, index: int) -> Freed:
+    def since(self, index: int) -> Releases:
+        return self._log[index:]
+
+    def is_of_use(self, entry: QueueEntry, releases: Releases) -> bool:
+        cluster = self._cluster
+        key = releases, cluster.watch_version, cluster.table.mark(), cluster.nominations.version, self._clock() // 1
+        if self._last is None or self._last[0] != key:
+            self._last = key, self._freed_by(releases)
+        return self._use(entry, self._last[1]) is not Use.NONE
+
+    def _freed_by(self, releases: Releases) -> Freed:
         table = self._cluster.table
-        releases = self._log[index:]
         rows = sorted({row for names, _ in releases for row in map(table.row_of, names) if row is not None})
         rooms = self._rooms.on(map(table.name, rows))
-        return Freed(np.array(rows, dtype=np.intp), rooms, {queue for _, queue in releases})
+        return Freed(np.array(rows, dtype=np.intp), rooms, {queue for _, queue in releases}, {})
 
-    def _is_futile(self, entry: QueueEntry, freed: Freed, *, meets_holds: bool) -> bool:
-        """If the entry *meets_holds*, those on the freed nodes note its team, even if it needs more than is free."""
+    def _use(self, entry: QueueEntry, freed: Freed) -> Use:
         try:
-            access = self.rules.access_of(entry)
-            if meets_holds and freed.rooms:
-                access.passed(freed.rooms)
-            cause = entry.shortage.cause(freed, access) if entry.shortage else None
-            return cause is not None and not self.rules.needs_attempt(entry, cause)
+            cause = entry.shortage.cause(freed, self.rules.access_of(entry)) if entry.shortage else None
+            if cause is None or self.rules.has_step(entry):
+                return Use.PROGRESS
+            return Use.MESSAGE if self.rules.is_message_outdated(entry, cause) else Use.NONE
         except Exception:  # noqa: BLE001 - one job must not cost the others their turn
-            _LOG.exception("%s: the check of its shortage broke off, so it is tried", entry.key)
-            return False
+            _LOG.exception(_BROKE_OFF, entry.key)
+            return Use.PROGRESS
+
+
+def _ignores(entry: QueueEntry, freed: Freed) -> bool:
+    try:
+        return entry.shortage is not None and entry.shortage.ignores(freed)
+    except Exception:  # noqa: BLE001 - one job must not cost the others their turn
+        _LOG.exception(_BROKE_OFF, entry.key)
+        return False
+
+
+def _queued_s(entry: QueueEntry) -> float:
+    return entry.initial_attempt_timestamp_s or entry.timestamp_s

@@ -47,6 +47,7 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.protocols import implements
 from berth.core.log_lines import scheduling_queue
 from berth.core.queueing.changes import detect_pod_changes, is_edited
+from berth.core.queueing.chores import Chores
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.freed_room import FreedRoom
 from berth.core.queueing.groups.admission import GroupAdmission
@@ -112,8 +113,9 @@ class SchedulingQueue:
         self.groups = GroupAdmission(cluster, self.rooms, self.reports, clock, self.get)
         self.transitions = Transitions(self.sub_queues, self.groups, groups, self.reports, clock, observer)
         self._freed_room = FreedRoom(cluster, self.sub_queues, self.rooms, clock)
+        self._chores = Chores(self.sub_queues, clock)
         self.waking = Waking(
-            self.sub_queues, self.transitions, self.groups, self._freed_room, self.in_flight, behaviours
+            self.sub_queues, self.transitions, self.groups, self._freed_room, self._chores, self.in_flight, behaviours
         )
         self.group_attempts = GroupAttempts(
             self.sub_queues, self.transitions, self.waking, self.groups, self.in_flight, clock
@@ -198,7 +200,7 @@ class SchedulingQueue:
         self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None = None
     ) -> None:
         """Wake the entries that *event* may help and that have a pod that passes *pre_check*."""
-        self.waking.wake_for(event, old, new, pre_check)
+        self.waking.wake_for(event, old, new, (lambda entry: any(map(pre_check, entry.members))) if pre_check else None)
 
     def settle(self) -> None:
         """Follow the changes of groups and rooms. The core calls this after each event."""
@@ -359,11 +361,12 @@ class SchedulingQueue:
     @property
     def next_timer_s(self) -> float:
         """The time at which `fire_timers` has work."""
-        return min(self.sub_queues.next_timer_s, self.groups.next_timer_s)
+        return min(self.sub_queues.next_timer_s, self.groups.next_timer_s, self._chores.next_timer_s)
 
     def fire_timers(self) -> None:
         """Release the entries whose delay or timed wait has ended, and do the timed work for groups."""
         self.groups.fire_timers()
+        self._chores.fire_timer()
         while (entry := self.sub_queues.pop_timed_out()) is not None:
             self.transitions.to_active(entry, _BACKOFF_COMPLETE)
 

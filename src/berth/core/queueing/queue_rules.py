@@ -45,8 +45,12 @@ class QueueRules(Protocol):
     def access_of(self, _entry: QueueEntry, /) -> Access:
         return _PlainAccess()
 
-    def needs_attempt(self, _entry: QueueEntry, _cause: Lack, /) -> bool:
-        """Say whether an attempt that is sure to fail would search for room to hold, or correct the entry's message."""
+    def has_step(self, _entry: QueueEntry, /) -> bool:
+        """Say whether an attempt that is sure to fail would search for room to hold."""
+        return False
+
+    def is_message_outdated(self, _entry: QueueEntry, _cause: Lack, /) -> bool:
+        """Say whether such an attempt would correct the entry's message."""
         return False
 
     def group_changed(self, _key: GroupKey, /) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Hashable, Sequence
 from collections.abc import Set as AbstractSet
-from typing import Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.pods import PodInfo
@@ -10,11 +10,15 @@ from berth.core.queueing.rooms.rooms import Room
 
 
 class Freed(NamedTuple):
-    """The nodes on which room has come free, the *rooms* that are set aside there, and the *queues* that had it."""
+    """The nodes on which room has come free, the *rooms* that are set aside there, and the *queues* that had it.
+
+    While the cluster is unchanged, equal jobs of all teams share their *answers*.
+    """
 
     rows: Rows
     rooms: Sequence[Room]
     queues: AbstractSet[Hashable]
+    answers: dict[Hashable, Any]
 
 
 class Lack(NamedTuple):
@@ -39,8 +43,18 @@ class Access(Protocol):
 class Shortage(Protocol):
     """Is noted when an attempt fails, and holds until the entry changes."""
 
+    @property
+    def team(self) -> Hashable:
+        """Is equal for the entries that a hold judges alike, apart from their age."""
+
+    def ignores(self, freed: Freed) -> bool:
+        """Say whether some nodes cannot give what the entry lacks, and so change neither its hold nor its message."""
+
     def cause(self, freed: Freed, access: Access) -> Lack | None:
         """Return why an attempt would fail in spite of some freed room. None if it might place or evict pods."""
+
+    def may_evict(self) -> bool:
+        """Say whether the rules for teams let the entry evict pods."""
 
     def lasts_without_rooms(self) -> bool:
         """Say whether the entry would lack free room even if none were set aside for others."""

@@ -6,6 +6,7 @@ Source: k8s pkg/scheduler/backend/queue/scheduling_queue.go, ``movePodsToActiveO
 import logging
 import math
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Final
 
 from berth.api.pod import Pod
@@ -13,8 +14,9 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import FORCE_ACTIVATE, UNSCHEDULABLE_TIMEOUT, ClusterEvent, Resource
 from berth.core.log_lines import scheduling_queue
+from berth.core.queueing.chores import Chores
 from berth.core.queueing.entries import QueueEntry
-from berth.core.queueing.freed_room import FreedRoom, release_in
+from berth.core.queueing.freed_room import Call, FreedRoom, Releases, Use, release_in
 from berth.core.queueing.groups.admission import GroupAdmission
 from berth.core.queueing.in_flight import InFlight
 from berth.core.queueing.queue_observer import QueueObserver
@@ -26,6 +28,8 @@ _LOG = logging.getLogger(__name__)
 
 _ROOM_TAKEN: Final = "RoomTaken"  # the label of the move back to sleep
 
+EntryTest = Callable[[QueueEntry], bool]
+
 
 class Waking:
     """Asks the queueing hints about events. *old* and *new* are the two versions of an event's object."""
@@ -36,6 +40,7 @@ class Waking:
         transitions: Transitions,
         admission: GroupAdmission,
         freed_room: FreedRoom,
+        chores: Chores,
         in_flight: InFlight,
         behaviours: Behaviours,
     ) -> None:
@@ -44,6 +49,7 @@ class Waking:
         self._transitions = transitions
         self._admission = admission
         self._freed_room = freed_room
+        self._chores = chores
         self._in_flight = in_flight
         self._behaviours = behaviours
         self._hints = QueueingHints({}, QueueObserver())
@@ -53,38 +59,44 @@ class Waking:
         self._freed_room.woken.clear()
         self._unschedulable.use(hints.topics)
 
-    def wake_for(self, event: ClusterEvent, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None) -> None:
-        """Wake the entries that *event* may help and that have a pod that passes *pre_check*."""
+    def wake_for(self, event: ClusterEvent, old: Any, new: Any, pre_check: EntryTest | None) -> None:
+        """Wake the entries that *event* may help and that pass *pre_check*."""
         hints = self._hints.matching(event)
         if not (hints.topics or hints.is_wildcard):
             scheduling_queue.event_ignored(hints.label)
             return
         candidates = self._candidates(hints, old, new)
         if pre_check is not None:
-            candidates = [entry for entry in candidates if any(map(pre_check, entry.members))]
+            candidates = list(filter(pre_check, candidates))
         if self._freed_room.woken and release_in(old, new) is None:
             self._confirm_woken(hints, old, new, pre_check)
         self._wake(candidates, event, old, new)
 
-    def _confirm_woken(
-        self, hints: EventHints, old: Any, new: Any, pre_check: Callable[[PodInfo], bool] | None
-    ) -> None:
+    def _confirm_woken(self, hints: EventHints, old: Any, new: Any, pre_check: EntryTest | None) -> None:
         """Let the entries that freed room has woken have their attempt in any case, if another event may help them."""
         woken = self._freed_room.woken
         for entry in list(woken):
             is_helped = self._hints.strategy(entry, hints, old, new) is not Strategy.SKIP
-            if (
-                is_helped
-                and not _is_no_news(entry, hints)
-                and (pre_check is None or any(map(pre_check, entry.members)))
-            ):
+            if is_helped and not _is_no_news(entry, hints) and (pre_check is None or pre_check(entry)):
                 del woken[entry]
 
     def wake_served(self) -> None:
         """Wake the entries that the room could serve which has come free since the last pop."""
-        for entry, call in self._freed_room.served():
-            self._transitions.remove(entry.key)
-            self._transitions.requeue(entry, call.strategy, call.label)
+        for entry, call, use in self._freed_room.served():
+            if use is Use.PROGRESS or self._chores.is_time_left():
+                self._freed_room.note_waking(entry, call)
+                self._move_on(entry, call.strategy, call.label)
+            else:
+                wake = partial(self._wake_for_message, entry, call, self._freed_room.since(call.since))
+                self._chores.postpone(entry, call.label, wake)
+
+    def _wake_for_message(self, entry: QueueEntry, call: Call, releases: Releases) -> None:
+        if self._freed_room.is_of_use(entry, releases):
+            self._move_on(entry, call.strategy, call.label)
+
+    def _move_on(self, entry: QueueEntry, strategy: Strategy, label: str) -> None:
+        self._transitions.remove(entry.key)
+        self._transitions.requeue(entry, strategy, label)
 
     def sleeps_again(self, entry: QueueEntry) -> bool:
         """Put a popped entry back to sleep, if others have taken the room that has woken it."""
@@ -116,10 +128,18 @@ class Waking:
     def wake_leftovers(self, now_s: float) -> None:
         """Wake the entries that have waited too long for an event."""
         longest_s = self._sub_queues.settings.max_in_unschedulable_s
-        awake = self._unschedulable.awake.values()
-        stale = [it for it in awake if now_s - max(it.timestamp_s, it.flushed_at_s or 0) > longest_s]
-        if not stale:
-            return
+        stale = []
+        for entry in self._unschedulable.awake.values():
+            if now_s - max(entry.timestamp_s, entry.flushed_at_s or 0) <= longest_s:
+                continue
+            if entry.shortage is None or self._chores.is_time_left():
+                stale.append(entry)
+            else:
+                self._chores.postpone(entry, UNSCHEDULABLE_TIMEOUT.label, partial(self._flush, [entry], now_s))
+        if stale:
+            self._flush(stale, now_s)
+
+    def _flush(self, stale: list[QueueEntry], now_s: float) -> None:
         for entry in stale:
             entry.was_flushed_from_unschedulable = True
         self._wake(stale, UNSCHEDULABLE_TIMEOUT, None, None)
@@ -187,16 +207,14 @@ class Waking:
             subject = self._subject(old, new)
             entries = self._admission.wakeable(entries, old)
             if release := release_in(old, new):
-                freed_room.note(release)
-                entries = [entry for entry in entries if entry not in freed_room.called]
+                entries = freed_room.note(release, entries)
             if self._unschedulable.gated_count:
                 entries = [entry for entry in entries if not entry.gating_plugin or self._may_ungate(entry, hints)]
             for entry, strategy in self._hints.helped(entries, hints, old, new, subject):
                 if release and entry.shortage:
                     freed_room.call(entry, strategy, hints.label)
                 elif not _is_no_news(entry, hints):
-                    self._transitions.remove(entry.key)
-                    self._transitions.requeue(entry, strategy, hints.label)
+                    self._move_on(entry, strategy, hints.label)
         self._in_flight.record(event, old, new)
 
     def _may_ungate(self, entry: QueueEntry, hints: EventHints) -> bool:

@@ -264,7 +264,7 @@ class Attempts:
         search_s = self._observer.stopwatch() - (attempt.start_s if attempt.has_parts else attempt.run_start_s)
         if preemption is not None and preemption.is_ongoing:
             self._queue.delay(entry, self._budgets.after_wait_for_victims(search_s))
-        elif not (decision.status.ok or (preemption and preemption.victims)):
+        elif not (decision.status.ok or (preemption and preemption.victims) or self._shortages.spares_searches(entry)):
             self._queue.delay(entry, self._budgets.charge_failure(attempt.namespace, search_s))
         self.group_commits.submit(entry, decision, attempt.start_s)  # binds the placed members, and fails the others
         self._rules.returned(entry)

@@ -124,9 +124,9 @@ def test_a_hold_leaves_a_node_that_a_lasting_pod_has_made_useless():
 def times_s(monkeypatch):
     """The times of the searches for held room."""
     found = []
-    search = RoomSearch._search
+    search = RoomSearch._plan
     monkeypatch.setattr(
-        RoomSearch, "_search", lambda self, *rest: found.append(self._parts.tasks.now_s) or search(self, *rest)
+        RoomSearch, "_plan", lambda self, *rest: found.append(self._parts.tasks.now_s) or search(self, *rest)
     )
     return found
 

@@ -8,21 +8,20 @@ The choice is greedy, and has the aim of preemption: few gangs, which mostly run
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from functools import partial
 from itertools import chain, islice
 from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from berth.api.requests import PODS
+from berth.api.requests import PODS, is_extended
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import ABSENT, Amounts, Indices, Mask, Rows, distinct
-from berth.core.cluster.groups import Group
+from berth.core.cluster.groups import Group, Groups
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.tree import Level
 from berth.core.framework.preemption.ranking import RankedPods
-from berth.core.framework.preemption.victim_units import membership, sums_by_node
+from berth.core.framework.preemption.victim_units import sums_by_node
 from berth.core.scheduling.groups.search.fewest_domains import Near, closest_slots
 
 COMPARED_DOMAINS: Final = 2  # the most promising racks; each costs a whole choice
@@ -30,6 +29,7 @@ COMPARED_DOMAINS: Final = 2  # the most promising racks; each costs a whole choi
 _TERMINATING: Final = 1
 _POD: Final = 10**3
 _GANG: Final = 10**9
+_ROUNDING: Final = 1 + 1e-7  # the shares in a gang's price are rounded
 _NO_GANG: Final = 0
 
 _Room = Mapping[str, Amounts]
@@ -49,6 +49,21 @@ class Equals(NamedTuple):
         return np.maximum(slots, 0) * self.suits[nodes]
 
 
+class Job(NamedTuple):
+    """The *members* of a waiting job, and the amounts that its `minResources` are *lacking* on all nodes together.
+
+    Attributes:
+        domains: the domain of each node, if all members must go to one.
+        levels: it should take few domains on these, beside those of the *used* rows.
+    """
+
+    members: Sequence[Equals]
+    lacking: Mapping[str, int] = {}
+    domains: Indices | None = None
+    levels: Sequence[Level] = ()
+    used: Rows = np.zeros(0, dtype=np.intp)
+
+
 class _Offers(NamedTuple):
     """The cheapest further slots of some *nodes*: their numbers, the price of one, and the *pods* that must end."""
 
@@ -59,49 +74,46 @@ class _Offers(NamedTuple):
 
 
 class CountedEnds:
-    """Chooses among the *ending* pods for one job, which should take few domains on the *levels*.
+    """Chooses among the *ending* pods for one job. Nodes and pods are indices into those of *ending*."""
 
-    Nodes and pods are indices into those of *ending*. The job runs on the *used* rows already.
-    """
-
-    def __init__(self, cluster: Cluster, ending: RankedPods, room: _Room, levels: Sequence[Level], used: Rows) -> None:
+    def __init__(self, cluster: Cluster, ending: RankedPods, room: _Room, job: Job) -> None:
         pods = ending.pods
         self._capacity = len(cluster.table.live)
         self._ending = ending
         self._nodes = pods.nodes
         self._room = room
-        self._levels = levels
-        self._used = used
-        self._amounts = {name: pods.weights(partial(_share, name), by_family=True) for name in room}
-        self._prices = pods.weights(_price, by_family=True)
-        self._gangs = pods.weights(partial(_gang_number, cluster, {}), by_family=True)
+        self._job = job
+        families = pods.by_family()
+        taken = [{**sample.taken, PODS: 1} for sample in families.samples]
+        self._amounts = {name: _column([it.get(name, 0) for it in taken])[families.classes] for name in room}
+        self._prices = _column(list(map(_price, families.samples)))[families.classes]
+        self._gangs = _column(list(_gang_numbers(cluster.groups, families.samples)))[families.classes]
 
-    def choose(self, job: Sequence[Equals], domains: Indices | None) -> list[PodInfo] | None:
-        """Return the pods whose end gives each member a slot, or None. All must go to one of the nodes' *domains*."""
+    def choose(self) -> list[PodInfo] | None:
+        """Return the pods whose end gives each member a slot, or None if the count finds too few."""
         emptied = self._without(self._room, np.arange(len(self._nodes)))
-        job = [equals._replace(suits=equals.slots(emptied) > 0) for equals in job]
-        job.sort(key=lambda equals: equals.slots(emptied).sum())  # the largest members have the least choice
-        tries = [job] if domains is None else self._by_domain(job, domains, emptied)
-        best = min(
-            chain.from_iterable(map(self._choices, islice(tries, COMPARED_DOMAINS))), key=self._loss, default=None
-        )
+        members = [equals._replace(suits=equals.slots(emptied) > 0) for equals in self._job.members]
+        members.sort(key=lambda equals: equals.slots(emptied).sum())  # the largest have the least choice
+        domains = self._job.domains
+        tries = [members] if domains is None else islice(self._by_domain(members, domains, emptied), COMPARED_DOMAINS)
+        best = min(chain.from_iterable(map(self._choices, tries)), key=self._loss, default=None)
         return None if best is None else list(map(self._ending.pods.pod, best.tolist()))
 
     def _loss(self, pods: Indices) -> int:
         return int(_GANG * np.count_nonzero(distinct(self._gangs[pods])) + self._prices[pods].sum())
 
-    def _without(self, room: _Room, pods: Indices) -> dict[str, Amounts]:
-        """Return the room after the end of some pods."""
+    def _without(self, room: _Room, pods: Indices, sign: int = 1) -> dict[str, Amounts]:
+        """Return the room after the end of some pods, or with the *sign* -1, after their return."""
         after = {name: amounts.copy() for name, amounts in room.items()}
         for name, amounts in after.items():
-            np.add.at(amounts, self._nodes[pods], self._amounts[name][pods])
+            np.add.at(amounts, self._nodes[pods], sign * self._amounts[name][pods])
         return after
 
-    def _by_domain(self, job: Sequence[Equals], domains: Indices, emptied: _Room) -> Iterator[Sequence[Equals]]:
-        """Yield the job within each domain that is large enough, by the estimated price for its largest members."""
-        is_large = np.all([np.bincount(domains, equals.slots(emptied)) >= equals.number for equals in job], axis=0)
+    def _by_domain(self, members: Sequence[Equals], domains: Indices, emptied: _Room) -> Iterator[Sequence[Equals]]:
+        """Yield the members within each domain that is large enough, by the estimated price for the largest ones."""
+        is_large = np.all([np.bincount(domains, equals.slots(emptied)) >= equals.number for equals in members], axis=0)
         is_large[ABSENT] = False
-        first = job[0]
+        first = members[0]
         free = first.slots(self._room)
         offers = self._offers(first, self._room, self._prices, np.zeros(len(self._nodes), dtype=np.bool_), first.number)
         order = np.lexsort((offers.prices, domains[offers.nodes]))
@@ -111,46 +123,54 @@ class CountedEnds:
         lacking = first.number - np.bincount(domains, free)[codes] - (sums_by_node(codes, more) - more)
         prices = np.bincount(codes, lacking.clip(0, more) * offers.prices[order], len(is_large))
         for code in sorted(np.flatnonzero(is_large).tolist(), key=prices.item):
-            yield [equals._replace(suits=equals.suits & (domains == code)) for equals in job]
+            yield [equals._replace(suits=equals.suits & (domains == code)) for equals in members]
 
-    def _choices(self, job: Sequence[Equals]) -> Iterator[Indices]:
+    def _choices(self, members: Sequence[Equals]) -> Iterator[Indices]:
         """If single pods do not suffice, choose again without a preference for them. One large gang may do."""
-        if (pods := self._choose(job, self._prices)) is None:
+        if (pods := self._choose(members, self._prices)) is None:
             return
         yield pods
         if self._gangs[pods].any() and not self._gangs[pods].all():
             is_single = (self._gangs == _NO_GANG) & (self._prices == _POD)
-            if (pods := self._choose(job, self._prices + _GANG * is_single)) is not None:
+            if (pods := self._choose(members, self._prices + _GANG * is_single)) is not None:
                 yield pods
 
-    def _choose(self, job: Sequence[Equals], prices: Amounts) -> Indices | None:
+    def _choose(self, members: Sequence[Equals], prices: Amounts) -> Indices | None:
         room = self._room
         is_awaited = np.zeros(len(self._nodes), dtype=np.bool_)
-        for equals in job:
-            if (pods := self._gather(equals, room, prices, is_awaited.copy())) is None:
+        for equals in members:
+            if (pods := self._gather(equals, room, prices, is_awaited.copy(), self._job.levels)) is None:
                 return None
-            pods = self._needed(equals, room, pods)
             is_awaited[pods] = True
             room = self._without(room, pods)
             placed = np.diff(np.minimum(equals.slots(room).cumsum(), equals.number), prepend=0)
             room = {name: amounts - placed * equals.requests.get(name, 0) for name, amounts in room.items()}
+        for name in sorted(self._job.lacking, key=is_extended, reverse=True):  # the users of devices free CPUs too
+            rest = self._job.lacking[name] - sum(self._amounts[name][is_awaited].tolist())
+            suits = np.any([equals.suits for equals in members], axis=0) | is_extended(name)
+            unfree = {name: np.minimum(room[name], 0)}
+            if (pods := self._gather(Equals(rest, {name: 1}, suits), unfree, prices, is_awaited.copy(), ())) is None:
+                return None
+            is_awaited[pods] = True
         return np.flatnonzero(is_awaited)
 
-    def _gather(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask) -> Indices | None:
+    def _gather(
+        self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, levels: Sequence[Level]
+    ) -> Indices | None:
         """Take the cheapest slots until there are enough. Returns the further pods to await."""
         gathered = self._nodes[:0]
         while (lacking := equals.number - int((slots := equals.slots(room)).sum())) > 0:
             offers = self._offers(equals, room, prices, is_awaited, lacking)
             if not len(offers.nodes):
                 return None
-            nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots))
+            nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots), levels)
             pods = offers.pods[np.isin(self._nodes[offers.pods], nodes)]
             if self._is_of_new_gang(pods, is_awaited).any():  # that gang's other pods get cheaper
                 pods = pods[self._nodes[pods] == nodes[0]]
             is_awaited[pods] = True
             room = self._without(room, pods)
             gathered = np.append(gathered, pods)
-        return gathered
+        return self._needed(equals, room, gathered)
 
     def _is_of_new_gang(self, pods: Indices, is_awaited: Mask) -> Mask:
         is_new = np.ones(len(self._ending.pods.samples) + 1, dtype=np.bool_)
@@ -194,47 +214,52 @@ class CountedEnds:
             counts += gaps > 0
         return sums / counts
 
-    def _closest_of_cheapest(self, offers: _Offers, lacking: int, taken: Indices) -> Indices:
+    def _closest_of_cheapest(self, offers: _Offers, lacking: int, taken: Indices, levels: Sequence[Level]) -> Indices:
         """Return enough of the nodes with the lowest price, near those that are *taken*. Younger pods break ties."""
-        is_cheapest = offers.prices < offers.prices.min() + 1
+        is_cheapest = offers.prices <= offers.prices.min() * _ROUNDING
         rows = self._ending.rows
         slots = np.zeros(self._capacity, dtype=np.int64)
         slots[rows[offers.nodes]] = offers.slots
         starts_us = np.full(self._capacity, self._ending.starts_us.max())
         np.minimum.at(starts_us, rows[self._nodes[offers.pods]], self._ending.starts_us[offers.pods])
         chosen: Rows = rows[offers.nodes[is_cheapest]]
-        if self._levels:
-            near = Near(self._levels, np.append(self._used, rows[taken]))
-            return np.searchsorted(rows, closest_slots(self._levels, chosen, slots, starts_us, lacking, near.distances))
+        if levels:
+            near = Near(levels, np.append(self._job.used, rows[taken]))
+            return np.searchsorted(rows, closest_slots(levels, chosen, slots, starts_us, lacking, near.distances))
         chosen = chosen[np.lexsort((-starts_us[chosen], -slots[chosen]))]
         chosen = chosen[slots[chosen].cumsum() - slots[chosen] < lacking]
-        return np.searchsorted(rows, chosen)
+        nodes: Indices = np.searchsorted(rows, chosen)
+        return nodes
 
     def _needed(self, equals: Equals, room: _Room, pods: Indices) -> Indices:
-        """Leave out the pods that later ones have made needless, the dearest first."""
+        """Leave out the pods that later ones have made needless, the dearest first. *room* is that without all."""
         pods = pods[np.lexsort((self._prices[pods], self._gangs[pods] != _NO_GANG))]
-        while True:
+        while len(pods):
             nodes = self._nodes[pods]
-            after = self._without(room, pods)
-            slots = equals.slots(after)
-            beside = equals.slots({name: after[name][nodes] - self._amounts[name][pods] for name in after}, nodes)
+            slots = equals.slots(room)
+            beside = equals.slots({name: room[name][nodes] - self._amounts[name][pods] for name in room}, nodes)
             needless = np.flatnonzero(slots[nodes] - beside <= slots.sum() - equals.number)
             if not len(needless):
-                return pods
+                break
+            room = self._without(room, pods[needless[-1:]], sign=-1)
             pods = np.delete(pods, needless[-1])
+        return pods
 
 
-def _share(resource: str, pod: PodInfo) -> int:
-    return 1 if resource == PODS else pod.taken.get(resource, 0)
+def _column(numbers: Sequence[int]) -> Amounts:
+    return np.array(numbers, dtype=np.int64)
 
 
 def _price(pod: PodInfo) -> int:
     return _TERMINATING if pod.pod.metadata.deletion_timestamp else _POD
 
 
-def _gang_number(cluster: Cluster, numbers: dict[Group, int], pod: PodInfo) -> int:
-    """Number the gang that a pod ends with. A member beyond the minimum may end alone."""
-    member = membership(cluster.groups, pod)
-    if member.gang is None or member.spare > 0 or pod.pod.metadata.deletion_timestamp:
-        return _NO_GANG
-    return numbers.setdefault(member.gang, len(numbers) + 1)
+def _gang_numbers(groups: Groups, pods: Sequence[PodInfo]) -> Iterator[int]:
+    """Number the gangs that the pods end with. A member beyond the minimum may end alone."""
+    numbers: dict[Group | None, int] = {None: _NO_GANG}
+    for pod in pods:
+        group = None if pod.pod.metadata.deletion_timestamp else groups.of(pod.pod)
+        if group and group not in numbers:
+            is_minimum = group.spec.is_gang and group.scheduled + len(group.succeeded) == group.spec.min_count
+            numbers[group] = len(numbers) if is_minimum else _NO_GANG
+        yield numbers[group]

@@ -51,6 +51,7 @@ class HoldWait(msgspec.Struct):
         has_paused: its search has paused, and goes on at the next step.
         model: the GPU model of its last hold. The next search begins there, so that gathered room is kept.
         places: those for which it has competed at its last step; see `HoldKind.place_for`.
+        behind: the holds of its own namespace that have gone first since then.
     """
 
     since_s: float
@@ -62,6 +63,7 @@ class HoldWait(msgspec.Struct):
     has_paused: bool = False
     model: str | None = None
     places: Sequence[Hashable] = ()
+    behind: set[Overtaking] = set()
 
     @classmethod
     def of(cls, pods: Sequence[PodInfo], now_s: float) -> Self:

@@ -13,8 +13,9 @@
 
 import logging
 import math
+from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
-from itertools import islice
+from itertools import count, islice
 from typing import Final, NamedTuple, Protocol
 
 from berth.api.meta import PodUid
@@ -39,9 +40,10 @@ from berth.core.scheduling.waiting.time_budgets import QUICK_S, SLICE_S, TimeBud
 
 _LOG = logging.getLogger(__name__)
 
-SHORTEST_PERIOD_S: Final = 30.0  # a search costs as much as a preemption
+SHORTEST_PERIOD_S: Final = 30.0  # a search costs as much as several attempts
 _PERIOD_SHARE: Final = 1 / 4  # of the wait so far; a plan that is a little outdated adds little to a long wait
 _LONGEST_PERIOD_S: Final = 600.0  # a better plan is found well before a hold without progress is given up
+_SEARCHES_PER_S: Final = 3  # with their attempts, they take about a fifth of the time in a large cluster
 _LONGEST_KNOWN_END_S: Final = 86_400.0  # a later deadline is a safety net, and says nothing of the pod's end
 _LATE_S: Final = 60.0  # kubelets enforce a deadline a little late
 _AFTER_KEPT_ROOM: Final = (1,)  # see `precedence_of`
@@ -138,6 +140,7 @@ class LifeCycle:
         quotas = quotas_of(self._parts.cluster)
         units = quotas.units_by_model(job.pods) if quotas.models else {}
         places = []
+        job.wait.behind.clear()
         for model in sorted(units, key=lambda name: name != job.wait.model) or [""]:
             models = units[model].models if units else {}
             with quotas.models.trying(models):
@@ -159,7 +162,12 @@ class LifeCycle:
         rival = kind.hold_at(place)
         if rival is None or rival.entry is job.entry:
             return True
-        return rival.overtaking.goes_first(job.pods, job.wait.since_s, None, in_question=False)
+        if rival.overtaking in job.wait.behind:
+            return False
+        goes_first = rival.overtaking.goes_first(job.pods, job.wait.since_s, None, in_question=False)
+        if not goes_first and rival.entry.pod.metadata.namespace == job.entry.pod.metadata.namespace:
+            job.wait.behind.add(rival.overtaking)  # no standing can change that
+        return goes_first
 
     # -- searching ------------------------------------------------------------------------------------------------
 
@@ -241,10 +249,16 @@ class LifeCycle:
             self._give_up(hold, wait)
             return False
         text = kind.put(hold, place, plan, lent_until_s)
-        wait.search_at_s = wait.wake_at_s = min(wait.search_at_s, hold.until_s)
+        wait.search_at_s = wait.wake_at_s = min(self._uncrowded_s(wait), hold.until_s)
         if old is None:
             self._tell(job.entry, "Normal", "RoomHeld", text)
         return True
+
+    def _uncrowded_s(self, wait: HoldWait) -> float:
+        """Return the time of the next search, or a later one if many holds search then, as after a start."""
+        waits = (self._held_room.waits.get(hold.entry) for hold in self._held_room)
+        searches = Counter(other.search_at_s // 1 for other in waits if other and other is not wait)
+        return next(at_s for at_s in count(wait.search_at_s) if searches[at_s // 1] < _SEARCHES_PER_S)
 
     def _new_hold(self, job: WaitingJob, place: Hashable) -> Hold:
         entry = job.entry

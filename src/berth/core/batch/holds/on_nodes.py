@@ -29,6 +29,7 @@ from berth.core.batch.holds.users_limits import idles_for_limit
 from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.columns import distinct
+from berth.core.cluster.min_resources import requests_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.seniority import waits_since_s
 from berth.core.cluster.slots import slots_on_nodes
@@ -43,6 +44,7 @@ from berth.core.queueing.rooms.rooms import Room
 from berth.core.queueing.shortage import Lack
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.failures import Failure
+from berth.core.scheduling.groups.search.bounds import MAX_SHAPES, by_spec
 from berth.core.scheduling.groups.search.decision import RootDecision
 
 _LONGEST_WAIT_S: Final = 86_400.0  # of such a borrower; with half a day, a busy cluster does a twentieth less work
@@ -114,7 +116,8 @@ class RoomHolding:
     def _in_reach(self, entry: QueueEntry) -> Iterator[Hold]:
         """Yield the holds that matter to an attempt. Those of its own queue come first, as they change its rights.
 
-        A team's job that may not evict needs only the others whose nodes have free room for it.
+        A team's job that may not evict needs only the others whose nodes have free room for it. It needs none if all
+        free room is too little.
         """
         quotas = quotas_of(self._cluster)
         queue = quotas.queue_of(entry.pod)
@@ -125,8 +128,13 @@ class RoomHolding:
         is_whole = unit is not None and len(unit.pods) == len(entry.members)  # a further member may have other rights
         if unit is not None and is_whole and not quotas.may_evict(unit):
             with_room = self._queue.groups.kept_out.with_room_for(self._cluster.table, entry.members)
-            others = [hold for hold in others if hold in with_room]
+            others = [hold for hold in others if hold in with_room] if self._may_fit(entry.members) else []
         yield from others
+
+    def _may_fit(self, members: Sequence[PodInfo]) -> bool:
+        table = self._cluster.table
+        specs = ((requests_of(equals[:1]), len(equals)) for equals in by_spec(members)[:MAX_SHAPES])
+        return all(slots_on_nodes(table, table.live_rows(), requests).sum() >= number for requests, number in specs)
 
     def passed(self, entry: QueueEntry, rooms: Sequence[Room], *, in_question: bool = False) -> list[Hold]:
         """Return the holds among some rooms that a sleeping entry would open. Each judges its team as in an attempt."""
@@ -149,22 +157,22 @@ class RoomHolding:
         names = set[str](filter(None, map(cluster.nominations.node_of, uids)))
         return set() if any(preempted_on(cluster, name) for name in names) else names
 
-    def needs_attempt(self, entry: QueueEntry, cause: Lack) -> bool:
-        if cause.room and not isinstance(cause.room, Hold):  # it hears of kept room without an attempt
-            self._queue.groups.kept_out.note(entry, has_failed=False)
+    def has_step(self, entry: QueueEntry) -> bool:
         if hold := self._held.of(entry.key):
             has_news = not entry.is_group and not all(self._cluster.placed(pod.uid) for pod in hold.awaited)
             return has_news or self._has_room_elsewhere(hold)
-        if self._is_message_outdated(entry, cause):
-            return True
         if (wait := self._held.waits.get(entry)) is None:
             return False
         if entry.is_group and not self._cluster.groups.has_job_rules and any(map(self.hold_at, wait.places)):
             return False  # by the rules of 0.4, a gang takes over the hold of another only at its own attempt
         return self._life_cycle.would_search(self, WaitingJob(entry, entry.members, wait, entry.is_group))
 
-    def _is_message_outdated(self, entry: QueueEntry, cause: Lack) -> bool:
+    def is_message_outdated(self, entry: QueueEntry, cause: Lack) -> bool:
         """Say whether the hold that an entry's message names keeps it out no more, or whether a first one does."""
+        if cause.room and not isinstance(cause.room, Hold):  # it hears of kept room without an attempt
+            self._queue.groups.kept_out.note(entry, has_failed=False)
+        if self._held.of(entry.key):
+            return False
         if entry not in self._named:
             return isinstance(cause.room, Hold) and not entry.lacks_more_than_rooms()
         hold = self._named_hold(entry)

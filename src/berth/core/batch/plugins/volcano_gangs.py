@@ -43,7 +43,7 @@ from berth.core.cluster.quota_kinds import VOLCANO_QUEUE
 from berth.core.cluster.slots import free_amounts, slots_on_nodes
 from berth.core.cluster.stand_ins import is_for_late_members, is_for_lost_member
 from berth.core.framework.cycle_state import CycleState
-from berth.core.framework.events import Action, ClusterEvent, Hint, Registration
+from berth.core.framework.events import Action, ClusterEvent, Hint, Keys, Registration, Topic
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import MAX_NODE_SCORE, SKIP_FILTER, PreFilterResult, Scope, Scores
 from berth.core.framework.preemption.eligibility import NEVER
@@ -93,7 +93,7 @@ class VolcanoGangs(CustomGangs):
         return (*super().kinds(), PRIORITY_CLASS, *OWNER_KINDS.values())
 
     def events_to_register(self) -> Sequence[Registration]:
-        of_queues = Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True)
+        of_queues = Registration(_QUEUE_CHANGED, _hint_for_queue, by_spec=True, topic=Topic(_keys_of_queue))
         return (*super().events_to_register(), of_queues, *owner_registrations())
 
     def pre_filter(self, state: CycleState, pod: PodInfo) -> PreFilterResult:
@@ -152,6 +152,9 @@ class VolcanoGangs(CustomGangs):
         # The executors may go to other nodes, so the job must neither evict nor get held room for this reason.
         text = self._crowding.refusal(group, members, wanted, rivals, self._clock(), is_guaranteed=is_guaranteed)
         return Status(Code.PENDING, (text,)) if text else SUCCESS
+
+    def set_aside(self, group: Group, members: Sequence[PodInfo]) -> Mapping[str, int]:
+        return self._unused(dict(self._rivals(members[0].pod)))[None].amounts + self._kept_against(group, members[0])
 
     def _gap_in_queues(
         self, member: PodInfo, wanted: Mapping[str, int], queue: QuotaQueue | None, unused: _ByQueue
@@ -312,7 +315,12 @@ def _gap(member: PodInfo, wanted: Mapping[str, int], left: Mapping[str, int], pl
     return gap_message(gaps) + unused.remark(lacking, member.pod.metadata.namespace) if gaps else ""
 
 
+def _keys_of_queue(old: Any, new: Any) -> Keys:
+    """Each start and end changes a status, which concerns no pod."""
+    before_and_after(VOLCANO_QUEUE.type, old, new or old)  # raises for objects of another kind
+    return () if old and new and old.spec == new.spec else None
+
+
 def _hint_for_queue(pod: PodInfo, old: Any, new: Any) -> Hint:
     del pod
-    before_and_after(VOLCANO_QUEUE.type, old, new or old)  # raises for objects of another kind
-    return Hint.SKIP if old and new and old.spec == new.spec else Hint.QUEUE
+    return Hint.QUEUE if _keys_of_queue(old, new) is None else Hint.SKIP

@@ -10,7 +10,7 @@ A terminating pod counts for limits until it is gone or overdue, since it takes 
 import enum
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -145,6 +145,8 @@ class Quotas(Accounts):
 
     def branches(self, one: QuotaQueue, other: QuotaQueue) -> tuple[QuotaQueue, QuotaQueue]:
         """Return the ancestors of two queues that are siblings. If one is in or below the other, return it twice."""
+        if one.parent is other.parent:
+            return one, other
         pairs = list(zip(reversed(one.path), reversed(other.path), strict=False))
         return next((pair for pair in pairs if pair[0] is not pair[1]), pairs[-1])
 
@@ -448,9 +450,20 @@ class Quotas(Accounts):
         return later_jobs(equals, interruption.first_start_s, size, self.history.now_s)
 
     def may_evict(self, unit: Unit) -> bool:
+        return any(map(self.due_levels, self._on_each_model(unit))) or bool(self.less_important(unit))
+
+    def borrows(self, unit: Unit) -> bool:
+        return not any(self.is_due(each, level) for each in self._on_each_model(unit) for level in each.queue.path)
+
+    def use_key(self, unit: Unit) -> Hashable:
+        changes = unit.queue.path[-1].changes if unit.queue.path else None
+        return unit.queue, changes, self._tree.all_changed_at, self.models.version
+
+    def _on_each_model(self, unit: Unit) -> Iterable[Unit]:
+        if not unit.models:
+            return [unit]
         with self.models.trying({}):
-            units = self.units_by_model(unit.pods).values() if unit.models else [unit]
-        return any(map(self.due_levels, units)) or bool(self.less_important(unit))
+            return self.units_by_model(unit.pods).values()
 
     def crowds_out(self, rival: Unit, unit: Unit, others: Sequence[Unit]) -> bool:
         for level in set(unit.queue.path).intersection(rival.queue.path):

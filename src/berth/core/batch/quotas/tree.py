@@ -26,6 +26,7 @@ class QuotaQueue:
         booked: those that are placed or promised a node, also if they are terminating.
         lasting: those of its *use* that do not end by themselves.
         priorities: the number of its own running pods of each priority.
+        changes: for a child of the root, the number of changes of use in and below it.
         fault: the reason why it is not below the parent that its spec names.
     """
 
@@ -41,6 +42,7 @@ class QuotaQueue:
         self.use = self.placed = self.booked = Tally()
         self.lasting = Tally()
         self.priorities: dict[int, int] = {}
+        self.changes = 0
         self.fault: Fault | None = None
 
     def __repr__(self) -> str:
@@ -123,6 +125,8 @@ class QueueTree:
     # -- the log ----------------------------------------------------------------------------------------------------
 
     def touch(self, queue: QuotaQueue) -> None:
+        if queue.path:
+            queue.path[-1].changes += 1
         self._log.touch(queue.number)
         self.mark = self._log.mark()
 

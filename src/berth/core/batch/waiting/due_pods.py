@@ -6,7 +6,7 @@ A changed quota wakes all pods.
 """
 
 import math
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Hashable, Sequence
 from functools import partial
 from itertools import product
 
@@ -15,6 +15,8 @@ from berth.core.batch.quotas.tally import demand_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.waking import EntryTest
 
 
 class DuePods:
@@ -35,8 +37,8 @@ class DuePods:
             if charge := quotas.charge_of(pod.uid):
                 self._starting.update(product(charge.queue.path, demand_of([charge.load])))
 
-    def test_for_waking(self, now_s: float) -> Callable[[PodInfo], bool] | None:
-        """Return a function that says whether a pod is worth an attempt, or None if no pod is."""
+    def test_for_waking(self, now_s: float) -> EntryTest | None:
+        """Return a function that says whether an entry is worth an attempt, or None if none is."""
         preemptions = self._cluster.preemptions
         owed, is_more_on_offer = self._follow_use()
         if now_s >= preemptions.retry_at_s:
@@ -46,9 +48,9 @@ class DuePods:
             preemptions.unserved.intersection_update(pod.uid for pod in self._cluster.unscheduled.values())
         if self._have_specs_changed:
             self._have_specs_changed = False
-            return lambda _pod: True
+            return lambda _entry: True
         if preemptions.unserved and (owed or is_more_on_offer):
-            return partial(self._is_due, among=None if is_more_on_offer else owed, known={})
+            return partial(self._has_due_pod, among=None if is_more_on_offer else owed)
         return None
 
     def _spec_changed(self, _old: object, _new: object) -> None:
@@ -77,6 +79,11 @@ class DuePods:
                     owed.add(queue)
         self._starting.clear()
         return owed, borrows_more
+
+    def _has_due_pod(self, entry: QueueEntry, among: set[QuotaQueue] | None) -> bool:
+        if entry.shortage and not entry.shortage.may_evict():
+            return False
+        return any(map(partial(self._is_due, among=among, known={}), entry.members))
 
     def _is_due(self, pod: PodInfo, among: set[QuotaQueue] | None, known: dict[Hashable, bool]) -> bool:
         """Say whether a pod without a nomination is due at one of these queues, or at any if *among* is None.

@@ -6,15 +6,19 @@ another team: the slot is not this gang's. A node becomes free in another rack t
 
 Each count is an upper bound, and the cheapest is taken first. Nothing is proved for a team's job that may evict pods,
 beyond the first of these cases. For any other job, the room of all less important pods counts as free.
+
+Only held room and rights differ between teams. All other counts are taken once for the jobs of one size.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
-from typing import Final, NamedTuple
+from itertools import repeat
+from typing import Final, NamedTuple, TypeVar
 
 import numpy as np
 
+from berth.api.requests import is_extended
 from berth.core.cluster.columns import ABSENT, Amounts, Rows, distinct
 from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import needs_min_resources
@@ -28,6 +32,8 @@ from berth.core.queueing.rooms.rooms import Room
 from berth.core.queueing.shortage import NO_ROOM, Access, Freed, Lack
 from berth.core.scheduling.assembly import Parts
 from berth.core.scheduling.groups.search.slot_counts import SlotCount
+
+T = TypeVar("T")
 
 _STATE_TAINTS: Final = "node.kubernetes.io/"
 
@@ -71,7 +77,7 @@ class RoomShortage:
     Attributes:
         unit: that of the job's minimum. None if the job has no queue.
         plugins: those whose events wake the job.
-        needs_new_slot: the job cannot start in free room unless some member gets a further slot.
+        short: the job cannot start in free room unless one of these counts grows. Empty if that is not known.
         is_by_node: with evictions too, only a change on a node can give the job a slot there.
     """
 
@@ -85,25 +91,44 @@ class RoomShortage:
         self.plugins = plugins
         quotas = parts.cluster.groups.quotas
         self._queue = quotas.queue_of(need.minimum[0].pod) if quotas and unit else None
-        self.needs_new_slot = False
+        self.short: tuple[SlotCount, ...] = ()
         self.is_by_node = False
         self._openings = [shape.counter.openings() for shape in need.shapes]
+        self.counters = tuple(shape.counter for shape in need.shapes)
+        first = need.minimum[0]
+        self.team = self._queue, first.pod.metadata.namespace, first.priority, need.group is None
+        self._min_resources = frozenset(need.group.spec.min_resources.items() if need.group else ())
+        numbers = tuple(len(shape.members) for shape in need.shapes)
+        level = need.level and (need.level.name, self._layout)
+        self._kind = self.counters, frozenset(plugins)
+        self._size = self.counters, numbers, need.size, level, self._min_resources
+        self._borrows = False
+        self._use_key: Hashable = None  # of the quotas, when that was found
+
+    def ignores(self, freed: Freed) -> bool:
+        if self.unit is None or self._queue in freed.queues or _shared(freed, self._kind, self.has_new_obstacle):
+            return False
+        if self.short and self.is_by_node and not _any_on(freed, SlotCount.has_host, self.counters):
+            return True
+        if not self._min_resources or _shared(freed, self._min_resources, self._offer_devices, freed.rows):
+            return False
+        lacks_slots = self.short and not _any_on(freed, SlotCount.has_slot, self.short)
+        return not self.may_evict() and bool(lacks_slots or self._lacks_min_resources(freed))
 
     def cause(self, freed: Freed, access: Access) -> Lack | None:
-        if self.has_new_obstacle():
+        if _shared(freed, self._kind, self.has_new_obstacle):
             return None
         if self.unit is None:
-            return NO_ROOM if self.lasts_without_rooms() else None
-        # The end of a pod of its own team may also open held room elsewhere.
-        asks_freed_nodes = self.needs_new_slot and self._queue not in freed.queues
-        has_host = (shape.counter.has_host(freed.rows) for shape in self.need.shapes)
-        if asks_freed_nodes and self.is_by_node and not any(has_host):
-            return NO_ROOM
+            return NO_ROOM if _shared(freed, self._size, self.lasts_without_rooms) else None
         if self.may_evict():
             return None
-        cause = self._cause_on(freed, access) if asks_freed_nodes else None
-        if cause or (asks_freed_nodes and self.need.group is None):  # one slot is enough for a single pod
-            return cause
+        # The end of a pod of its own team may also open held room elsewhere.
+        if self.short and self._queue not in freed.queues:
+            cause = self._cause_on(freed, access)
+            if cause or self.need.group is None:  # one slot is enough for a single pod
+                return cause
+        if self._lacks_slots(freed) or self._lacks_min_resources(freed):
+            return NO_ROOM
         return self._cause_on_all_nodes(access)
 
     def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
@@ -137,15 +162,44 @@ class RoomShortage:
 
     def may_evict(self) -> bool:
         quotas = self._cluster.groups.quotas
-        return bool(quotas and self.unit and quotas.may_evict(self.unit))
+        if quotas is None or self.unit is None:
+            return False
+        if self._use_key != (key := quotas.use_key(self.unit)):
+            self._use_key = key
+            self._borrows = quotas.borrows(self.unit)
+        return bool(quotas.less_important(self.unit)) if self._borrows else quotas.may_evict(self.unit)
 
     # -- causes ---------------------------------------------------------------------------------------------------
 
+    def _offer_devices(self, rows: Rows) -> bool:
+        """Say whether some nodes have the devices that the job's `minResources` name, free or not."""
+        table = self._cluster.table
+        indices = (table.resource_index(name) for name, _ in self._min_resources if is_extended(name))
+        return all(index is None or table.allocatable[index, rows].any() for index in indices)
+
+    def _lacks_slots(self, freed: Freed) -> bool:
+        lacks = _shared(freed, self._size, self.lasts_without_rooms)
+        if lacks:
+            self._note_short(counter.most() for counter in self.counters)
+        return lacks
+
+    def _note_short(self, slots: Iterable[int]) -> None:
+        """Note the shapes that lack slots, if that explains the shortage. So Ray's workers do not wake for CPUs."""
+        shapes = self.need.shapes
+        if len(shapes) > 1 and not any(members[0].pod.spec.resource_claims for _, members in shapes):
+            pairs = list(zip(shapes, slots, strict=True))
+            is_explained = sum(min(count, len(shape.members)) for shape, count in pairs) < self.need.size
+            self.short = tuple(
+                shape.counter for shape, count in pairs if count < len(shape.members) or not is_explained
+            )
+
     def _cause_on(self, freed: Freed, access: Access) -> Lack | None:
-        """Return why the freed nodes have no slot for any member. None if they have one."""
+        """Return why the freed nodes do not suffice. None if they have a slot that the job lacks."""
+        if not _any_on(freed, SlotCount.has_slot, self.short) or self._lacks_slots(freed):
+            return NO_ROOM
         cause = NO_ROOM
-        for shape in self.need.shapes:
-            for slots in self._by_area(shape, freed.rows, access) if shape.counter.has_slot(freed.rows) else ():
+        for shape in (shape for shape in self.need.shapes if shape.counter in self.short):
+            for slots in self._by_area(shape, _shared(freed, shape.counter, self._slots, shape, freed.rows), access):
                 passed = access.passed(freed.rooms)
                 if len(self._beside_others(shape, slots, passed).rows):
                     return None
@@ -155,10 +209,20 @@ class RoomShortage:
     def _has_too_few(self) -> bool:
         return sum(min(counter.most(), len(members)) for counter, members in self.need.shapes) < self.need.size
 
-    def _lacks_min_resources(self) -> bool:
+    def _lacks_min_resources(self, freed: Freed) -> bool:
+        """The answer is the same for all borrowers. A due job may also count on what others have borrowed."""
         group = self.need.group
         if group is None or not needs_min_resources(group, self.need.minimum):
             return False
+        if self._borrows and not group.is_restarting:
+            lacks = _shared(freed, (group.form, self.need.minimum[0].priority, self._size), self._is_refused, group)
+        else:
+            lacks = self._is_refused(group)
+        if lacks:
+            self.short = ()  # it may have its slots by now, and any node adds to that sum
+        return lacks
+
+    def _is_refused(self, group: Group) -> bool:
         plugin = self._finder.profile.gang_plugins.get(group.form)
         checks = (each.pre_place for each in self._finder.profile.pre_place if plugin and each.name == plugin.name)
         members = [member for shape in self.need.shapes for member in shape.members]
@@ -169,14 +233,10 @@ class RoomShortage:
             )
 
     def _cause_on_all_nodes(self, access: Access) -> Lack | None:
-        if self._has_too_few():
-            return NO_ROOM
-        if self._lacks_min_resources():
-            self.needs_new_slot = False  # it may have its slots by now, and any node adds to that sum
-            return NO_ROOM
         shapes = self.need.shapes
-        free = [self._by_area(shape, shape.counter.suitable_rows(), access) for shape in shapes]
+        free = [self._by_area(shape, self._slots(shape, shape.counter.suitable_rows()), access) for shape in shapes]
         if not self._suffice(free):
+            self._note_short(_most_by_shape(free))
             return NO_ROOM
         rows = {row for areas in free for slots in areas for row in slots.rows.tolist()}
         rooms = self._parts.queue.rooms.on(map(self._cluster.table.name, sorted(rows)))
@@ -185,16 +245,18 @@ class RoomShortage:
             [self._beside_others(shape, slots, passed) for slots in areas]
             for shape, areas in zip(shapes, free, strict=True)
         ]
-        return None if self._suffice(left) else Lack(next((room for room in rooms if room not in passed), None))
+        if self._suffice(left):
+            return None
+        self._note_short(_most_by_shape(left))
+        return Lack(next((room for room in rooms if room not in passed), None))
 
     # -- slots ----------------------------------------------------------------------------------------------------
 
     def _slots(self, shape: Shape, rows: Rows) -> _Slots:
         return _Slots(rows, shape.counter.on(rows)).without_zeros()
 
-    def _by_area(self, shape: Shape, rows: Rows, access: Access) -> list[_Slots]:
-        """Return the slots of a shape that have free devices too. Areas without any are left out."""
-        free = self._slots(shape, rows)
+    def _by_area(self, shape: Shape, free: _Slots, access: Access) -> list[_Slots]:
+        """Return the *free* slots of a shape that have free devices too. Areas without any are left out."""
         areas = access.areas(shape.members[0], free.rows) if len(free.rows) else ()
         found = (self._with_devices(shape, free if area is free.rows else self._slots(shape, area)) for area in areas)
         return [slots for slots in found if len(slots.rows)]
@@ -238,6 +300,22 @@ class RoomShortage:
         if level:
             total[ABSENT] = 0
         return bool(total.max() >= self.need.size)
+
+
+def _shared(freed: Freed, key: Hashable, question: Callable[..., T], *arguments: object) -> T:
+    """Ask a question once for all jobs with this *key*."""
+    answer: T | None = freed.answers.get(key)
+    if answer is None:
+        answer = freed.answers[key] = question(*arguments)
+    return answer
+
+
+def _any_on(freed: Freed, question: Callable[[SlotCount, Rows], bool], counters: tuple[SlotCount, ...]) -> bool:
+    return _shared(freed, (question, counters), any, map(question, counters, repeat(freed.rows)))
+
+
+def _most_by_shape(areas_by_shape: Sequence[Sequence[_Slots]]) -> list[int]:
+    return [max((int(slots.counts.sum()) for slots in areas), default=0) for areas in areas_by_shape]
 
 
 def _out_of_service(table: NodeTable) -> Rows:

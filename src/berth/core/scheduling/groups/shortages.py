@@ -54,6 +54,7 @@ class _GroupShortage(RoomShortage):
         if any(counter.closed and counter.closed.is_outdated(members) for counter, members in self.need.shapes):
             return False
         self.unit = quotas and quotas.unit_of(self.need.minimum)
+        self._use_key = None
         if self.may_evict() or (quotas and self.unit and quotas.over_limit(self.unit)):
             return False
         return self._count_fitting() == self.fitting and not self.has_new_obstacle()
@@ -86,6 +87,15 @@ class Shortages:
         entry.shortage = None
         return None
 
+    def spares_searches(self, entry: GroupEntry) -> bool:
+        """Say whether a failed gang is not searched again until it may fit. Then it needs no further delay."""
+        shortage = entry.shortage
+        if self._parts.queue.is_parked(entry):
+            return True
+        if not isinstance(shortage, _GroupShortage) or shortage.may_evict():
+            return False
+        return shortage.fitting is not None or shortage.lasts_without_rooms()
+
     def note_pod(self, entry: QueueEntry, failure: Failure) -> None:
         """Note a cycle that has found no node for a single pod."""
         quotas = self._cluster.groups.quotas
@@ -108,7 +118,7 @@ class Shortages:
         entry.shortage = shortage = RoomShortage(self._parts, need, unit, rejecting)
         by_node = _judging_by_node(profile, entry.members)
         if rejecting <= by_node and not self._has_devices(entry.members):
-            shortage.needs_new_slot = True
+            shortage.short = shortage.counters
             # A filter that has rejected no node may have made a preemption fail.
             shortage.is_by_node = {plugin.name for plugin in profile.filter} <= by_node | failure.skipped_filters
 
@@ -136,7 +146,7 @@ class Shortages:
             of_groups = {plugin.name for plugin in (*profile.gang_plugins.values(), profile.topology_plugin) if plugin}
             is_by_node = shortage.plugins <= _judging_by_node(profile, entry.members) | of_groups
             shortage.is_by_node = is_by_node and not needs_min_resources(group, entry.members)
-            shortage.needs_new_slot = shortage.fitting is not None or shortage.is_by_node
+            shortage.short = shortage.counters if shortage.fitting is not None or shortage.is_by_node else ()
         if not decision.is_proven and any(shape.counter.closed for shape in need.shapes):  # they have misled the search
             is_counted = shortage.fitting is not None or shortage.lasts_without_rooms()
             shortage.decision = replace(shortage.decision, is_counted=is_counted)

@@ -84,6 +84,11 @@ class EqualPods:
         """
         return self._filter_cache([each for each in self._filters if each[1].name not in state.skip_filter], pod)
 
+    def first_filters(self, cache: FilterCache, last: str | None, pod: PodInfo) -> FilterCache | None:
+        """Return the results for the filters of a *cache* up to the *last* one, if further ones follow it."""
+        names = [plugin.name for _, plugin in cache.filters]
+        return self._filter_cache(cache.filters[: names.index(last) + 1], pod) if last and last in names[:-1] else None
+
     def score_caches(self, state: CycleState, pod: PodInfo, filtered: FilterCache) -> dict[WeightedPlugin, ScoreCache]:
         """Return the scores for *pod* of the plugins that can share them, up to date for the rows that it fits on.
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from functools import partial
+from itertools import compress
 from typing import Final
 
 import msgspec
@@ -28,6 +29,7 @@ from berth.core.framework.interface import FilterPlugin, FilterResults, NodeStat
 from berth.core.framework.profile import Profile
 from berth.core.framework.run import PreFilterOutcome, run_pre_filter, run_pre_score
 from berth.core.framework.status import Code, Status
+from berth.core.framework.traits import Checks
 from berth.core.log_lines import schedule_one
 from berth.core.scheduling.extenders.consultation import Consultation
 from berth.core.scheduling.nodes.diagnosis import (
@@ -51,7 +53,7 @@ from berth.core.scheduling.nodes.filters import (
     run_filter,
     run_filters,
 )
-from berth.core.scheduling.nodes.nominated_pods import EveryNomination, NominatedPodsCache
+from berth.core.scheduling.nodes.nominated_pods import EveryNomination, NominatedPods, NominatedPodsCache
 from berth.core.scheduling.nodes.score_cache import Scored, WeightedPlugin, run_scores, select
 from berth.core.scheduling.observer import Observer, Steps
 
@@ -374,13 +376,27 @@ class NodeFinder:
         results = merged.results().copy()
         if self.nominated and (nominated := self.nominated.against(pod, rows)).by_row:
             if self._is_cacheable(state):
-                overrule(results, nominated.rows(), cache.with_nominated(state, pod, nominated))
+                overrule(results, nominated.rows(), self._with_nominated(cache, state, pod, nominated))
             else:
                 overrule(results, nominated.rows(), run_filters(self._filters, state, pod, nominated.view()))
         if wanted < len(rows):
             results = sampler.cut(np.array(self._table.zones.rows(), dtype=np.intp), results, wanted)
             evaluated -= int(np.count_nonzero(results == NOT_EVALUATED))
         return _Filtered(rows, lambda: results[rows], np.flatnonzero(results == FEASIBLE), evaluated, cache)
+
+    def _with_nominated(
+        self, cache: FilterCache, state: CycleState, pod: PodInfo, nominated: NominatedPods
+    ) -> FilterResults:
+        """Most nodes with nominations lack room. Pods that differ only in their volumes share that result."""
+        first = self._equal_pods.first_filters(cache, self.profile.filter_for.get(Checks.RESOURCES), pod)
+        if first is None:
+            return cache.with_nominated(state, pod, nominated)
+        first.update(state, pod)
+        results = first.with_nominated(state, pod, nominated)
+        if (has_room := results == FEASIBLE).any():
+            left = dict(compress(nominated.by_row.items(), has_room.tolist()))
+            results[has_room] = cache.with_nominated(state, pod, NominatedPods(left, nominated.classes))
+        return results
 
     def _sampling(self, extenders: Consultation) -> tuple[Sampler, int]:
         """Return the sampler and the percentage of nodes for a pod with extenders.

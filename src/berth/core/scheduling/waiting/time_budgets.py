@@ -5,6 +5,7 @@ pods, so it puts its namespace into debt. The passing of time pays the debt off.
 
 For example, the search for a gang takes 0.3 s and fails. That is a debt of 3 s, of which 1 s is on credit. For the next
 2 s the gang is not tried again, and the other groups of its namespace must wait for slices; see `WaitingAttempts`.
+A failure that a count of slots explains is only long work: a team that submits many gangs must not lose its turns.
 """
 
 from collections.abc import Callable

@@ -1,0 +1,55 @@
+"""`Chores`: spreads out the attempts that are expected to fail, so that new pods do not wait behind hundreds of them.
+
+These are the periodic retries of jobs that lack room, and the attempts that only correct a message.
+"""
+
+import math
+from collections.abc import Callable
+from itertools import islice
+from typing import Final
+
+from berth.core.queueing.entries import QueueEntry
+from berth.core.queueing.sub_queues import SubQueues
+
+_STEP_S: Final = 0.5
+_PER_STEP: Final = 12  # their attempts take about a tenth of a second in a large cluster
+_MOST_STEPS: Final = 60  # with a longer list, each step takes more, so that no chore is over half a minute late
+
+
+class Chores:
+    """The sleeping entries whose chores are postponed. An entry has one for each *label* of an event."""
+
+    def __init__(self, sub_queues: SubQueues, clock: Callable[[], float]) -> None:
+        self._sub_queues = sub_queues
+        self._clock = clock
+        self._waiting: dict[tuple[QueueEntry, str], tuple[int, Callable[[], object]]] = {}  # with the attempts so far
+        self._step_end_s = -math.inf
+        self._per_step = _PER_STEP
+        self._done = 0  # in this step
+
+    def is_time_left(self) -> bool:
+        """Say whether one more chore may begin at once, and count it. Otherwise, the caller may `postpone` it."""
+        if not self._waiting and self._clock() >= self._step_end_s:
+            self._step_end_s = self._clock() + _STEP_S
+            self._per_step = _PER_STEP
+            self._done = 0
+        self._done += 1
+        return self._done <= _PER_STEP
+
+    def postpone(self, entry: QueueEntry, label: str, wake: Callable[[], object]) -> None:
+        """Call *wake* later, if the entry then sleeps and has had no further attempt."""
+        self._waiting[entry, label] = entry.attempts, wake
+
+    @property
+    def next_timer_s(self) -> float:
+        return self._step_end_s if self._waiting else math.inf
+
+    def fire_timer(self) -> None:
+        if self._clock() < self.next_timer_s:
+            return
+        self._step_end_s = self._clock() + _STEP_S
+        self._per_step = max(self._per_step, math.ceil(len(self._waiting) / _MOST_STEPS))
+        for entry, label in list(islice(self._waiting, self._per_step)):
+            attempts, wake = self._waiting.pop((entry, label))
+            if entry.attempts == attempts and self._sub_queues.unschedulable.awake.get(entry.key) is entry:
+                wake()
