@@ -10,10 +10,10 @@ beyond the first of these cases. For any other job, the room of all less importa
 Only held room and rights differ between teams. All other counts are taken once for the jobs of one size.
 """
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
-from itertools import repeat
+from itertools import chain, repeat
 from typing import Final, NamedTuple, TypeVar
 
 import numpy as np
@@ -23,6 +23,7 @@ from berth.core.cluster.columns import ABSENT, Amounts, Rows, distinct
 from berth.core.cluster.groups import Group
 from berth.core.cluster.min_resources import needs_min_resources
 from berth.core.cluster.nodes import NodeTable
+from berth.core.cluster.pod_ends import longest_run_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.topology.tree import Level
 from berth.core.framework.run import guarded
@@ -129,7 +130,7 @@ class RoomShortage:
                 return cause
         if self._lacks_slots(freed) or self._lacks_min_resources(freed):
             return NO_ROOM
-        return self._cause_on_all_nodes(access)
+        return self._cause_on_all_nodes(freed, access)
 
     def lasts_with_new_data(self, plugins: AbstractSet[str]) -> bool:
         closed = (shape.counter.closed for shape in self.need.shapes)
@@ -201,7 +202,7 @@ class RoomShortage:
         for shape in (shape for shape in self.need.shapes if shape.counter in self.short):
             for slots in self._by_area(shape, _shared(freed, shape.counter, self._slots, shape, freed.rows), access):
                 passed = access.passed(freed.rooms)
-                if len(self._beside_others(shape, slots, passed).rows):
+                if len(self._beside_others(freed, shape, slots, passed).rows):
                     return None
                 cause = Lack(next((room for room in freed.rooms if room not in passed), None))
         return cause
@@ -232,7 +233,7 @@ class RoomShortage:
                 guarded(check, group, members, group.missing, rows).code is Code.UNSCHEDULABLE for check in checks
             )
 
-    def _cause_on_all_nodes(self, access: Access) -> Lack | None:
+    def _cause_on_all_nodes(self, freed: Freed, access: Access) -> Lack | None:
         shapes = self.need.shapes
         free = [self._by_area(shape, self._slots(shape, shape.counter.suitable_rows()), access) for shape in shapes]
         if not self._suffice(free):
@@ -242,7 +243,7 @@ class RoomShortage:
         rooms = self._parts.queue.rooms.on(map(self._cluster.table.name, sorted(rows)))
         passed = access.passed(rooms)
         left = [
-            [self._beside_others(shape, slots, passed) for slots in areas]
+            [self._beside_others(freed, shape, slots, passed) for slots in areas]
             for shape, areas in zip(shapes, free, strict=True)
         ]
         if self._suffice(left):
@@ -270,14 +271,28 @@ class RoomShortage:
                     slots = _Slots(slots.rows, np.minimum(slots.counts, most)).without_zeros()
         return slots
 
-    def _beside_others(self, shape: Shape, slots: _Slots, passed: Collection[Room]) -> _Slots:
+    def _beside_others(self, freed: Freed, shape: Shape, slots: _Slots, passed: Collection[Room]) -> _Slots:
         """Return the slots that nominations leave. A job that has started or restarts may pass further rooms."""
         group = self.need.group
         if group and (group.placed or group.is_restarting):
             return slots
+        rows = slots.rows.tobytes()
+        if not self._borrows or self._queue in _shared(freed, rows, self._promised_queues, slots.rows):
+            return self._beside_nominations(shape, slots, passed)
+        pod = shape.members[0].pod  # the nominations of other queues count alike against all borrowers
+        key = shape.counter, rows, slots.counts.tobytes(), frozenset(passed), pod.priority, longest_run_s(pod)
+        return _shared(freed, key, self._beside_nominations, shape, slots, passed)
+
+    def _nominated_on(self, rows: Rows) -> Iterator[PodInfo]:
+        return chain.from_iterable(map(self._cluster.nominations.pods_on, map(self._cluster.table.name, rows.tolist())))
+
+    def _promised_queues(self, rows: Rows) -> set[Hashable]:
+        quotas = self._cluster.groups.quotas
+        return {quotas.queue_of(pod.pod) for pod in self._nominated_on(rows) if quotas}
+
+    def _beside_nominations(self, shape: Shape, slots: _Slots, passed: Collection[Room]) -> _Slots:
         opened = {stand_in.uid for room in passed for stand_in in room.stand_ins}
-        on_nodes = map(self._cluster.nominations.pods_on, map(self._cluster.table.name, slots.rows.tolist()))
-        if all(pod.uid in opened for pods in on_nodes for pod in pods):  # the job's rights make no difference
+        if all(pod.uid in opened for pod in self._nominated_on(slots.rows)):  # the job's rights make no difference
             return slots
         with self._cluster.groups.together(self.need.minimum):
             promised: Mapping[str, Amounts] = self._finder.nominated.amounts_against(
