@@ -144,9 +144,9 @@ class FreedRoom:
     def is_of_use(self, entry: QueueEntry, releases: Releases) -> bool:
         cluster = self._cluster
         key = releases, cluster.watch_version, cluster.table.mark(), cluster.nominations.version, self._clock() // 1
-        if self._last is None or self._last[0] != key:
-            self._last = key, self._freed_by(releases)
-        return self._use(entry, self._last[1]) is not Use.NONE
+        last = self._last if self._last and self._last[0] == key else (key, self._freed_by(releases))
+        self._last = last if self.woken else None  # only the other woken entries need its answers
+        return self._use(entry, last[1]) is not Use.NONE
 
     def _freed_by(self, releases: Releases) -> Freed:
         table = self._cluster.table

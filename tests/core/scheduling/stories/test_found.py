@@ -5,7 +5,7 @@ from testkit.stories.fixed_seeds import FOUND
 from testkit.stories.player import played
 from testkit.stories.story import GPU, End, Features, Job, Node, Queue, Rest, Story, read_story
 
-from berth.core.queueing.freed_room import FreedRoom
+from berth.core.queueing.freed_room import FreedRoom, Use
 from berth.core.scheduling.instructions import RecordEvent
 
 
@@ -26,7 +26,7 @@ def test_a_segment_at_the_limit_gets_the_quota_of_its_first_victims():
 
 @pytest.mark.parametrize("shape", ["spark", "replica"])
 def test_a_job_that_sleeps_beside_free_room_is_caught(shape, monkeypatch):
-    monkeypatch.setattr(FreedRoom, "_is_futile", lambda *_, **__: True)
+    monkeypatch.setattr(FreedRoom, "_use", lambda *_: Use.NONE)
     first = Job("first", "team", {GPU: 4})
     second = Job("second", "team", {GPU: 1}, size=2, shape=shape)
     steps = Node("n", {GPU: 4}), Queue("team", {GPU: 1}), first, Rest(), second, Rest(), End("first"), Rest()

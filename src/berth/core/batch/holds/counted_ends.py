@@ -137,33 +137,34 @@ class CountedEnds:
 
     def _choose(self, members: Sequence[Equals], prices: Amounts) -> Indices | None:
         room = self._room
+        job = self._job
         is_awaited = np.zeros(len(self._nodes), dtype=np.bool_)
         for equals in members:
-            if (pods := self._gather(equals, room, prices, is_awaited.copy(), self._job.levels)) is None:
+            if (pods := self._gather(equals, room, prices, is_awaited.copy(), job)) is None:
                 return None
             is_awaited[pods] = True
             room = self._without(room, pods)
             placed = np.diff(np.minimum(equals.slots(room).cumsum(), equals.number), prepend=0)
             room = {name: amounts - placed * equals.requests.get(name, 0) for name, amounts in room.items()}
-        for name in sorted(self._job.lacking, key=is_extended, reverse=True):  # the users of devices free CPUs too
-            rest = self._job.lacking[name] - sum(self._amounts[name][is_awaited].tolist())
+            job = job._replace(used=np.append(job.used, self._ending.rows[placed > 0]))
+        job = job._replace(levels=())
+        for name in sorted(job.lacking, key=is_extended, reverse=True):  # the users of devices free CPUs too
+            rest = job.lacking[name] - sum(self._amounts[name][is_awaited].tolist())
             suits = np.any([equals.suits for equals in members], axis=0) | is_extended(name)
             unfree = {name: np.minimum(room[name], 0)}
-            if (pods := self._gather(Equals(rest, {name: 1}, suits), unfree, prices, is_awaited.copy(), ())) is None:
+            if (pods := self._gather(Equals(rest, {name: 1}, suits), unfree, prices, is_awaited.copy(), job)) is None:
                 return None
             is_awaited[pods] = True
         return np.flatnonzero(is_awaited)
 
-    def _gather(
-        self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, levels: Sequence[Level]
-    ) -> Indices | None:
+    def _gather(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, job: Job) -> Indices | None:
         """Take the cheapest slots until there are enough. Returns the further pods to await."""
         gathered = self._nodes[:0]
         while (lacking := equals.number - int((slots := equals.slots(room)).sum())) > 0:
             offers = self._offers(equals, room, prices, is_awaited, lacking)
             if not len(offers.nodes):
                 return None
-            nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots), levels)
+            nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots), job)
             pods = offers.pods[np.isin(self._nodes[offers.pods], nodes)]
             if self._is_of_new_gang(pods, is_awaited).any():  # that gang's other pods get cheaper
                 pods = pods[self._nodes[pods] == nodes[0]]
@@ -214,7 +215,7 @@ class CountedEnds:
             counts += gaps > 0
         return sums / counts
 
-    def _closest_of_cheapest(self, offers: _Offers, lacking: int, taken: Indices, levels: Sequence[Level]) -> Indices:
+    def _closest_of_cheapest(self, offers: _Offers, lacking: int, taken: Indices, job: Job) -> Indices:
         """Return enough of the nodes with the lowest price, near those that are *taken*. Younger pods break ties."""
         is_cheapest = offers.prices <= offers.prices.min() * _ROUNDING
         rows = self._ending.rows
@@ -223,9 +224,9 @@ class CountedEnds:
         starts_us = np.full(self._capacity, self._ending.starts_us.max())
         np.minimum.at(starts_us, rows[self._nodes[offers.pods]], self._ending.starts_us[offers.pods])
         chosen: Rows = rows[offers.nodes[is_cheapest]]
-        if levels:
-            near = Near(levels, np.append(self._job.used, rows[taken]))
-            return np.searchsorted(rows, closest_slots(levels, chosen, slots, starts_us, lacking, near.distances))
+        if job.levels:
+            near = Near(job.levels, np.append(job.used, rows[taken]))
+            return np.searchsorted(rows, closest_slots(job.levels, chosen, slots, starts_us, lacking, near.distances))
         chosen = chosen[np.lexsort((-starts_us[chosen], -slots[chosen]))]
         chosen = chosen[slots[chosen].cumsum() - slots[chosen] < lacking]
         nodes: Indices = np.searchsorted(rows, chosen)
