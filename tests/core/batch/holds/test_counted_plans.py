@@ -118,6 +118,17 @@ def test_of_equal_nodes_a_gang_awaits_those_beside_the_free_one(plans_for):
     assert racks(counted) == {2}
 
 
+@pytest.mark.parametrize("minimum", [11, 1], ids=["whole", "elastic"])
+def test_single_pods_are_awaited_before_a_gang_although_that_alone_would_do(minimum, plans_for):
+    running = [
+        in_namespace("a", GROUPS.group("long", minimum)),
+        *(GROUPS.join(pod, "long") for pod in whole_nodes()[1:]),
+    ]
+    singles = team_pods("a", GPUS, 1, prefix="single", nodeName="n0")
+    counted, _ = plans_for(*running, *singles, *gang("large", team_pods("a", 2, GPUS)))
+    assert gpus_by_node(counted.awaited)["n0"] == GPUS
+
+
 def test_a_gang_whose_members_repel_each_other_needs_the_what_if(plans_for):
     term = {"topologyKey": "rack", "labelSelector": {"matchLabels": {"job": "large"}}}
     affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}

@@ -8,7 +8,7 @@ The choice is greedy, and has the aim of preemption: few gangs, which mostly run
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain, islice
+from itertools import islice
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -96,7 +96,7 @@ class CountedEnds:
         members.sort(key=lambda equals: equals.slots(emptied).sum())  # the largest have the least choice
         domains = self._job.domains
         tries = [members] if domains is None else islice(self._by_domain(members, domains, emptied), COMPARED_DOMAINS)
-        best = min(chain.from_iterable(map(self._choices, tries)), key=self._loss, default=None)
+        best = min((pods for pods in map(self._choose, tries) if pods is not None), key=self._loss, default=None)
         return None if best is None else list(map(self._ending.pods.pod, best.tolist()))
 
     def _loss(self, pods: Indices) -> int:
@@ -115,7 +115,7 @@ class CountedEnds:
         is_large[ABSENT] = False
         first = members[0]
         free = first.slots(self._room)
-        offers = self._offers(first, self._room, self._prices, np.zeros(len(self._nodes), dtype=np.bool_), first.number)
+        offers = self._offers(first, self._room, np.zeros(len(self._nodes), dtype=np.bool_), first.number)
         order = np.lexsort((offers.prices, domains[offers.nodes]))
         nodes = offers.nodes[order]
         codes = domains[nodes]
@@ -125,22 +125,12 @@ class CountedEnds:
         for code in sorted(np.flatnonzero(is_large).tolist(), key=prices.item):
             yield [equals._replace(suits=equals.suits & (domains == code)) for equals in members]
 
-    def _choices(self, members: Sequence[Equals]) -> Iterator[Indices]:
-        """If single pods do not suffice, choose again without a preference for them. One large gang may do."""
-        if (pods := self._choose(members, self._prices)) is None:
-            return
-        yield pods
-        if self._gangs[pods].any() and not self._gangs[pods].all():
-            is_single = (self._gangs == _NO_GANG) & (self._prices == _POD)
-            if (pods := self._choose(members, self._prices + _GANG * is_single)) is not None:
-                yield pods
-
-    def _choose(self, members: Sequence[Equals], prices: Amounts) -> Indices | None:
+    def _choose(self, members: Sequence[Equals]) -> Indices | None:
         room = self._room
         job = self._job
         is_awaited = np.zeros(len(self._nodes), dtype=np.bool_)
         for equals in members:
-            if (pods := self._gather(equals, room, prices, is_awaited.copy(), job)) is None:
+            if (pods := self._gather(equals, room, is_awaited.copy(), job)) is None:
                 return None
             is_awaited[pods] = True
             room = self._without(room, pods)
@@ -152,16 +142,16 @@ class CountedEnds:
             rest = job.lacking[name] - sum(self._amounts[name][is_awaited].tolist())
             suits = np.any([equals.suits for equals in members], axis=0) | is_extended(name)
             unfree = {name: np.minimum(room[name], 0)}
-            if (pods := self._gather(Equals(rest, {name: 1}, suits), unfree, prices, is_awaited.copy(), job)) is None:
+            if (pods := self._gather(Equals(rest, {name: 1}, suits), unfree, is_awaited.copy(), job)) is None:
                 return None
             is_awaited[pods] = True
         return np.flatnonzero(is_awaited)
 
-    def _gather(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, job: Job) -> Indices | None:
+    def _gather(self, equals: Equals, room: _Room, is_awaited: Mask, job: Job) -> Indices | None:
         """Take the cheapest slots until there are enough. Returns the further pods to await."""
         gathered = self._nodes[:0]
         while (lacking := equals.number - int((slots := equals.slots(room)).sum())) > 0:
-            offers = self._offers(equals, room, prices, is_awaited, lacking)
+            offers = self._offers(equals, room, is_awaited, lacking)
             if not len(offers.nodes):
                 return None
             nodes = self._closest_of_cheapest(offers, lacking, np.flatnonzero(slots), job)
@@ -179,7 +169,7 @@ class CountedEnds:
         is_new[_NO_GANG] = False
         return is_new[self._gangs[pods]]
 
-    def _offers(self, equals: Equals, room: _Room, prices: Amounts, is_awaited: Mask, lacking: int) -> _Offers:
+    def _offers(self, equals: Equals, room: _Room, is_awaited: Mask, lacking: int) -> _Offers:
         """The pods of a gang share its price, by their part in the *lacking* slots that it can give."""
         slots = equals.slots(room)
         pods = np.flatnonzero(equals.suits[self._nodes] & ~is_awaited)
@@ -188,7 +178,7 @@ class CountedEnds:
         worths = worths[worths > 0]
         gangs = self._gangs[pods]
         shares = self._is_of_new_gang(pods, is_awaited) * worths / np.bincount(gangs, worths).clip(max=lacking)[gangs]
-        prices = prices[pods] + (_GANG * shares).astype(np.int64)
+        prices = self._prices[pods] + (_GANG * shares).astype(np.int64)
 
         order = np.lexsort((-self._ending.starts_us[pods], gangs, prices / worths, self._nodes[pods]))
         pods = pods[order]
@@ -256,11 +246,10 @@ def _price(pod: PodInfo) -> int:
 
 
 def _gang_numbers(groups: Groups, pods: Sequence[PodInfo]) -> Iterator[int]:
-    """Number the gangs that the pods end with. A member beyond the minimum may end alone."""
+    """Number the gangs that the pods end with."""
     numbers: dict[Group | None, int] = {None: _NO_GANG}
     for pod in pods:
         group = None if pod.pod.metadata.deletion_timestamp else groups.of(pod.pod)
         if group and group not in numbers:
-            is_minimum = group.spec.is_gang and group.scheduled + len(group.succeeded) == group.spec.min_count
-            numbers[group] = len(numbers) if is_minimum else _NO_GANG
+            numbers[group] = len(numbers) if group.spec.is_gang and group.scheduled > 1 else _NO_GANG
         yield numbers[group]
