@@ -1,7 +1,5 @@
 """The manifests of the guide for GPUs survive updates, drains and each other."""
 
-from collections import Counter
-
 import pytest
 import yaml
 from testkit.gpu_teams import CONFIG, end, job, played, queue, running
@@ -71,20 +69,15 @@ def test_reclaim_leaves_a_replica_only_with_the_budget(budgets):
 
 @pytest.mark.parametrize("path", ["pytorch.yaml", "../jobs/job.yaml"])
 def test_a_rolling_drain_stays_within_the_limit_of_failures(path):
-    """The simulated controller knows no limit for each index, so the test counts as Kubernetes does."""
-    train = merge_patch(manifests(path)[-1], {"spec": {"backoffLimit": 2**31 - 1}})
-    world = cluster((8, 8, 8), train)
-    failures = Counter()
+    world = cluster((8, 8, 8), manifests(path)[-1])
     for _ in range(8):
         drained, other = running(world, "train")
         cordon(world, drained["spec"]["nodeName"])
         assert not world.evict(drained)
         end(world, other, "Failed")
-        failures[other["spec"]["hostname"]] += 1
         world.run(100)
         cordon(world, drained["spec"]["nodeName"], is_on=False)
     assert len(running(world, "train")) == 2
-    assert max(failures.values()) <= train["spec"]["backoffLimitPerIndex"]
 
 
 @with_each_priority

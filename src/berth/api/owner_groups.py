@@ -112,10 +112,10 @@ def _spec(owner: Owner) -> JsonObject:
     """A bad minimum is left out, so an existing PodGroup keeps its last one."""
     places = owner.spec.template.metadata, owner.metadata
     queue = next(filter(None, (meta.annotations.get(QUEUE_ANNOTATION) for meta in places)), None)
-    return {key: value for key, value in {"minMember": _reachable_minimum(owner), "queue": queue}.items() if value}
+    return {key: value for key, value in {"minMember": reachable_minimum(owner), "queue": queue}.items() if value}
 
 
-def _reachable_minimum(owner: Owner) -> int | None:
+def reachable_minimum(owner: Owner) -> int | None:
     """An index that has failed for good gets no further pod. Were it still counted, the rest could never restart."""
     minimum = minimum_of(owner.metadata)
     ranges = _INDEX_RANGE.findall(owner.status.failed_indexes or "")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import redirect_stdout
 from functools import partial
 from itertools import zip_longest
-from textwrap import wrap
+from textwrap import TextWrapper, wrap
 from typing import Any, Final, get_args
 
 from msgspec.structs import replace
@@ -290,14 +290,24 @@ def _render(options: Namespace, simulation: Simulation) -> str:
     if options.output in ("json", "yaml"):
         return encoded(simulation, options.output)
     is_on_screen = sys.stdout.isatty() and options.output != "html"
-    fit = _folded if is_on_screen else list
-    return simulation_text(simulation, wide=options.output == "wide", with_shapes=options.until_full == "", fit=fit)
+    is_wide = options.output == "wide"
+    is_piped_comparison = len(simulation.runs) > 1 and not (
+        is_on_screen or is_wide
+    )  # a pager would tear the columns apart
+    width = min(shutil.get_terminal_size().columns, WIDEST) if is_on_screen else WIDEST
+    fit = partial(_folded, width) if is_on_screen or is_piped_comparison else list
+    text = simulation_text(simulation, wide=is_wide, with_shapes=options.until_full == "", fit=fit)
+    if not is_piped_comparison:
+        return text
+    lines = TextWrapper(width, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
+    return "\n".join(line if line.startswith(" ") else lines.fill(line) for line in text.split("\n"))
 
 
-def _folded(rows: Sequence[Sequence[str]]) -> Iterator[Sequence[str]]:
+def _folded(width: int, rows: Sequence[Sequence[str]]) -> Iterator[Sequence[str]]:
     """Break the cells of runs that stand side by side, so that each stays in its column on the terminal."""
-    width = min(shutil.get_terminal_size().columns, WIDEST)
     gap = len("  ")
     room = (width - gap - max(len(row[0]) for row in rows)) // (len(rows[-1]) - 1) - gap
     for title, *cells in rows:
-        yield from zip_longest([title], *(wrap(cell, max(room, _LEAST_CELL)) for cell in cells), fillvalue="")
+        yield from zip_longest(
+            [title], *(wrap(cell, max(room, _LEAST_CELL), break_on_hyphens=False) for cell in cells), fillvalue=""
+        )

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from heapq import heappop, heappush
+from heapq import heapify, heappop, heappush
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -12,19 +12,27 @@ from berth.api.json_objects import JsonObject, items, parse_time, section, with_
 from berth.core.scheduling.core_events import CoreEvent
 from berth.core.scheduling.instructions import CallPlugin
 from berth.simulated.apiserver.storage.store import Key
-from berth.simulated.controllers.pods import is_active, is_terminating
-from berth.simulated.controllers.state import controller_of
+from berth.simulated.controllers.job import release
+from berth.simulated.controllers.job_failures import awaits_termination
+from berth.simulated.controllers.pods import is_active, is_terminating, phase
+from berth.simulated.controllers.state import Id, controller_of
+from berth.simulated.worlds.gangs import Members, gang_of
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT, SimulatedApiServer, key_in_store, naming
 from berth.simulated.worlds.snapshot import InputError, title_of
 from berth.simulated.worlds.time_annotations import RUNS_FOR, WAITS_AT_MOST, annotated_s
 from berth.simulated.worlds.workloads import PLAYED, SimulatedControllers
 
-PodChange = Literal["created", "bound", "unschedulable", "preempted", "evicted", "finished", "dropped", "gone"]
-_Step = Literal["Running", "Succeeded", "dropped", "gone"]
+PodChange = Literal[
+    "created", "bound", "unschedulable", "preempted", "evicted", "finished", "dropped", "gone", "idle", "working"
+]
+"""A member of a gang is *idle* while it waits for its peers, and then *working*."""
+
+_Step = Literal["Running", "done", "overdue", "dropped", "gone"]
 
 _STUCK_S: Final = 60.0  # a pod that has exceeded its grace period by this time stays
 _LAST_CHANCE_S: Final = 0.001  # the scheduler acts at the limit of a wait, before the pod is dropped
+_COUNTED_S: Final = 0.001  # a Job's controller counts a stopped pod before that is gone
 _MOST_ROUNDS: Final = 10  # preemptions of one pod and its replacements without progress; more mean an endless circle
 _DISRUPTIONS: Final[dict[str, PodChange]] = {"PreemptionByScheduler": "preempted", "EvictionByEvictionAPI": "evicted"}
 
@@ -88,6 +96,7 @@ class PodLives:
         self._lost: dict[str, tuple[str, ...]] = {}  # pods without a replacement yet, by their controller's uid
         self._rounds: dict[str, int] = {}  # preemptions of a pod and of its forerunners, since another pod was bound
         self._returning: set[str] = set()  # the victims, and then their replacements; binding one is no progress
+        self._gangs: dict[Id, Members] = {}
         self._goes_in_circles = False
         self._is_late: Callable[[], bool] = bool
 
@@ -120,7 +129,9 @@ class PodLives:
         elif not _node(pod):
             self._limit_wait(pod)
         elif self._timing.pods_end and is_active(pod):
-            self._started(pod, _start_s(pod) if pod["status"].get("startTime") else self._server.now_s)
+            self._started(pod, _start_s(pod) if pod["status"].get("startTime") else self._server.now_s, has_peers=True)
+        elif phase(pod) == "Succeeded":
+            self._stopped(pod)
 
     def changed(self, old: JsonObject | None, new: JsonObject) -> None:
         if old is None:
@@ -136,11 +147,14 @@ class PodLives:
             self._deleted(old, new)
         elif old and is_active(old) and not is_active(new):
             self._record("finished", new)
+            self._stopped(new)
             release_devices(self._server, new)
 
     def gone(self, pod: JsonObject) -> None:
         self._record("gone", pod)
         release_devices(self._server, pod)
+        if is_active(pod):
+            self._stopped(pod)
         if is_terminating(pod):
             self._controllers.replace_pod(pod, is_gone=True)
 
@@ -150,18 +164,26 @@ class PodLives:
         pod = self._pod_of(timer)
         if pod is None:
             return
-        if timer.step == "gone":
+        if timer.step == "gone" and self._is_awaited_by_job(pod):
+            server.put(in_phase(pod, "Failed", server.registry.now()))
+            self._set_timer(pod, "gone", server.now_s + _COUNTED_S)
+        elif timer.step == "gone":
             server.remove(pod)
         elif timer.step == "dropped":
             self._record("dropped", pod)
             for each in (*self._workloads(pod)[-1:], pod):  # a workload would only create the pod again
                 server.remove(each)
-        elif timer.step == "Succeeded" and _keep_pods_running(workloads := self._workloads(pod)):
+        elif timer.step == "Running":
+            server.put(in_phase(pod, "Running", server.registry.now()))
+            self._started(pod, server.now_s)
+        elif _keep_pods_running(workloads := self._workloads(pod)):
             server.remove(workloads[-1])
         else:
-            server.put(in_phase(pod, timer.step, server.registry.now()))
-            if timer.step == "Running":
-                self._started(pod, server.now_s)
+            server.put(in_phase(pod, "Succeeded", server.registry.now()))
+
+    def _is_awaited_by_job(self, pod: JsonObject) -> bool:
+        is_uncounted = release(pod) is not pod and phase(pod) not in ("Succeeded", "Failed")
+        return is_uncounted and any(map(awaits_termination, self._workloads(pod)))
 
     def _pod_of(self, timer: _Timer) -> JsonObject | None:
         """Return the pod of a timer, or None if the step does not apply to it any more."""
@@ -189,6 +211,7 @@ class PodLives:
         """Restore the history and the timers at the end of the block. Each timer has as much time left as before."""
         timers = list(self._timers)
         lost = dict(self._lost)
+        gangs = dict(self._gangs)
         events = len(self.history)
         start_s = self._server.now_s
         rounds = dict(self._rounds), set(self._returning), self._goes_in_circles
@@ -197,6 +220,7 @@ class PodLives:
         finally:
             self._timers = [each._replace(at_s=each.at_s + self._server.now_s - start_s) for each in timers]
             self._lost = lost
+            self._gangs = gangs
             self._rounds, self._returning, self._goes_in_circles = rounds
             del self.history[events:]
 
@@ -214,20 +238,58 @@ class PodLives:
         if disruption := _DISRUPTIONS.get(_reason(pod, "DisruptionTarget")):
             self._record(disruption, pod)
         self._set_timer(pod, "gone", _deletion_s(pod))
+        if is_active(old):
+            self._stopped(pod)
         if is_active(old) and (owner := controller_of(pod)):
             self._lost[owner["uid"]] = (*self._lost.get(owner["uid"], ()), _name(pod))
             self._controllers.replace_pod(pod, is_gone=False)
 
-    def _started(self, pod: JsonObject, start_s: float) -> None:
-        takes_s = self._timing.job_takes_s if (controller_of(pod) or {}).get("kind") == "Job" else None
-        deadline_s = None
-        if self._timing.is_annotated:
-            workloads = self._workloads(pod)
-            annotated = annotated_s(RUNS_FOR, pod, *workloads)
-            takes_s = takes_s if annotated is None else annotated
-            deadline_s = None if _keep_pods_running(workloads) else pod["spec"].get("activeDeadlineSeconds")
-        if limits_s := [each for each in (takes_s, deadline_s) if each is not None]:
-            self._set_timer(pod, "Succeeded", start_s + min(limits_s))
+    def _started(self, pod: JsonObject, start_s: float, *, has_peers: bool = False) -> None:
+        """A pod of the sources *has_peers* even if they are missing there. They may have succeeded, and be gone."""
+        if not self._timing.pods_end:
+            return
+        deadline_s = pod["spec"].get("activeDeadlineSeconds") if self._timing.is_annotated else None
+        if deadline_s is not None and not _keep_pods_running(self._workloads(pod)):
+            self._set_timer(pod, "overdue", start_s + deadline_s)
+        if gang := gang_of(pod, self._server.get):
+            members = self._gangs.get(gang.source, Members())
+            if members.number + 1 < gang.minimum and not has_peers:
+                self._gangs[gang.source] = members._replace(idle=members.idle | {key_in_store(pod)})
+                self._record("idle", pod)
+                return
+            working = members.working | members.idle | {key_in_store(pod)}
+            self._gangs[gang.source] = Members(working=working, succeeded=members.succeeded)
+            for peer in self._pods_at(members.idle):
+                self._record("working", peer)
+                self._work(peer, start_s)
+        self._work(pod, start_s)
+
+    def _work(self, pod: JsonObject, start_s: float) -> None:
+        takes_s = annotated_s(RUNS_FOR, pod, *self._workloads(pod)) if self._timing.is_annotated else None
+        if takes_s is None and (controller_of(pod) or {}).get("kind") == "Job":
+            takes_s = self._timing.job_takes_s
+        if takes_s is not None:
+            self._set_timer(pod, "done", start_s + takes_s)
+
+    def _stopped(self, pod: JsonObject) -> None:
+        """Take a member out of its gang. If that falls below its minimum, the others stop working."""
+        gang = gang_of(pod, self._server.get) if self._timing.pods_end and _node(pod) else None
+        if gang is None:
+            return
+        idle, working, succeeded = self._gangs.get(gang.source, Members())
+        own = {key_in_store(pod)}
+        has_succeeded = phase(pod) == "Succeeded"
+        members = Members(idle - own, working - own, succeeded + has_succeeded)
+        if members.working and members.number < gang.minimum and not has_succeeded:
+            self._timers = [it for it in self._timers if it.step != "done" or it.key not in members.working]
+            heapify(self._timers)
+            for peer in self._pods_at(members.working):
+                self._record("idle", peer)
+            members = Members(idle=members.idle | members.working, succeeded=succeeded)
+        self._gangs[gang.source] = members
+
+    def _pods_at(self, keys: frozenset[Key]) -> Iterator[JsonObject]:
+        return filter(None, (self._server.get("Pod", *key) for key in sorted(keys)))
 
     def _limit_wait(self, pod: JsonObject) -> None:
         if not self._timing.is_annotated:

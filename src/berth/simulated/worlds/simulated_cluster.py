@@ -8,11 +8,11 @@ attempts. So after a trial, a tie may fall on another node.
 import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, items, replaced, section, without
+from berth.api.json_objects import JsonObject, items, replaced, section, with_condition, without
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.batch.quotas.quotas import quotas_of
@@ -24,6 +24,7 @@ from berth.core.scheduling.observer import Observer
 from berth.simulated.apiserver.kinds.errors import StatusError
 from berth.simulated.apiserver.storage.object_registry import DeleteOptions
 from berth.simulated.apiserver.storage.store import Change, Entry
+from berth.simulated.controllers.job import end_of
 from berth.simulated.controllers.state import Id
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.generated_claims import create_claims, release_devices
@@ -41,6 +42,16 @@ _IDENTITY: Final = ("uid", "creationTimestamp", "finalizers")
 _SHORTEST_STEP_S: Final = 0.001  # so that time advances even if a timer is set for now again and again
 _CYCLES_PER_POD: Final = 20  # without progress; a hint may wake a pod after each failure
 _SPARE_CYCLES: Final = 20_000  # for the turns of long searches
+_NODE_IS_GONE: Final = {"type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC"}
+
+
+class JobFailure(NamedTuple):
+    """A Job, named ``namespace/name``, has failed for good."""
+
+    at_s: float
+    job: str
+    uid: str
+    reason: str
 
 
 class SimulatedCluster:
@@ -52,6 +63,7 @@ class SimulatedCluster:
 
     Attributes:
         history: the events of all pods since the start.
+        failures: the Jobs that have failed since then.
         on_delivery: is called whenever the core has seen all changes, and so before its next cycle.
 
     Raises:
@@ -80,6 +92,7 @@ class SimulatedCluster:
         )
         self._lives = PodLives(server, self._controllers, timing)
         self.history = self._lives.history
+        self.failures: tuple[JobFailure, ...] = ()
         self.on_delivery: Callable[[], None] | None = None
         self.stopping = self._lives.stopping
         self._observer = observer
@@ -393,13 +406,22 @@ class SimulatedCluster:
             case "Node", "DELETED":
                 for pod in self.all("Pod"):
                     if pod["spec"].get("nodeName") == obj["metadata"]["name"]:
-                        server.registry.delete(server.resources["Pod"], key_in_store(pod), DeleteOptions(grace_s=0))
+                        self._lose_with_node(pod)
+            case "Job", "MODIFIED" if old and (end := end_of(obj)) and end["type"] == "Failed" and not end_of(old):
+                name = "/".join(change.key)
+                self.failures += (JobFailure(self.now_s, name, obj["metadata"]["uid"], end.get("reason", "")),)
             case "Node", _:
                 self._controllers.add_daemons(old, obj)
             case "PodGroup", "ADDED":
                 create_claims(server, obj)
             case "PodGroup", "DELETED":
                 release_devices(server, obj)
+
+    def _lose_with_node(self, pod: JsonObject) -> None:
+        server = self._server
+        conditions = with_condition(items(section(pod, "status"), "conditions"), _NODE_IS_GONE, server.registry.now())
+        server.put(replaced(pod, ("status", "conditions"), conditions))
+        server.registry.delete(server.resources["Pod"], key_in_store(pod), DeleteOptions(grace_s=0))
 
     # -- trying ---------------------------------------------------------------------------------------------------
 
@@ -412,6 +434,7 @@ class SimulatedCluster:
         """
         self._store_running_pods()
         joining = self._joining
+        failures = self.failures
         self._journals.append({})
         with self._server.trial(), self._controllers.trial(), self._lives.trial():
             try:
@@ -420,6 +443,7 @@ class SimulatedCluster:
                 self._deliver()
                 self._undo(self._journals.pop())
                 self._joining = joining
+                self.failures = failures
                 self._progress_s = self.now_s
 
     def _undo(self, journal: dict[Id, Entry | None]) -> None:

@@ -1,7 +1,9 @@
 """``-o report``: one page on what each team has got in a simulation. It has no script, and names no pod and no node."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from html import escape
+from operator import attrgetter
 from typing import Final
 
 from berth.simulated.worlds.snapshot import without_data
@@ -84,10 +86,11 @@ def _text(words: str) -> str:
 
 
 def _who_loses_most(teams: Teams) -> str:
-    stuck = {name: own.ends.never_started for name, (own,) in teams.items() if own}
-    if any(stuck.values()):
-        name = max(stuck, key=stuck.__getitem__)
-        return f"Jobs that never start: {sum(stuck.values())} in all, and {stuck[name]} of {name}."
+    ends = {name: own.ends for name, (own,) in teams.items() if own}
+    for fate, count in (("fail for good", attrgetter("failed")), ("never start", attrgetter("never_started"))):
+        if stuck := +Counter({name: count(each) for name, each in ends.items()}):
+            ((name, most),) = stuck.most_common(1)
+            return f"Jobs that {fate}: {stuck.total()} in all, and {most} of {name}."
     name, results = next(iter(teams.items()), ("", [None]))
     lost_s = round(mean_losses_s(results)[0])
     return f"The jobs of {name} lose most time: {time_text(lost_s)} on average." if lost_s else "No job loses time."
@@ -124,7 +127,7 @@ def _table_of_teams(teams: Teams, device: str) -> Iterator[str]:
 
 
 def _change_text(change: Change) -> str:
-    amount = counted(abs(change.never_started), "job") if change.never_started else time_text(abs(change.lost_s))
+    amount = counted(abs(change.unfinished), "job") if change.unfinished else time_text(abs(change.lost_s))
     return f"{change.verb} {amount}" if change.verb else "same"
 
 

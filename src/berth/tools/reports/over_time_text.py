@@ -71,7 +71,9 @@ def result_sentence(run: RunResult, device: str) -> str:
     if result is None or not result.total_waits.jobs:
         return f"With {run.config}, no job arrives."
     waits = result.total_waits
-    parts = []
+    parts = [f"{result.ends.failed} of {counted(waits.jobs, 'job')} failed for good"] if result.ends.failed else []
+    if run.half_started:
+        parts.append(f"{counted(len(run.half_started), 'gang')} stayed half started")
     if waits.started < waits.jobs:
         parts.append(f"{waits.jobs - waits.started} of {counted(waits.jobs, 'job')} did not start")
     if round(waits.longest_wait_s or 0):
@@ -146,4 +148,5 @@ def _waits(size: WaitsOfSize | AllWaits | None) -> str:
 
 def _ends(ends: JobEnds, jobs: int) -> str:
     median, p95, longest = (time_text(it or 0) for it in (ends.median_s, ends.p95_s, ends.longest_s))
-    return f"{ends.ended} of {jobs} ended; median {median}, p95 {p95}, longest {longest}"
+    failed = f", {ends.failed} failed" * bool(ends.failed)
+    return f"{ends.ended} of {jobs} ended{failed}; median {median}, p95 {p95}, longest {longest}"

@@ -1,10 +1,12 @@
 """A `Simulation` as text."""
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from berth.api.durations import Duration
+from berth.api.owner_groups import NAME_PREFIX
 from berth.api.requests import CPU, MEMORY, PODS, quantity_text
 from berth.simulated.worlds.snapshot import without_data
 from berth.tools.explain.words import amount_text, counted, domain_noun, listed, natural, quantity_like, resource_text
@@ -13,6 +15,7 @@ from berth.tools.reports.queues_text import queue_table
 from berth.tools.reports.team_changes import teams_of, verdict
 from berth.tools.reports.teams_text import main_device, team_rows, team_titles
 from berth.tools.reports.terminal import safe, table
+from berth.tools.simulate.choices import LATER_S
 from berth.tools.simulate.results import (
     ClusterUse,
     Filling,
@@ -44,12 +47,13 @@ def simulation_text(simulation: Simulation, *, wide: bool = False, with_shapes: 
     if len(runs) > 1:
         counts = listed(f"{sum(len(alike.pods) for alike in run.waiting)} with {run.config}" for run in runs)
         lines = [line for index in range(1, len(runs)) if len(teams_of(runs)) > 1 for line in verdict(runs, index)]
+        lines += [f"With {run.config}: {line}" for run in runs for line in _unfinished(run)]
         lines += [result_sentence(run, main_device(runs)) for run in runs if run.over_time]
         lines += [f"Pods that wait at the end: {counts}.", *_indented(fit([*_comparison(simulation)])), rules]
     else:
         config = "default configuration" if runs[0].config == "default" else runs[0].config
         facts = table([*_facts(runs[0]), ("Scheduler", f"{config}, {rules}")])
-        lines = [*_waiting(runs[0], simulation.not_played, wide), *_free(runs[0]), "", *facts]
+        lines = [*_unfinished(runs[0]), *_waiting(runs[0], simulation.not_played, wide), *_free(runs[0]), "", *facts]
     if runs[0].over_time:
         titles = ("Over time", *(run.config for run in runs)) if len(runs) > 1 else ("Over time",)
         rows = [titles, *((f"  {title}", *cells) for title, *cells in over_time_rows(runs))]
@@ -88,6 +92,24 @@ def _names(waiting: Iterable[WaitingPods]) -> str:
     return listed(f"{count} {name}" if count > 1 else name for name, count in counts.items())
 
 
+def _unfinished(run: RunResult) -> Iterator[str]:
+    """Name the Jobs that have failed, and the gangs that are half started."""
+    if run.failed:
+        jobs = listed(f"{_short(each.job)} after {time_text(each.at_s)} ({each.reason})" for each in run.failed)
+        yield f"{counted(len(run.failed), 'Job')} failed for good: {jobs}."
+    if run.half_started:
+        gangs = listed(f"{_short(it.workload)} with {it.members} of {it.minimum} members" for it in run.half_started)
+        is_deadlock = sum(each.waits_for_good for each in run.half_started) > 1
+        yield f"{'A deadlock of half-started gangs' if is_deadlock else 'Half started, so it cannot work'}: {gangs}."
+
+
+def _with_one_name(text: str, workload: str) -> str:
+    """Call the group of a workload as the rest of the answer does. The scheduler has two other names for it."""
+    namespace, name = map(re.escape, workload.split("/", 1))
+    names = rf"(?<=its group )\w+/{name}(?![\w-])|PodGroup {namespace}/{NAME_PREFIX}[0-9a-f-]{{36}}"
+    return re.sub(names, lambda _: _short(workload), text)
+
+
 def _without_waiting(run: RunResult, not_played: Sequence[str]) -> str:
     if run.not_created:
         return "Some pods cannot be created: see the notes."
@@ -110,10 +132,10 @@ def _waiting(run: RunResult, not_played: Sequence[str], wide: bool) -> list[str]
     if not total:
         return [_without_waiting(run, not_played)]
     for each in waiting:
-        by_cause.setdefault(each.sentence, []).append(each)
+        by_cause.setdefault(_with_one_name(each.sentence, each.workload), []).append(each)
     head = f"{counted(total, 'pod')} wait{'s' * (total == 1)}:"
     if len(by_cause) == 1 and not wide:
-        parts = [f"{head} {_names(waiting)}.", f"{waiting[0].sentence.split('. ')[0].removesuffix('.')}."]
+        parts = [f"{head} {_names(waiting)}.", f"{next(iter(by_cause)).split('. ')[0].removesuffix('.')}."]
         return parts if sum(map(len, parts)) >= _HEAD_WIDTH else [" ".join(parts)]
     rows = [(_names(pods), cause) for cause, pods in by_cause.items()]
     if len(rows) > _MOST_ROWS and not wide:
@@ -161,7 +183,7 @@ def _fit(room: RoomForPods, resource: str) -> str:
 def _facts(run: RunResult) -> Iterator[tuple[str, str]]:
     for name in _in_demand(run.after):
         yield f"Free {resource_text(name)} per node", _per_node(run.after, name)
-    if run.waiting and (message := run.waiting[0].message):
+    if run.waiting and (message := _with_one_name(run.waiting[0].message, run.waiting[0].workload)):
         yield (
             f"Event of {_short(run.waiting[0].workload)}",
             message.partition(" preemption:")[0].removesuffix(", pod group"),
@@ -269,7 +291,7 @@ def _gangs(gangs: Sequence[GangRacks], wide: bool) -> list[str]:
     worst = sorted(gangs, key=lambda each: (each.fewest or each.racks) - each.racks)
     shown = gangs if wide or len(gangs) <= _MOST_ROWS else worst[:_MOST_ROWS]
     rows: list[Sequence[str]] = [("gang", "members", f"{domain_noun(gangs[0].level)}s used", "fewest possible")]
-    rows += ((_short(it.gang), str(it.members), str(it.racks), str(it.fewest or "-")) for it in shown)
+    rows += ((_short(it.workload or it.gang), str(it.members), str(it.racks), str(it.fewest or "-")) for it in shown)
     if len(gangs) > _MOST_ROWS:
         fewest = sum(each.fewest or 0 for each in gangs) if all(each.fewest for each in gangs) else "-"
         sums = sum(each.members for each in gangs), sum(each.racks for each in gangs), fewest
@@ -307,8 +329,8 @@ def _comparison(simulation: Simulation) -> Iterator[Sequence[str]]:
     yield "waits", *(_names(run.waiting) or "no pod" for run in runs)
     if any(run.not_created for run in runs) or simulation.not_played:
         yield "without pods", *(counted(len(run.not_created) + len(simulation.not_played), "workload") for run in runs)
-    for name in (names := _in_demand(*(run.after for run in runs))):
-        title = "largest free piece" + f" of {resource_text(name)}" * (len(names) > 1)
+    for name in _in_demand(*(run.after for run in runs)):
+        title = f"largest free piece of {resource_text(name)}"
         yield title, *(cell_text(name, _totals(run.after, name).largest) for run in runs)
     losses = [{each.workload: f"{each.loses} of {each.pods} pods" for each in run.losses} for run in runs]
     workloads = list(dict.fromkeys(name for each in reversed(losses) for name in each))
@@ -318,6 +340,9 @@ def _comparison(simulation: Simulation) -> Iterator[Sequence[str]]:
     outcomes = list(map(_outcomes, runs))
     for title in dict.fromkeys(title for each in outcomes for title in each):
         yield title, *(each.get(title, "no pod") for each in outcomes)
+    lasts = [run.bound[-1] for run in runs if run.bound and not run.over_time]
+    if len(lasts) == len(runs) and max(it.at_s for it in lasts) - min(it.at_s for it in lasts) >= LATER_S:
+        yield "placed last", *(f"{_short(it.pod)} after {time_text(it.at_s)}" for it in lasts)
     if choices := simulation.first_difference:
         yield f"first difference: {_short(choices[0].pod)}", *map(_choice, choices)
     else:

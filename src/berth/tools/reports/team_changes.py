@@ -1,7 +1,7 @@
 """Says which teams gain and lose by a configuration, and ranks them.
 
 The measure is the time that a job loses on average, by waiting and by runs that evictions destroy. Before it comes the
-number of jobs that never start, since these may lose little time.
+number of jobs that never start or that fail for good, since these may lose little time.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,12 +21,12 @@ Teams = dict[str, list[TeamResult | None]]
 class Change(NamedTuple):
     """The difference between a team's results in one run and in the first."""
 
-    never_started: int
+    unfinished: int  # the jobs that never start, or fail for good
     lost_s: float
 
     @property
     def size(self) -> tuple[int, float]:
-        return abs(self.never_started), abs(self.lost_s)
+        return abs(self.unfinished), abs(self.lost_s)
 
     @property
     def verb(self) -> str:
@@ -50,11 +50,9 @@ def mean_losses_s(results: Sequence[TeamResult | None]) -> list[float]:
 
 
 def changes_of(results: Sequence[TeamResult | None]) -> list[Change]:
-    never_started = [each.ends.never_started if each else 0 for each in results]
+    unfinished = [each.ends.never_started + each.ends.failed if each else 0 for each in results]
     lost_s = mean_losses_s(results)
-    return [
-        Change(count - never_started[0], own_s - lost_s[0]) for count, own_s in zip(never_started, lost_s, strict=True)
-    ]
+    return [Change(count - unfinished[0], own_s - lost_s[0]) for count, own_s in zip(unfinished, lost_s, strict=True)]
 
 
 def _rank(results: Sequence[TeamResult | None]) -> tuple[tuple[int, float], float]:
@@ -85,8 +83,10 @@ def _details(name: str, results: Sequence[TeamResult | None], index: int) -> str
     lost_s = mean_losses_s(results)
     longest_s = [(each.total_waits.longest_wait_s or 0) if each else 0 for each in results]
     never_started = [each.ends.never_started if each else 0 for each in results]
-    if never_started[index] != never_started[0]:
-        return f"Of the jobs of {name}, {never_started[index]} instead of {never_started[0]} never start."
+    failed = [each.ends.failed if each else 0 for each in results]
+    fates = {"never start": never_started, "fail for good": failed}
+    if changed := [f"{it[index]} instead of {it[0]} {fate}" for fate, it in fates.items() if it[index] != it[0]]:
+        return f"Of the jobs of {name}, {', and '.join(changed)}."
     lost = f"{time_text(lost_s[index])} on average instead of {time_text(lost_s[0])}"
     longest = f"{time_text(longest_s[index])} instead of {time_text(longest_s[0])}"
     return f"A job of {name} loses {lost}; its longest wait is {longest}."

@@ -15,7 +15,7 @@ from berth.core.scheduling.history.journal import Journal
 from berth.tools.simulate.results import NodeChoice, PodStep, RunResult
 
 _GENERATED: Final = re.compile(r"(?<=-)[b-df-hj-np-tv-xz24-9]{5}$")  # the end of a name that an API server has drawn
-_LATER_S: Final = 60.0  # backoffs and grace periods shift a start by less
+LATER_S: Final = 60.0  # backoffs and grace periods shift a start by less
 
 
 class _Identity(NamedTuple):
@@ -51,7 +51,7 @@ def first_difference(runs: Sequence[RunResult], logs: Sequence[ChoiceLog]) -> li
     for identity, first in sorted(in_turn, key=lambda each: each[1].at_s if runs[0].over_time else 0):
         steps = [each.get(identity) for each in by_run]
         exists = all(step or identity.stem in stems for step, stems in zip(steps, unplaced, strict=True))
-        if exists and any(_differs(first, step, is_timed=bool(runs[0].over_time)) for step in steps):
+        if exists and any(_differs(first, step) for step in steps):
             return [_choice(first.pod, *each) for each in zip(steps, runs, logs, strict=True)]
     return []
 
@@ -73,12 +73,12 @@ def _unplaced(run: RunResult) -> set[str]:
     return set(map(_stem, (*(pod for each in run.waiting for pod in each.pods), *(each.pod for each in run.dropped))))
 
 
-def _differs(first: PodStep, other: PodStep | None, *, is_timed: bool) -> bool:
-    return other is None or other.node != first.node or (is_timed and abs(other.at_s - first.at_s) >= _LATER_S)
+def _differs(first: PodStep, other: PodStep | None) -> bool:
+    return other is None or other.node != first.node or abs(other.at_s - first.at_s) >= LATER_S
 
 
 def _choice(pod: str, step: PodStep | None, run: RunResult, log: ChoiceLog) -> NodeChoice:
     if step is None:
         return NodeChoice(pod, None)
     choice = log.choices.get((step.pod, step.node)) or NodeChoice(step.pod, step.node)
-    return replace(choice, at_s=step.at_s if run.over_time else None)
+    return replace(choice, at_s=step.at_s if run.over_time or step.at_s >= LATER_S else None)

@@ -1,7 +1,7 @@
 """`JobTimes`: follows each job from its submission to its end, through all its evictions.
 
 A job waits while any of its pods has no node. An evicted pod has none until its replacement is bound. The job *loses*
-the time in which it waits, and the time for which an evicted pod had run.
+the time in which it waits, and the time for which an evicted pod had run. A Job that fails for good loses all its time.
 
 The same pods form a job with each configuration: those that name one PodGroup, those of a Job, or else a single pod.
 The pods that it owns belong to it, and so do replacements.
@@ -16,7 +16,7 @@ import msgspec
 
 from berth.api.pod import Pod
 from berth.core.cluster.group_forms import custom_names
-from berth.simulated.worlds.simulated_cluster import PodEvent
+from berth.simulated.worlds.simulated_cluster import JobFailure, PodEvent
 from berth.tools.simulate.device_time import Devices, Submitter
 from berth.tools.simulate.job_waits import DIGITS, percentiles
 from berth.tools.simulate.results import JobEnds
@@ -33,6 +33,7 @@ class WholeJob(NamedTuple):
     is_dropped: bool
     never_starts: bool
     has_ended: bool
+    has_failed: bool
     wait_s: float
     to_end_s: float
     lost_s: float
@@ -66,6 +67,7 @@ class JobTimes:
         self._is_cut = is_cut
         self._jobs: dict[str, _Job] = {}
         self._job_of: dict[str, _Job] = {}  # by pod
+        self._by_owner: dict[str, _Job] = {}  # by the uid of a pod's owner
 
     def note_pod(
         self, event: PodEvent, pod: Pod, submitter: Submitter, asked: Devices, claims: Mapping[str, Devices]
@@ -75,6 +77,7 @@ class JobTimes:
         job = self._job_of.get(f"{pod.metadata.namespace}/{owner.name}" if owner else event.replaces)
         job = job or self._jobs.setdefault(_job_key(pod), _Job(submitter, event.at_s))
         self._job_of[event.pod] = job
+        self._by_owner.update((each.uid, job) for each in pod.metadata.owner_references)
         job.end_s = None
         if not job.has_placed or event.what == "bound":
             job.parts["pod", event.pod] = asked
@@ -93,29 +96,35 @@ class JobTimes:
         elif job and event.pod in job.running and event.what in ("preempted", "evicted", "finished", "gone"):
             _end_run(job, event)
 
-    def jobs(self, end_s: float) -> Iterator[WholeJob]:
+    def jobs(self, end_s: float, failures: Iterable[JobFailure]) -> Iterator[WholeJob]:
         """Yield the jobs as they are at the time *end_s*. One that ran at the start counts only if it has waited."""
+        failed_at_s = {self._by_owner.get(failure.uid): failure.at_s for failure in failures}
         for job in self._jobs.values():
-            until_s = end_s if job.end_s is None else job.end_s
-            waits = [*job.waits, *((since_s, until_s) for since_s in (*job.pending.values(), *job.evicted.values()))]
-            if waits:
+            has_failed = job in failed_at_s
+            until_s = end_s if job.end_s is None or has_failed else job.end_s
+            unplaced = () if has_failed else (*job.pending.values(), *job.evicted.values())
+            waits = [*job.waits, *((since_s, until_s) for since_s in unplaced)]
+            destroyed = [(job.since_s, failed_at_s[job])] if has_failed else job.destroyed
+            if waits or has_failed:
                 yield WholeJob(
                     job.submitter,
                     _total(job.parts.values()),
                     has_started=job.has_started,
                     is_dropped=job.is_dropped,
-                    never_starts=job.is_dropped or not (job.has_started or self._is_cut),
-                    has_ended=job.end_s is not None,
+                    never_starts=job.is_dropped or not (job.has_started or self._is_cut or has_failed),
+                    has_ended=job.end_s is not None and not has_failed,
+                    has_failed=has_failed,
                     wait_s=_length_s(waits),
                     to_end_s=round(until_s - job.since_s, DIGITS),
-                    lost_s=_length_s([*waits, *job.destroyed]),
+                    lost_s=_length_s([*waits, *destroyed]),
                 )
 
 
 def ends_of(jobs: Sequence[WholeJob]) -> JobEnds:
     lost_s = round(sum(job.lost_s for job in jobs), DIGITS)
     times_s = percentiles(job.to_end_s for job in jobs)
-    return JobEnds(sum(job.has_ended for job in jobs), sum(job.never_starts for job in jobs), *times_s, lost_s)
+    failed = sum(job.has_failed for job in jobs)
+    return JobEnds(sum(job.has_ended for job in jobs), sum(job.never_starts for job in jobs), *times_s, lost_s, failed)
 
 
 def _job_key(pod: Pod) -> str:

@@ -85,7 +85,7 @@ class TimeMeter:
         resources = [_mean_use(name, samples, spans_s if elapsed_s else [1.0], self._time, end_s) for name in names]
         jobs = self._jobs.jobs()
         with_late = self._jobs.whole_jobs()
-        whole = list(self._job_times.jobs(end_s))
+        whole = list(self._job_times.jobs(end_s, self._world.failures))
         period = Period(self._start_s, elapsed_s)
         return OverTime(
             resources=resources,
@@ -181,7 +181,8 @@ def _mean_use(
 
     mean_used = mean(each.used for each in samples)
     destroyed_s = time.destroyed_s(name)
-    kept_s = total_s(each.used for each in samples) - destroyed_s - time.leaving_s(name, end_s)
+    useless_s = destroyed_s + time.idle_s(name, end_s)
+    kept_s = total_s(each.used for each in samples) - useless_s - time.leaving_s(name, end_s)
     is_device = name not in (CPU, MEMORY)
     return MeanUse(
         resource=name,
@@ -189,7 +190,7 @@ def _mean_use(
         mean_used=mean_used,
         peak_used=max(each.used.get(name, 0) for each in samples),
         mean_stranded=mean(each.stranded for each in samples) if is_device else None,
-        mean_useful=round(mean_used - destroyed_s / sum(spans_s), DIGITS) if is_device else None,
+        mean_useful=round(mean_used - useless_s / sum(spans_s), DIGITS) if is_device else None,
         destroyed_hours=round(destroyed_s / 3600, DIGITS) if is_device else None,
         mean_kept=round(kept_s / sum(spans_s), DIGITS) if is_device else None,
     )

@@ -1,5 +1,7 @@
 """`Owners`: the controllers above an object."""
 
+from collections.abc import Sequence
+
 from berth.api.json_objects import JsonObject
 from berth.api.pod import Pod
 from berth.simulated.controllers.pods import belongs_to_node
@@ -30,6 +32,11 @@ class Owners:
     def workload(self, pod: Pod) -> str:
         """``namespace/name`` of the topmost controller, or else of the pod."""
         return f"{pod.metadata.namespace}/{self.top(pod)[1]}"
+
+    def of_gang(self, members: Sequence[Pod], group: str) -> str:
+        """Name a gang by the workload of all its members, or else by its *group*."""
+        workloads = set(map(self.workload, members))
+        return workloads.pop() if len(workloads) == 1 else group
 
     def top(self, pod: Pod) -> Owner:
         """Return the topmost controller, or else the pod."""

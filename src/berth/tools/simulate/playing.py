@@ -28,7 +28,7 @@ from berth.tools.simulate.arrivals import Arrival, split_arrivals
 from berth.tools.simulate.autoscalers import minimums_in, scaled_up
 from berth.tools.simulate.over_time import TimeMeter
 from berth.tools.simulate.rack_use import RackMeter
-from berth.tools.simulate.results import DrainedNode, Moment, PodStep
+from berth.tools.simulate.results import DrainedNode, FailedJob, Moment, PodStep
 from berth.tools.simulate.scenario import Order, Scenario, ScenarioEdits
 
 Progress = Callable[[float, int], None]  # gets the virtual time since the start, and the number of waiting pods
@@ -118,6 +118,9 @@ class Play:
     def steps(self, what: PodChange) -> list[PodStep]:
         events = (each for each in self.world.history if each.what == what)
         return [PodStep(round(each.at_s - self._start_s, 3), each.pod, each.node) for each in events]
+
+    def failed(self) -> list[FailedJob]:
+        return [FailedJob(round(it.at_s - self._start_s, 3), it.job, it.reason) for it in self.world.failures]
 
     def drained(self) -> list[DrainedNode]:
         evicted = [each.node for each in self.steps("evicted")]

@@ -18,6 +18,7 @@ from berth.core.cluster.topology.ranks import has_devices
 from berth.core.cluster.topology.tree import by_domain, rows_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.network_facts import hard_limits, rack_level, slots_for
+from berth.tools.simulate.owners import Owners
 from berth.tools.simulate.results import GangRacks
 
 
@@ -64,7 +65,8 @@ class RackMeter:
             fewest = None if has_rules and fewest != len(distinct(racks[rows])) else fewest
         at_s = round(self._world.now_s - self._start_s, 3)
         name = f"{group.namespace}/{group.name}"
-        self.gangs.append(GangRacks(name, at_s, len(members), level.name, len(distinct(racks[rows])), fewest))
+        workload = Owners(self._world).of_gang([member.pod for member in members], name)
+        self.gangs.append(GangRacks(name, at_s, len(members), level.name, len(distinct(racks[rows])), fewest, workload))
 
 
 def _fewest(racks: Indices, slots: Amounts, count: int) -> int:

@@ -149,8 +149,9 @@ class Sample(_Result, frozen=True):
 class MeanUse(_Result, frozen=True):
     """One resource over the whole run. The *capacity* is a mean too. Only devices have the last four fields.
 
-    Evictions have destroyed the hours that their victims had run. The rest of the use is *useful*. *mean_kept* also
-    leaves out the victims' grace periods, and it is what the text and the report show as useful.
+    Evictions have destroyed the hours that their victims had run. The rest of the use is *useful*, unless members of a
+    gang wait for their peers. *mean_kept* also leaves out the victims' grace periods, and it is what the text and the
+    report show as useful.
     """
 
     resource: str
@@ -195,6 +196,7 @@ class JobEnds(_Result, frozen=True):
 
     *lost_s* adds up the time in which each job has waited, or has run a pod that was evicted later.
     *never_started* counts the dropped jobs, and without `--until` also those that have not started at the end.
+    A Job that has *failed* for good has not ended, waits no more, and has lost all its time until then.
     """
 
     ended: int
@@ -203,6 +205,7 @@ class JobEnds(_Result, frozen=True):
     p95_s: float | None
     longest_s: float | None
     lost_s: float
+    failed: int = 0
 
 
 _NO_WAITS: Final = AllWaits(0, 0, 0, None, None, None)  # for the results of releases that lack these fields
@@ -276,7 +279,7 @@ class GangRacks(_Result, frozen=True):
     """The start of a gang: the *racks* that it took, and the *fewest* that had room for it within its hard limit.
 
     If some *members* have devices, only these count. *fewest* is None if it is unknown; see `rack_use`.
-    *level* is the name of the level of racks.
+    *level* is the name of the level of racks. *workload* is that of all members, or else the same as *gang*.
     """
 
     gang: str
@@ -285,6 +288,27 @@ class GangRacks(_Result, frozen=True):
     level: str
     racks: int
     fewest: int | None
+    workload: str = ""
+
+
+class FailedJob(_Result, frozen=True):
+    """A Job has failed for good, with the *reason* of its condition."""
+
+    at_s: float
+    job: str
+    reason: str
+
+
+class HalfStarted(_Result, frozen=True):
+    """A gang that has *members* on nodes at the end, but not its *minimum*.
+
+    It *waits_for_good* if another member lacks a node, and the run has ended because nothing happens any more.
+    """
+
+    workload: str
+    members: int
+    minimum: int
+    waits_for_good: bool
 
 
 class RunResult(_Result, frozen=True, kw_only=True):
@@ -312,12 +336,14 @@ class RunResult(_Result, frozen=True, kw_only=True):
     over_time: OverTime | None = None
     gangs: list[GangRacks] = []
     compared: OverTime | None = None
+    failed: list[FailedJob] = []
+    half_started: list[HalfStarted] = []
 
 
 class NodeChoice(_Result, frozen=True):
     """One scheduling decision: the node or None, its score, the number of nodes with that score, and the next score.
 
-    *at_s* is its time, in a run over time. The *pod* may have another generated name in each run.
+    *at_s* is its time, in a run over time or if it is late. The *pod* may have another generated name in each run.
     """
 
     pod: str

@@ -1,6 +1,7 @@
 """Plays a scenario with each configuration, and collects the results."""
 
 import re
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
@@ -18,10 +19,11 @@ from berth.simulated.worlds.snapshot import Snapshot, without_data
 from berth.tools.explain.network_facts import network_notes
 from berth.tools.explain.overview import limited_overview
 from berth.tools.explain.queues import describe_queues, quota_notes
-from berth.tools.explain.words import counted, sentence
+from berth.tools.explain.words import counted, listed, sentence
 from berth.tools.simulate.choices import ChoiceLog, first_difference
 from berth.tools.simulate.filling import fill
 from berth.tools.simulate.free_room import cluster_use, node_losses
+from berth.tools.simulate.half_started import half_started
 from berth.tools.simulate.missing_pods import daemon_sets_without_nodes, missing_pods, suspended_jobs
 from berth.tools.simulate.over_time import TimeMeter
 from berth.tools.simulate.owners import Owners
@@ -29,6 +31,7 @@ from berth.tools.simulate.playing import Play, Progress
 from berth.tools.simulate.quotas import quota_refusals
 from berth.tools.simulate.results import Repeats, RunResult, Simulation, WaitingPods
 from berth.tools.simulate.scenario import Scenario
+from berth.tools.simulate.unsimulated import unsimulated
 
 MAX_COPIES: Final = 10_000  # ends the filling even if the pod requests nothing
 
@@ -67,13 +70,14 @@ def run_simulation(
     worlds = []
     meters = list[TimeMeter]()
     logs = [ChoiceLog() for _ in setups]
-    notes = list[str]()
+    columns_of = defaultdict[str, list[str]](list)  # by note
     for (name, effective, snapshot), log in zip(setups, logs, strict=True):
+        notes = list[str]()
         old_uids = {each["metadata"].get("uid", "") for each in snapshot.objects}
         play = Play(snapshot, effective, scenario, snapshot.seed, progress_of(name))
         if len(setups) > 1:
             play.world.scheduler.record(log)
-        run = _result(name, play, old_uids)
+        run = _result(name, play, old_uids, is_cut=scenario.until_s is not None)
         if measures.runs > 1:
             run = replace(run, repeats=_repeats(name, play.world, snapshot, scenario, measures.runs, progress_of))
         if measures.template is not None:
@@ -87,6 +91,10 @@ def run_simulation(
         notes += quota_notes(play.world.cluster)
         pods = (*play.world.waiting(), *(each.info.pod for each in play.world.cluster.placed_pods()))
         notes += network_notes(play.world.scheduler.questions(), pods)
+        notes += unsimulated(play.world, snapshot.objects, pods_end=scenario.timing.pods_end)
+        for note in dict.fromkeys(notes):
+            columns_of[note].append(name)
+    notes = [note if len(names) == len(setups) else _naming(names, note) for note, names in columns_of.items()]
     _, effective, snapshot = setups[0]
     notes += map(sentence, not_enabled(effective.user_plugins, (setup.effective.config for setup in setups)))
     simulation = Simulation(
@@ -101,6 +109,13 @@ def run_simulation(
     return simulation, worlds
 
 
+def _naming(configs: Sequence[str], note: str) -> str:
+    """Let a note name the columns that it is about."""
+    if note.startswith(f"{configs[0]} ") and len(configs) == 1:
+        return note
+    return f"{note} This concerns {listed(configs)}." if without_data([note]) else f"With {listed(configs)}: {note}"
+
+
 def _compared(runs: Sequence[RunResult], meters: Sequence[TimeMeter]) -> list[RunResult]:
     """Add to each run its results for one period and for the same teams."""
     period_s = max(run.elapsed_s for run in runs)
@@ -109,7 +124,7 @@ def _compared(runs: Sequence[RunResult], meters: Sequence[TimeMeter]) -> list[Ru
     return [replace(run, compared=result) for run, result in zip(runs, results, strict=True)]
 
 
-def _result(config: str, play: Play, old_uids: Collection[str]) -> RunResult:
+def _result(config: str, play: Play, old_uids: Collection[str], *, is_cut: bool) -> RunResult:
     before = cluster_use(play.world)
     missing = missing_pods(play.world)
     world = play.to_end()
@@ -134,6 +149,8 @@ def _result(config: str, play: Play, old_uids: Collection[str]) -> RunResult:
         dropped=play.steps("dropped"),
         over_time=play.meter.result(play.elapsed_s) if play.meter else None,
         gangs=play.racks.gangs,
+        failed=play.failed(),
+        half_started=half_started(world, is_cut=is_cut),
     )
 
 

@@ -5,12 +5,13 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, items, section
+from berth.api.json_objects import JsonObject, section
 from berth.api.kueue import QUEUE_LABEL
 from berth.api.meta import ObjectMeta
 from berth.api.pod import Pod
 from berth.api.quantity import value
 from berth.api.requests import is_extended
+from berth.simulated.controllers.job import end_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.brief_causes import BriefCauses
@@ -24,9 +25,7 @@ def jobs_in_copy(world: SimulatedCluster, now_s: float, is_wanted: Callable[[Pod
     causes = BriefCauses(questions, may_try="nodes" not in world.source.refused, events=Events(world.source.events))
     found = list_jobs(questions, now_s, causes, Owners(world).top, is_wanted)
     listed = {(job.namespace, job.name) for job in found.jobs}
-    idle = (
-        job for job in world.all("Job") if section(job, "spec").get("suspend") and _size(job) and not _has_ended(job)
-    )
+    idle = (job for job in world.all("Job") if section(job, "spec").get("suspend") and _size(job) and not end_of(job))
     suspended = (_suspended(world, job) for job in idle if is_wanted(_first_pod(job)))
     further = (job for job in suspended if (job.namespace, job.name) not in listed)  # its last pods may still run
     return replace(found, jobs=in_order([*found.jobs, *further]))
@@ -35,11 +34,6 @@ def jobs_in_copy(world: SimulatedCluster, now_s: float, is_wanted: Callable[[Pod
 def _size(job: JsonObject) -> int:
     parallelism: int = job["spec"].get("parallelism", 1)
     return min(parallelism, job["spec"].get("completions", parallelism))
-
-
-def _has_ended(job: JsonObject) -> bool:
-    conditions = items(section(job, "status"), "conditions")
-    return any(each.get("type") in ("Complete", "Failed") and each.get("status") == "True" for each in conditions)
 
 
 def _first_pod(job: JsonObject) -> Pod:

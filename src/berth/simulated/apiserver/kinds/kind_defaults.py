@@ -191,10 +191,13 @@ def _complete_job(obj: JsonObject) -> None:
     if "completions" not in spec and "parallelism" not in spec:
         spec["completions"] = 1
     spec.setdefault("parallelism", 1)
-    spec.setdefault("backoffLimit", 6)
+    spec.setdefault("backoffLimit", 6 if spec.get("backoffLimitPerIndex") is None else 2**31 - 1)
     spec.setdefault("completionMode", "NonIndexed")
     spec.setdefault("suspend", False)
-    spec.setdefault("podReplacementPolicy", "TerminatingOrFailed")
+    spec.setdefault("podReplacementPolicy", "Failed" if spec.get("podFailurePolicy") else "TerminatingOrFailed")
+    for rule in items(section(spec, "podFailurePolicy"), "rules"):
+        for pattern in items(rule, "onPodConditions"):
+            pattern["status"] = pattern.get("status") or "True"
     spec.setdefault("manualSelector", False)
     uid = obj["metadata"].get("uid", "")
     name = obj["metadata"]["name"]
