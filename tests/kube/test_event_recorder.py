@@ -101,6 +101,29 @@ async def test_repetitions_become_a_series_that_is_sent_once_and_then_only_count
     assert patch.body == {"series": {"count": 2, "lastObservedTime": "2023-11-14T22:13:21.000000Z"}}
 
 
+NOTES = {
+    "another cause is a new event": ("its PodGroup is missing", "Room is held for it.", "POST"),
+    "another resource is a new event": ("1 Insufficient cpu.", "1 Insufficient memory.", "POST"),
+    "other quantities are not": ("memory 512Mi of 4Gi used", "memory 1.5Gi of 4Gi used", "PATCH"),
+    "another time is not": ("since 2026-01-01T00:10:00Z", "since 2026-01-02T07:00:00Z", "PATCH"),
+    "counts that reorder the reasons are not": ("1 lack cpu, 2 lack memory.", "2 lack memory, 3 lack cpu.", "PATCH"),
+}
+
+
+@pytest.mark.parametrize(("first", "second", "method"), NOTES.values(), ids=NOTES)
+def test_a_changed_note(first: str, second: str, method: str) -> None:
+    async def check() -> None:
+        api = ScriptedApi()
+        async with recording(api) as recorder:
+            for note in (first, second) * 10:
+                fail_scheduling(recorder, note)
+                await asyncio.sleep(1)
+        assert api.sent[1].method == method
+        assert len(api.sent) == (4 if method == "POST" else 2)
+
+    run_in_virtual_time(check())
+
+
 CHANGES: dict[str, dict[str, Any]] = {
     "another version of the object": {"resource_version": "8"},
     "another object of the same name": {"uid": "u9"},

@@ -4,6 +4,9 @@
 into a series. Further ones are counted and sent periodically. If the queue is full, events are dropped, so that they
 never delay scheduling.
 
+Unlike in client-go, a note with other words is another event. A job that sleeps gets no further attempt, so its only
+event would keep a past cause.
+
 Source: k8s client-go tools/events, event_broadcaster.go and event_recorder.go.
 """
 
@@ -11,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import uuid
 from collections import deque
 from collections.abc import Callable
@@ -52,6 +56,7 @@ _RETRY_JITTER = 0.25  # as in client-go
 _WARN_EVERY_S = 60.0  # drops come by the thousand, and must not flood the log
 _RESEND_S = 30 * 60.0  # as in client-go; this keeps a series from expiring in the API server
 _FINISH_S = 6 * 60.0  # without a repetition, after which a series ends; as in client-go
+_WORD = re.compile(r"\b[^\W\d]+\b")  # without digits, so no count, quantity or time
 
 
 class _Occurrence(NamedTuple):
@@ -126,7 +131,7 @@ class _Job(msgspec.Struct):
     tries: int = 0
 
 
-_Key: TypeAlias = tuple[str, str, str, str, ObjectReference]
+_Key: TypeAlias = tuple[str, str, str, str, ObjectReference, int]
 
 _encode = msgspec.json.Encoder().encode
 
@@ -137,6 +142,11 @@ def cut_note(note: str) -> str:
     if len(raw) <= NOTE_LIMIT_BYTES:
         return note
     return (raw[: NOTE_LIMIT_BYTES - len(_NOTE_END)].decode("utf-8", "ignore").encode() + _NOTE_END).decode()
+
+
+def _cause_of(note: str) -> int:
+    """Return a hash of a note's words. It ignores their order, because the reasons of nodes are sorted by count."""
+    return hash(frozenset(_WORD.findall(note)))
 
 
 def event_name(regarding_name: str, at_ns: int) -> str:
@@ -367,12 +377,13 @@ class EventRecorder:
 
     def _job_for(self, seen: _Occurrence) -> _Job | None:
         """The write for an occurrence: a new event, the start of a series, or None."""
-        key = (seen.type, seen.action, seen.reason, seen.controller, seen.regarding)
-        known = self._known.get(key) if seen.may_repeat else None
+        if not seen.may_repeat:
+            return _Job(self._event_for(seen))
+        key = (seen.type, seen.action, seen.reason, seen.controller, seen.regarding, _cause_of(seen.note))
+        known = self._known.get(key)
         if known is None:
             event = self._event_for(seen)
-            if seen.may_repeat:
-                self._known[key] = _PostedEvent(event, seen.at_ns)
+            self._known[key] = _PostedEvent(event, seen.at_ns)
             return _Job(event)
         known.last_ns = seen.at_ns
         starts_series = known.event.series is None
