@@ -13,6 +13,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.api.storage import PersistentVolume
 from berth.core.batch.autoscaler.eviction_delay import EvictionDelay
 from berth.core.batch.autoscaler.reason_choice import ReasonChoice
@@ -29,6 +30,7 @@ from berth.core.batch.quotas.limits import refusal_of
 from berth.core.batch.quotas.quota_status import QuotaReport, QuotaStatus
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.readers import READERS
+from berth.core.batch.quotas.specs import QueueSpec
 from berth.core.batch.reclaim.policy import QuotaPolicy
 from berth.core.batch.waiting.backlog import Backlog, JobSize
 from berth.core.batch.waiting.crowding import Crowding
@@ -94,7 +96,8 @@ class Batch:
         self.held_room = HeldRoom(parts.queue.rooms, parts.tasks.clock)
         self._fair_order = partial(FairOrder, self.quotas, needed_pods=parts.queue.needed_pods)
         self._configure()
-        self.quotas.spec_changes.follow(lambda _old, _new: self._choose_order())
+        self._changed_queues: set[str] = set()  # during this event
+        self.quotas.spec_changes.follow(self._spec_changed)
         self._backlog = Backlog(self._users_key)
         parts.cluster.objects.feed(PERSISTENT_VOLUME).follow(self._volume_changed)
         self._budget = ScaleUpBudget(self.quotas, parts.tasks.clock, parts.profiles.config.autoscaler)
@@ -174,6 +177,8 @@ class Batch:
         if not self._is_on:
             return
         self._late_rooms.settle()
+        if self._changed_queues:
+            self._renew_refusals()
         self._wake_for_quotas()
         while pods := self._budget.settle():
             self._queue.activate(pods)
@@ -181,6 +186,28 @@ class Batch:
             self._wake_for_quotas()  # a quota may have gated them
         if self.quotas.is_on:
             self._status.follow_use()
+
+    def _spec_changed(self, old: QueueSpec | None, new: QueueSpec | None) -> None:
+        self._choose_order()
+        self._changed_queues.update(spec.name for spec in (old, new) if spec)
+
+    def _renew_refusals(self) -> None:
+        """Tell the gated pods and the sleepers below a changed queue of its limit, since no event reaches them.
+
+        A sleeper that is within its limit sleeps on, or it could start before the job ahead of it.
+        """
+
+        def is_concerned(pod: Pod) -> bool:
+            queue = self.quotas.queue_of(pod)
+            return queue is None or any(level.name in self._changed_queues for level in queue.path)
+
+        def is_refused(entry: QueueEntry) -> bool:
+            needed = self._queue.needed_pods(entry) if is_concerned(entry.pod) else ()
+            return bool(needed and refusal_of(self.quotas, needed))
+
+        self._over_quota.queues_changed(is_concerned)
+        self._backlog.wake(is_refused)
+        self._changed_queues.clear()
 
     def _volume_changed(self, old: PersistentVolume | None, new: PersistentVolume | None) -> None:
         if old and new and old.spec.node_affinity != new.spec.node_affinity:  # no event reaches a sleeper

@@ -89,6 +89,12 @@ class Backlog:
                     self.woken.append(behind.entry)
                     self._awaken(behind.entry)
 
+    def wake(self, test: Callable[[QueueEntry], bool]) -> None:
+        """Give an attempt to the sleepers that pass a test."""
+        for entry in filter(test, [self._waiters[uid].entry for uid in self._ahead]):
+            self.woken.append(entry)
+            self._awaken(entry)
+
     def _ask_key(self, entry: QueueEntry) -> Any:
         self._keys[entry.uid] = self._sort_key(entry)
         return self._keys[entry.uid]

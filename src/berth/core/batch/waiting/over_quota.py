@@ -185,7 +185,7 @@ class OverQuota:
         self._checks.clear()
         self._moved.clear()
         if self._quotas.reader is None:
-            self._reports.told.clear()
+            self._reports.clear()
             for queue in list(self._held.by_queue):
                 self._held.release(queue)
 
@@ -227,6 +227,11 @@ class OverQuota:
 
     # -- reports --------------------------------------------------------------------------------------------------
 
+    def queues_changed(self, is_concerned: Callable[[Pod], bool]) -> None:
+        """Check the messages of the gated pods in some queues. A limit says whether waiting can help."""
+        for pod in self._refused.pods_like(is_concerned):
+            self._reports.queue_changed(pod)
+
     def tell(self, key: PodKey) -> None:
         """Tell a gated pod its present refusal, if that is new to it."""
         entry = self._transitions.entry_of(key)
@@ -235,5 +240,5 @@ class OverQuota:
             return
         if self._cluster.nominations.node_of(refusal.pods[0].uid) and awaits_only_victims(self._cluster, refusal):
             return
-        self._reports.told[refusal.pods[0].uid] = refusal._replace(pods=())
+        self._reports.note_told(refusal)
         tell_gated(self._parts, refusal.pods[0].pod, WAITING_FOR_QUOTA, refusal.message())

@@ -85,6 +85,11 @@ class RefusedUnits:
         """Return the first pod of each unit that the limit of a queue refuses."""
         return [refusal.pods[0] for batch in self._by_queue.get(queue, ()) for refusal in batch.units]
 
+    def pods_like(self, test: Callable[[Pod], bool]) -> list[PodInfo]:
+        """Return the first pod of each unit, in the batches whose first pod passes a test."""
+        batches = (self._batch_of[first.pods[0].uid] for first in self.firsts() if test(first.pods[0].pod))
+        return [refusal.pods[0] for batch in batches for refusal in batch.units]
+
     def add(self, refusal: Refusal, *, is_alone: bool = False) -> None:
         """Keep a unit. Set *is_alone* if only a cycle shows the refusal, so that it says nothing about equal units."""
         first = refusal.pods[0]
