@@ -313,6 +313,8 @@ class Questions:
             yield
             return
         with self._restoring(self.cluster.groups):
+            if isinstance(entry, GroupEntry) and entry.first is None:  # it has never had enough members to be queued
+                entry = replace(entry, first=self.info(pod))
             if entry is not None:
                 self._batch.open_room(entry, True)
             try:

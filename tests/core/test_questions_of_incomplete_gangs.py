@@ -1,0 +1,22 @@
+"""A gang that lacks members has an entry without pods. Each question must bear that."""
+
+import pytest
+from testkit.gpu_teams import job, played, queue
+from testkit.live.quotas import a_gpu_node
+
+from berth.tools.explain.explanation import explain
+
+
+@pytest.mark.parametrize("team", ["a", "b"])
+@pytest.mark.parametrize("limit", [32, 16], ids=["room is held", "quota is held"])
+def test_all_questions_have_an_answer(team, limit):
+    cluster = a_gpu_node("n1", 8), a_gpu_node("n2", 8), queue("a", deserved=4, capability=limit), queue("b")
+    world = played(*cluster, job("a", "busy", 1, 2), job("a", "train", 2, 8), job(team, "mine", 3, minimum=4))
+    pod = next(each for each in world.waiting() if each.metadata.name.startswith("mine-"))
+    questions = world.scheduler.questions()
+    questions.verdicts(pod)
+    questions.turns()
+    assert questions.attempt(pod).status.rejected
+    assert questions.needed_with(pod)
+    assert not questions.rooms_in_the_way(pod)
+    assert "3 of 4 members" in explain(questions, pod).cause
