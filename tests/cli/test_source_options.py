@@ -1,4 +1,5 @@
 import json
+import logging
 import os
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
@@ -17,6 +18,7 @@ from berth.cli.source_options import (
     open_session,
     read_sources,
 )
+from berth.core.batch.quotas import quota_status
 from berth.core.config.types import API_VERSION, KIND
 from berth.kube.errors import UnauthorizedError
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
@@ -140,3 +142,9 @@ async def test_a_replaced_kubeconfig_leads_to_no_other_cluster(tmp_path: Path) -
             with pytest.raises(UnauthorizedError):
                 await session.request("GET", "/version")
     assert b.seen == []
+
+
+def test_the_faults_of_quotas_are_not_logged_beside_the_answer(monkeypatch, capsys):
+    monkeypatch.setattr(logging.getLogger("berth.core"), "propagate", False)  # pytest's handlers would take the line
+    exit_code_of(lambda: logging.getLogger(quota_status.__name__).warning("a bad queue") or 0)
+    assert not capsys.readouterr().err

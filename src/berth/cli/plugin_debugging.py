@@ -42,9 +42,7 @@ def watching_plugins(options: Namespace) -> Iterator[CallTimer | None]:
 def _show_log_lines(level: int, undo: ExitStack) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(logging.Formatter("%(levelname)s %(name)s: %(message)s"))
-    handler.addFilter(
-        lambda record: not record.name.startswith(("berth.core.log_lines", "berth.core.scheduling.quotas"))
-    )
+    handler.addFilter(lambda record: not record.name.startswith(("berth.core.log_lines", "berth.core.batch.quotas")))
     undo.callback(setattr, logging, "lastResort", logging.lastResort)
     logging.lastResort = handler  # a handler of the root would turn off a plugin's own `basicConfig`
     for logger, wanted in (

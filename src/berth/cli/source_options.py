@@ -104,7 +104,7 @@ def seconds(text: str) -> float:
 def exit_code_of(command: Callable[[], int]) -> int:
     """Run *command*. For bad input, print the error and return 1."""
     gc.set_threshold(*COLLECT_AFTER)
-    for name in ("berth.core.log_lines", "berth.core.scheduling.quotas"):  # the answer has these messages and faults
+    for name in ("berth.core.log_lines", "berth.core.batch.quotas"):  # the answer has these messages and faults
         logging.getLogger(name).addHandler(logging.NullHandler())
     try:
         code = command()
