@@ -128,6 +128,33 @@ def test_an_autoscalers_limit_comes_first_if_a_new_node_would_help(why, message)
     assert why([*exported(NODE, a_pod("p", cpu="3")), event])["remedy"].startswith("What helps")
 
 
+OF_EMPTY_POOLS = {
+    f"1 Insufficient cpu, 1 node(s) had untolerated taint {{{GPU}: present}}": f"tolerate the taint {GPU},",
+    f"1 Insufficient {GPU}, 1 node(s) had untolerated taint {{sku: gpu}}": "tolerate the taint sku,",
+    "1 node(s) had untolerated taint(s)": "tolerate the taints",
+    f"1 Insufficient {GPU}, 1 Insufficient cpu": "ask for less CPU",
+    "1 Insufficient memory": "ask for less memory",
+    f"did not tolerate db=a:NoSchedule; did not tolerate {GPU}=1:NoSchedule": f"tolerate the taint {GPU},",
+    "no instance type has enough resources; did not tolerate taint (taint=sku:NoSchedule)": "tolerate the taint sku,",
+    "no instance type has enough resources": "ask for less, or",
+}
+
+
+@pytest.mark.parametrize("message", OF_EMPTY_POOLS)
+def test_a_pods_own_mistake_comes_first_if_its_pool_is_empty(why, message):
+    event = an_event("NotTriggerScaleUp", message, "cluster-autoscaler")
+    found = why([*exported(NODE, merge_patch(a_pod("p"), {"spec": WITH_GPU})), event])
+    assert found["remedy"].startswith(f"Next step: {OF_EMPTY_POOLS[message]}")
+    assert "never" not in found["cause"]
+    assert why([*exported(NODE, a_pod("old", cpu="2"), a_pod("p", cpu="1")), event])["remedy"].startswith("What helps")
+
+
+@pytest.mark.parametrize("message", [f"1 Insufficient {GPU}", "1 Insufficient cpu, 1 max node group size reached"])
+def test_a_missing_or_limited_pool_is_no_mistake_of_the_pod(why, message):
+    event = an_event("NotTriggerScaleUp", message, "cluster-autoscaler")
+    assert "one more node" in why([*exported(NODE, merge_patch(a_pod("p"), {"spec": WITH_GPU})), event])["remedy"]
+
+
 def test_the_rule_that_protects_an_autoscaler_is_not_dropped_without_a_warning(why):
     own = merge_patch(a_node("own", cpu="8"), {"metadata": {"labels": {"karpenter.sh/nodepool": "a"}}})
     terms = [{"matchExpressions": [{"key": "karpenter.sh/nodepool", "operator": "DoesNotExist"}]}]

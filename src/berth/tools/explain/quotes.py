@@ -23,7 +23,7 @@ from berth.tools.explain.kueue_objects import AllOf
 from berth.tools.explain.kueue_refusals import KueueRefusals, Refusal, has_kueue_gate
 from berth.tools.explain.last_attempt import last_message
 from berth.tools.explain.taints import condition_text
-from berth.tools.explain.usual_fixes import NO_GUESS, fix_for_autoscaler, usual_fix
+from berth.tools.explain.usual_fixes import NO_GUESS, fix_for_autoscaler, fix_for_empty_pool, usual_fix
 from berth.tools.explain.words import duration_text, listed, quoted, sentence
 
 DEAD_NODE: Final = "dead-node"
@@ -74,8 +74,8 @@ class Quotes:
             quotes.insert(0, f"{answer.reporter} {verb} for {pod.metadata.name}: {quoted(answer.message)}.")
             if answer.is_coming and not found.repairs:
                 found = with_advice(found, "wait for the node that was announced")
-            elif not answer.is_coming and (fix := fix_for_autoscaler(answer.message)):
-                found = with_remedy(replace(found, usual_fix=UsualFix(fix, _lacks_room(found.because))))
+            elif not answer.is_coming:
+                found = _refused_by_autoscaler(found, answer.message)
         return replace(found, quotes=tuple(quotes))
 
     def start_obstacle(self, pod: Pod) -> Finding | None:
@@ -216,6 +216,16 @@ class Quotes:
                 event = max(telling, key=lambda it: it.is_warning, default=None)
                 if event and quoted(event.message) not in found.cause:
                     yield f'an event of the claim "{name}" says {quoted(event.message)}'
+
+
+def _refused_by_autoscaler(found: Explanation, message: str) -> Explanation:
+    """If no node has a resource, its pool may be empty. Only the autoscaler then knows why it does not suit the pod."""
+    because = found.because
+    is_on_no_node = because.kind == "too-large" and bool(because.resource) and not because.largest
+    if is_on_no_node and (finding := fix_for_empty_pool(message, because.resource)):
+        return with_finding(replace(found, usual_fix=UsualFix(finding.advice, is_first=True)), finding)
+    fix = fix_for_autoscaler(message)
+    return with_remedy(replace(found, usual_fix=UsualFix(fix, _lacks_room(because)))) if fix else found
 
 
 def _lacks_room(because: Because) -> bool:

@@ -175,6 +175,46 @@ _AUTOSCALER_ROWS: Final = (
     ("out of resources|Insufficient\\w*Capacity|stockout", "let the autoscaler use other instance types or zones"),
     ("in backoff after failed scale-up", "read in the autoscaler's log why its last new node has failed"),
 )
+_UNTOLERATED: Final = r"(?:untolerated taint \{|had taint \{|did not tolerate (?:taint \(taint=)?)"
+_OF_TAINT: Final = (
+    "it does not tolerate the taint {name} of the autoscaler's new nodes",
+    "tolerate the taint {name}, if these nodes have {resource} and are meant for it",
+)
+# Why a new node would not take a pod, its meaning, and the usual fix. A message mixes the reasons of all node groups,
+# so each fix has a condition.
+_NEW_NODE_ROWS: Final = (
+    (
+        r"Insufficient (?P<name>cpu|memory|ephemeral-storage)\b",
+        "it asks for more {name} than the autoscaler's new nodes offer",
+        "ask for less {name}, if a node group has {resource}; a node's system and DaemonSets take a part",
+    ),
+    (_UNTOLERATED + r"(?P<name>[\w./-]+)[:=]", *_OF_TAINT),
+    (
+        r"untolerated taint\(s\)",
+        "it does not tolerate a taint of the autoscaler's new nodes",
+        "tolerate the taints of the node group that has {resource}, if it is meant for it",
+    ),
+    (
+        "no instance type (has enough|satisfied) resources",
+        "no instance type of a NodePool has all that it asks for",
+        "ask for less, or let a NodePool use an instance type with {resource} that is large enough",
+    ),
+)
+
+
+def fix_for_empty_pool(message: str, resource: str) -> Finding | None:
+    """Return the pod's own mistake for which an autoscaler adds no first node with a resource, or None.
+
+    A taint with the resource's name belongs to the right node group. Other reasons count only if no limit is reached.
+    """
+    of_resource = (f"{_UNTOLERATED}(?P<name>{re.escape(resource)})[:=]", *_OF_TAINT)
+    others = () if fix_for_autoscaler(message) else _NEW_NODE_ROWS
+    for pattern, meaning, fix in (of_resource, *others):
+        if match := re.search(pattern, shortened(message, _MOST_READ)):
+            name = match.groupdict().get("name")
+            words = {"name": "CPU" if name == "cpu" else name, "resource": resource}
+            return Finding(f"{meaning.format(**words)}, and no present node has {resource}", fix.format(**words))
+    return None
 
 
 def fix_for_autoscaler(message: str) -> str:
