@@ -64,7 +64,20 @@ def test_each_metric_has_its_value(teams, name):
 
 
 def test_destroyed_work_is_the_requests_times_the_run_time():
-    assert Teams(ran_s=100).shown("berth_queue_destroyed_work_seconds_total") == {("a", GPU): pytest.approx(400, abs=5)}
+    shown = Teams(ran_s=100).shown("berth_queue_destroyed_work_seconds_total")
+    assert shown == {("a", GPU): pytest.approx(400, abs=5), ("a", "cpu"): 0, ("b", GPU): 0}
+
+
+def test_the_zeros_of_destroyed_work_are_bounded_and_displace_no_series(teams, monkeypatch):
+    monkeypatch.setattr(quota_metrics, "_MOST_COUNTED", 1)
+    monkeypatch.setattr(quota_metrics, "_MOST_PREPARED", 2)
+    registry = MetricRegistry()
+    metrics = quota_metrics.QuotaMetrics(registry)
+    metrics.refresh(quotas_of(teams.world.cluster))
+    for labels in (("b", "x/first"), ("b", "x/second"), ("a", GPU)):
+        metrics.destroyed(*labels, 5)
+    shown = {labels: it.value for labels, it in registry.families["berth_queue_destroyed_work_seconds_total"].items()}
+    assert shown == {("a", GPU): 5, ("a", "cpu"): 0, ("b", "x/first"): 5, (quota_metrics.OTHER,) * 2: 5}
 
 
 def test_the_dashboard_asks_for_series_and_labels_that_exist(teams):

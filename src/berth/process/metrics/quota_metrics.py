@@ -6,9 +6,11 @@ Users name queues and resources, so the number of series is bounded here. The se
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from berth.api.quotas import written_resource
 from berth.api.requests import CPU
+from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.quotas import Quotas
-from berth.core.batch.quotas.summary import summarize
+from berth.core.batch.quotas.summary import QueueSummary, summarize
 from berth.process.metrics import buckets
 from berth.process.metrics.instruments import Family, Gauge, Labels, MetricRegistry
 
@@ -18,6 +20,7 @@ OTHER: Final = "(other)"
 _MOST_QUEUES: Final = 1000  # with gauges; the largest number that is benchmarked
 _MOST_RESOURCES: Final = 16  # of one queue: CPU, memory and a dozen models of GPUs
 _MOST_COUNTED: Final = 400  # label sets of a counter or a histogram; pairs of queues could be a million
+_MOST_PREPARED: Final = 3000  # series of destroyed work that start at zero: CPU, memory and GPUs of each queue
 
 
 class QuotaMetrics:
@@ -50,6 +53,7 @@ class QuotaMetrics:
             "Requests times run time of a queue's evicted pods, for devices and guaranteed resources. CPU is in cores.",
             amounts,
         )
+        self._prepared: set[Labels] = set()
         self._waits = registry.histogram(
             "berth_queue_wait_seconds",
             "Time in seconds from a pod's creation until it gets a node. due is true within its queue's guarantee.",
@@ -61,7 +65,7 @@ class QuotaMetrics:
         self._reclaimed[_bounded(self._reclaimed, (from_queue, to_queue), (OTHER, OTHER))].inc()
 
     def destroyed(self, queue: str, resource: str, amount_s: float) -> None:
-        labels = _bounded(self._destroyed, (queue, resource), (OTHER, OTHER))
+        labels = _bounded(self._destroyed, (queue, resource), (OTHER, OTHER), len(self._prepared))
         self._destroyed[labels].inc(amount_s / 1000 if resource == CPU else amount_s)
 
     def waited(self, queue: str, was_due: bool, seconds: float) -> None:
@@ -72,21 +76,40 @@ class QuotaMetrics:
         """Set the gauges from the present state, and drop the series of queues that are gone."""
         queues = summarize(quotas)[:_MOST_QUEUES]
         rows = [(queue, name) for queue in queues for name in queue.resources[:_MOST_RESOURCES]]
-        _show(self._used, _in_units((it.name, name, it.used.get(name, 0)) for it, name in rows))
-        _show(self._guaranteed, _in_units((it.name, name, it.guarantee.get(name)) for it, name in rows))
-        _show(self._limit, _in_units((it.name, name, it.limit.get(name)) for it, name in rows))
-        _show(self._share, {(each.name,): each.share for each in queues})
-        _show(self._past_share, {(each.name,): each.past_share for each in queues if each.past_share is not None})
-        _show(self._waiting, {(each.name,): each.waiting_pods for each in queues})
-        _show(self._faults, {(each.name,): len(each.faults) for each in queues})
+        show(self._used, _in_units((it.name, name, it.used.get(name, 0)) for it, name in rows))
+        show(self._guaranteed, _in_units((it.name, name, it.guarantee.get(name)) for it, name in rows))
+        show(self._limit, _in_units((it.name, name, it.limit.get(name)) for it, name in rows))
+        show(self._share, {(each.name,): each.share for each in queues})
+        show(self._past_share, {(each.name,): each.past_share for each in queues if each.past_share is not None})
+        show(self._waiting, {(each.name,): each.waiting_pods for each in queues})
+        show(self._faults, {(each.name,): len(each.faults) for each in queues})
         exists = {"", OTHER, *(each.name for each in quotas)}
         self._reclaimed.retain(exists.issuperset)
         self._destroyed.retain(lambda labels: labels[0] in exists)
         self._waits.retain(lambda labels: labels[0] in exists)
+        self._prepare_destroyed(queues, quotas.root.guarantee)
+
+    def _prepare_destroyed(self, queues: Iterable[QueueSummary], guaranteed: Mapping[str, int]) -> None:
+        """Show a zero for the work that could be destroyed, because `increase` misses the first value of a series.
+
+        These series have a bound of their own, so they push no other into `OTHER`.
+        """
+        wanted: dict[Labels, None] = {}
+        for queue in queues:
+            names = dict.fromkeys(map(written_resource, (*queue.resources, *queue.used)))
+            counted = [(queue.name, name) for name in names if name in guaranteed or is_device(name)]
+            wanted.update(dict.fromkeys(counted[:_MOST_RESOURCES]))
+        destroyed = self._destroyed
+        destroyed.retain(lambda labels: labels in wanted or labels not in self._prepared or destroyed[labels].value > 0)
+        self._prepared.intersection_update(destroyed)
+        for labels in wanted:
+            if labels not in destroyed and len(self._prepared) < _MOST_PREPARED:
+                self._prepared.add(labels)
+                destroyed[labels].inc(0)
 
 
-def _bounded(family: Family[Any], labels: Labels, other: Labels) -> Labels:
-    return labels if labels in family or len(family) < _MOST_COUNTED else other
+def _bounded(family: Family[Any], labels: Labels, other: Labels, exempt: int = 0) -> Labels:
+    return labels if labels in family or len(family) - exempt < _MOST_COUNTED else other
 
 
 def _in_units(amounts: Iterable[tuple[str, str, int | None]]) -> dict[Labels, float]:
@@ -94,7 +117,8 @@ def _in_units(amounts: Iterable[tuple[str, str, int | None]]) -> dict[Labels, fl
     return {(queue, name): it / 1000 if name == CPU else it for queue, name, it in amounts if it is not None}
 
 
-def _show(gauges: Family[Gauge], values: Mapping[Labels, float]) -> None:
+def show(gauges: Family[Gauge], values: Mapping[Labels, float]) -> None:
+    """Give a family these series, and no others."""
     for labels, value in values.items():
         gauges[labels].set(value)
     gauges.retain(values.__contains__)
