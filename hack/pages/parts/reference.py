@@ -24,6 +24,7 @@ from berth.core.config.versions import DEFAULT, ROWS, VersionRow
 from berth.process.metrics.auth_metrics import AuthMetrics
 from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.config_metrics import ConfigMetrics
+from berth.process.metrics.gpu_metrics import GpuMetrics
 from berth.process.metrics.instruments import Family, MetricRegistry
 from berth.process.metrics.process_metrics import register_build, register_registrations, register_tasks
 from berth.process.metrics.recording_metrics import RecordingMetrics
@@ -223,6 +224,7 @@ def _registries(row: VersionRow) -> dict[str, MetricRegistry]:
     gates = resolve_gates(row, {"GenericWorkload": True, "TopologyAwareWorkloadScheduling": True})[0]
     scheduling, client, config, access, process = (MetricRegistry() for _ in range(5))
     SchedulerMetrics(row, gates, scheduling)
+    GpuMetrics(scheduling, lambda: None)
     ClientMetrics(client)
     ConfigMetrics(config, "")
     RecordingMetrics(process)

@@ -222,6 +222,16 @@ async def test_a_queue_leads_to_its_jobs_and_nodes_show_teams_and_borrowed_pods(
         await expect(page.locator("#board .piece.on-loan")).to_have_count(2)
 
 
+async def test_each_click_on_a_job_brings_its_answer_onto_the_screen(browser, tmp_path):
+    world = played(a_gpu_node("n"), *(queue(name, deserved=1) for name in "abcdefgh"), job("a", "wide", 1, 9))
+    (tmp_path / "d.jsonl.zst").write_bytes(dump_of(world))
+    async with opened(browser, saved_page(tmp_path, "explain", "-A", tmp_path / "d.jsonl.zst")) as page:
+        for _ in range(2):
+            await page.evaluate("scrollTo(0, 0)")
+            await page.locator("#job-table").get_by_role("link", name="job/wide").click()
+            await expect(page.locator("#details .cause")).to_be_in_viewport(ratio=1)
+
+
 async def test_a_gang_below_its_minimum_stands_out(browser, tmp_path):
     (tmp_path / "d.jsonl.zst").write_bytes(dump_of(short_gang()))
     async with opened(browser, saved_page(tmp_path, "explain", "-A", tmp_path / "d.jsonl.zst")) as page:
@@ -229,13 +239,16 @@ async def test_a_gang_below_its_minimum_stands_out(browser, tmp_path):
         await expect(page.locator("#job-table")).to_contain_text("3/4")
 
 
-async def test_with_queues_the_page_begins_with_its_jobs_and_shows_held_room(browser, tmp_path):
+async def test_with_queues_the_page_begins_with_gpus_and_jobs_and_shows_held_room(browser, tmp_path):
     jobs = job("a", "tune", 1, 2), job("a", "train", 2, 8), job("a", "small", 2)
     world = played(a_gpu_node("n1", 8), a_gpu_node("n2", 8), queue("a", deserved=16), *jobs)
     (tmp_path / "d.jsonl.zst").write_bytes(dump_of(world))
     async with opened(browser, saved_page(tmp_path, "explain", "-A", tmp_path / "d.jsonl.zst")) as page:
         names = page.locator("#job-table td:first-child")
-        await expect(page.locator("section:visible").first).to_have_id("jobs")
+        await expect(page.locator("section:visible").first).to_contain_text("2 of 16 GPUs used")
+        await expect(page.locator("#gpus li")).to_have_text(["14 held for waiting jobs", "0 free"])
+        await expect(page.locator("#teams")).to_contain_text("for 18 GPUs, oldest wait")
+        await expect(page.locator("section:visible").nth(1)).to_have_id("jobs")
         await expect(page.locator("#board .aside")).to_have_text(["held for job/train"] * 2)
         await expect(page.locator("#room")).to_contain_text("14 more are set aside")
         await page.get_by_role("button", name="Job", exact=True).click()

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import gzip
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Final, Protocol
 
 from prometheus_client.exposition import generate_latest
@@ -41,12 +41,21 @@ class Exposes(Protocol):
 class Exposer:
     """Renders a registry and other collectors as one page, and after them the metrics of users' plugins if wanted."""
 
-    def __init__(self, registry: MetricRegistry, *others: Collects, with_plugins: bool = False) -> None:
+    def __init__(
+        self,
+        registry: MetricRegistry,
+        *others: Collects,
+        with_plugins: bool = False,
+        prepare: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        self._prepare = prepare
         self._with_plugins = with_plugins
         self._registry = registry
         self._others = others
 
     async def expose(self, *, compress: bool) -> bytes:
+        if self._prepare:
+            await self._prepare()
         self._registry.refresh()
         return await asyncio.to_thread(self._page, compress=compress)
 

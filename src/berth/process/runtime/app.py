@@ -353,7 +353,7 @@ class _App:
         return scheduler_pages(
             PageSources(
                 health=health,
-                metrics=Exposer(self._registry, collector, with_plugins=True),
+                metrics=Exposer(self._registry, collector, with_plugins=True, prepare=process.gpus.update),
                 slis=Exposer(self._slis),
                 resources=process.pod_resources,
                 config=lambda: redacted(encode_config(process.scheduler.config)),

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.options import RunOptions
 from berth.core.config.versions import unserved_version
+from berth.core.questions import Questions
 from berth.core.scheduler import Scheduler, SchedulerSettings
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.dispatcher import Dispatcher
@@ -21,6 +22,7 @@ from berth.kube.leases import LeadershipLostError
 from berth.kube.session import Api
 from berth.process.metrics.client_metrics import ClientMetrics
 from berth.process.metrics.config_metrics import ConfigMetrics
+from berth.process.metrics.gpu_metrics import GpuMetrics
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.pod_resources import PodResources, shown_rules
 from berth.process.metrics.process_metrics import register_build, register_registrations, register_tasks
@@ -110,6 +112,7 @@ class Process:
         self.pod_resources = PodResources(
             self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
         )
+        self.gpus = GpuMetrics(registry, self._questions_if_leading, clock)
         self._options = options
         self._minor = row.minor
         self.unserved_version = unserved_version(options.emulated_version, server)
@@ -129,6 +132,9 @@ class Process:
     def is_in_a_hurry(self) -> bool:
         """True while scheduling waits for the first lists, an extender or a user's plugin."""
         return not self.informers.synced or self._loop.calls_under_way > 0
+
+    def _questions_if_leading(self) -> Questions | None:
+        return self.scheduler.questions() if self.leadership.is_leader() and self.informers.synced else None
 
     def version_changed(self, server: str) -> None:
         """Take note of another version of the API server. The rules stay."""

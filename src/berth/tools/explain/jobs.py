@@ -5,6 +5,7 @@ A job is a pod group, or else the pods of one workload, or else a single pod. Da
 
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Final
 
 from berth.api.meta import PodUid
@@ -26,7 +27,7 @@ Owner = tuple[str, str]
 _GPU: Final = re.compile(r"gpu|/mig-")
 _PART_OF_GPU: Final = re.compile(r"gpu(.*[-_/])?(mem|(milli)?core|tiles|monitoring)")  # resources that count no devices
 _MOST_IN_LEADER: Final = 2000  # pods; they take the leader some tens of milliseconds
-_TOO_MANY: Final = f"With over {_MOST_IN_LEADER} pods, only berth jobs lists the jobs."
+_TOO_MANY: Final = f'This page lists no jobs in a cluster of over {_MOST_IN_LEADER} pods. Run "berth jobs -A".'
 
 
 class JobEntry(Part, frozen=True):
@@ -109,8 +110,14 @@ def list_jobs(
     return Jobs(JOBS_VERSION, now_s, in_order(jobs), tuple(causes.notes()))
 
 
+@lru_cache(maxsize=256)  # bounded, because users can invent names
+def is_gpu(name: str) -> bool:
+    """Say whether a resource, a class of devices or a driver stands for GPUs, or for slices of one."""
+    return bool(_GPU.search(name)) and not _PART_OF_GPU.search(name)
+
+
 def gpus_among(devices: Mapping[str, int]) -> int:
-    return sum(amount for name, amount in devices.items() if _GPU.search(name) and not _PART_OF_GPU.search(name))
+    return sum(amount for name, amount in devices.items() if is_gpu(name))
 
 
 def in_order(jobs: Iterable[JobEntry]) -> tuple[JobEntry, ...]:

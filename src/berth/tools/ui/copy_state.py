@@ -7,6 +7,7 @@ from heapq import nlargest
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
 from berth.tools.explain.document import Overview
+from berth.tools.explain.gpu_count import GpuCount, count_gpus
 from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues
 from berth.tools.simulate.free_room import pods_on
@@ -29,6 +30,10 @@ def state_of(
     rows = {
         row: encoded_node(table, row, pods_on(table, row, owners.workload), racks) for row in table.live_rows().tolist()
     }
+    recorded = list(map(world.cluster.info, world.source.stand_ins))
+    gpus = GpuCount()
+    for _ in count_gpus(gpus, questions, now_s, recorded):
+        pass
     return PageState(
         source=source,
         now_s=now_s,
@@ -42,8 +47,9 @@ def state_of(
         decisions=decisions[-LAST_DECISIONS:],
         notes=found.limits,
         queues=describe_queues(questions, questions.turns()),
+        gpus=gpus,
         jobs=jobs_in_copy(world, now_s),
-        set_aside=set_aside([*map(world.cluster.info, world.source.stand_ins), *questions.queue.rooms.stand_ins()]),
+        set_aside=set_aside([*recorded, *questions.queue.rooms.stand_ins()]),
     )
 
 

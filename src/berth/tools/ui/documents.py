@@ -10,6 +10,7 @@ from berth.api.quantity import QuantityError
 from berth.core.cluster.cache import Cluster
 from berth.simulated.worlds.snapshot import PastDecision
 from berth.tools.explain.document import Explanation, MissingPods
+from berth.tools.explain.gpu_count import GpuCount
 from berth.tools.explain.jobs import Jobs
 from berth.tools.explain.queues import Queues
 from berth.tools.explain.words import workload_of
@@ -95,6 +96,7 @@ class PageState(_Document, frozen=True, kw_only=True):
     notes: Sequence[str] = ()
     queues: Queues | None = None
     jobs: Jobs | None = None
+    gpus: GpuCount | None = None
     set_aside: Sequence[SetAside] = ()
 
 

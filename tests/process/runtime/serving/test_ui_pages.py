@@ -15,6 +15,8 @@ from testkit.worlds import ended
 
 from berth.core.questions import Questions
 from berth.core.scheduler import Scheduler
+from berth.process.metrics.gpu_metrics import GpuMetrics
+from berth.process.metrics.instruments import MetricRegistry
 from berth.process.runtime.recent_decisions import RecentDecisions
 from berth.process.runtime.serving.messages import Request
 from berth.process.runtime.serving.time_budget import TimeBudget
@@ -88,6 +90,7 @@ async def test_a_placeholder_neither_waits_nor_is_found() -> None:
     pods = SimpleNamespace(store=dict.fromkeys(tuple(key.split("/")) for key in keys))
     process: Any = SimpleNamespace(scheduler=world.scheduler, informers=SimpleNamespace(pods=pods), unserved_version="")
     budget = TimeBudget(lambda: False, loop_clock())
+    process.gpus = GpuMetrics(MetricRegistry(), lambda: None)
     pages = UiPages(process, RecentDecisions(loop_clock()), "1.37", budget, pytest.fail)
     request = Request(method="GET", path="/ui/find", query={"text": ["train"]}, headers=CIMultiDict(), tls=None)
     assert (len(keys), json.loads((await pages.answer(request)).body)) == (2, ["default/train"])

@@ -170,6 +170,10 @@ class Quotas(Accounts):
     def demand_of(self, pods: Iterable[PodInfo]) -> Demand:
         return demand_of(self._loads_of(tuple(pods)))
 
+    def requests_of(self, pods: Iterable[PodInfo]) -> Demand:
+        """Return what some pods and their claims ask for, without GPU models and `minResources`."""
+        return demand_of([self._loads.of(pod) for pod in pods])
+
     def _loads_of(self, pods: Sequence[PodInfo], choice: Choice | None = None) -> list[Load]:
         """Return the load of each pod. For a gang that is still to start, the first has the rest of `minResources`."""
         loads = [self._loads.of(pod, choice or ()) for pod in pods]

@@ -18,6 +18,7 @@ from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import status_response
 from berth.process.runtime.serving.time_budget import TimeBudget
 from berth.tools.explain.document import Explanation
+from berth.tools.explain.gpu_count import GpuCount
 from berth.tools.explain.jobs import jobs_in_leader
 from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues, turns_in_leader
@@ -58,10 +59,10 @@ class Frames:
         self._frames = deque([0], maxlen=_KNOWN_FRAMES)
         self._bodies = dict[int, bytes]()
 
-    def since(self, frame: str) -> Generator[None, None, bytes]:
+    def since(self, frame: str, gpus: GpuCount | None = None) -> Generator[None, None, bytes]:
         """Return an encoded `PageState` with the changes since *frame*. Run only one of these generators at a time."""
         if self._state is None or self._clock.monotonic() >= self._due_s:
-            self._state = yield from self._paced(self._look())
+            self._state = yield from self._paced(self._look(gpus))
             self._frames.append(self._state.frame)
             self._bodies.clear()
         known = next((each for each in self._frames if str(each) == frame), 0)
@@ -87,7 +88,7 @@ class Frames:
         self._due_s = now() + min(max(_SHORTEST_FRAME_S, pause_s), _LONGEST_FRAME_S)
         return state
 
-    def _look(self) -> Generator[None, None, PageState]:
+    def _look(self, gpus: GpuCount | None) -> Generator[None, None, PageState]:
         frame = max(self._clock.wall_ns() // 1_000_000, self._frames[-1] + 1)
         yield from self._nodes.update(frame, rack_level(self._scheduler.profiles.values()))
         questions = self._scheduler.questions()
@@ -110,6 +111,7 @@ class Frames:
             decided=self._decisions.count,
             queues=describe_queues(questions, turns_in_leader(questions)),
             jobs=jobs,
+            gpus=gpus,
             set_aside=set_aside(questions.queue.rooms.stand_ins()),
         )
 
@@ -123,6 +125,7 @@ class UiPages:
         self._cluster = process.scheduler.questions().cluster
         self._pods = process.informers.pods
         self._budget = budget
+        self._gpus = process.gpus
         self._explainer = explainer
         self._turn = asyncio.Lock()
         instead = f", because {process.unserved_version} is not served" if process.unserved_version else ""
@@ -133,8 +136,10 @@ class UiPages:
         query = {name: values[0] for name, values in request.query.items()}
         match path := request.path.removeprefix("/ui/"):
             case "state":
+                await self._gpus.update()
                 async with self._turn:
-                    return _as_json(msgspec.Raw(await self._budget.run(self._frames.since(query.get("since", "")))))
+                    steps = self._frames.since(query.get("since", ""), self._gpus.latest)
+                    return _as_json(msgspec.Raw(await self._budget.run(steps)))
             case "pod" | "repairs":
                 return await self._budget.run(self._pod(query.get("key", ""), path == "repairs"))
             case "node":

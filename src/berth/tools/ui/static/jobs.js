@@ -42,6 +42,8 @@ export function drawJobs({ state, chosen, namespace, jobOrder }) {
   if (jobOrder.column) shown.sort(comparing(jobOrder));
   placeJobs(parents.size > 0);
   byId("jobs").hidden = !jobs.length && !notes.length;
+  byId("job-filter").hidden = !jobs.length; // "0 jobs" would be wrong where they are too many to list
+  byId("job-search").hidden = !jobs.length;
   fill(byId("job-filter"), counted(shown.length, "job"), chosen.queue && [" in the queue ", make("b", {}, chosen.queue), " · ", make("a", { href: "#queue=" }, "all queues")]);
   fill(byId("job-table"), shown.length > 0 && grid(Object.keys(COLUMNS).map((title) => heading(title, jobOrder)), shown.slice(0, MOST_JOBS).map((job) => jobRow(job, nowS))));
   fill(byId("job-notes"), [...notes, shown.length > MOST_JOBS && `For ${shown.length - MOST_JOBS} more, filter the list.`].map((note) => note && make("li.quiet", {}, note)));

@@ -1,7 +1,7 @@
 // Header, waiting pods, decisions, and the course of a simulation.
 import { address, byId, choices, fill, make } from "./dom.js";
 import { drawJobs } from "./jobs.js";
-import { drawQueues } from "./queues.js";
+import { drawGpus, drawQueues } from "./queues.js";
 import { brief, byName, clockText, counted, durationText, isIn, namespaceOf, nodeLink, podLink } from "./words.js";
 
 const OUTCOMES = { bound: "→ ", unschedulable: "no node", preempted: "evicted ", nominated: "preempts on " };
@@ -30,7 +30,8 @@ export function drawLists({ state, nodes, rate, run, chosen, namespace, jobOrder
     unlisted > 0 && make("li.quiet", {}, `${counted(unlisted, "more pod")}${namespace && " in all namespaces"}: see berth explain -A.`),
     !causes.length && !missing.length && unlisted <= 0 && make("li.quiet", {}, `No pod waits${namespace && ` in ${namespace}`}.`),
   );
-  drawQueues(state.queues ?? {});
+  drawGpus(state.gpus ?? {});
+  drawQueues(state.queues ?? {}, new Map(Object.entries(state.gpus?.queues ?? {})));
   drawJobs({ state, chosen, namespace, jobOrder });
   drawDecisions(state, namespace, run?.timeline.length ? (seconds) => `+${durationText(seconds)}` : clockText);
 }

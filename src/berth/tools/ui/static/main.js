@@ -88,7 +88,7 @@ async function withPodsOn(names) {
   return { podsByNode: new Map([...view.podsByNode, ...loaded]) };
 }
 
-async function choose() {
+async function choose(answered) {
   const chosen = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
   Object.assign(view, { chosen, askedS: view.state.nowS, answer: null, repair: null, podsByNode: new Map() });
   byId("details").scrollTop = 0;
@@ -100,7 +100,9 @@ async function choose() {
     const nearest = node ? [node] : (nodes?.[0].names.slice(0, 3) ?? []);
     return { answer, resource, ...(await withPodsOn(nearest)) };
   };
-  if ((await load("Asking…", about("pod"))) && !saved && view.answer.explanation.state === "waiting") {
+  if (!(await load("Asking…", about("pod")))) return;
+  answered?.();
+  if (!saved && view.answer.explanation.state === "waiting") {
     await load("Searching for remedies…", about("repairs"));
   }
 }
@@ -133,7 +135,7 @@ function endSearch() {
 }
 
 const BUTTONS = {
-  again: choose,
+  again: () => choose(),
   run: showRun,
   close() {
     const twin = [...(opener?.section?.querySelectorAll("a") ?? [])].find((each) => each.hash === opener.hash);
@@ -172,6 +174,7 @@ addEventListener("click", ({ target }) => {
   const [button, link] = [target.closest("button"), target.closest("a")];
   if (button) BUTTONS[button.name](button.value);
   if (link && !link.closest("#details")) opener = { section: link.closest("section"), hash: link.hash };
+  if (view.chosen.pod && link?.hash === location.hash) reveal(byId("details")); // the address stays, so no event follows
   if (target !== byId("find")) endSearch();
 });
 
@@ -186,13 +189,19 @@ addEventListener("keydown", (event) => {
   } else moveByArrow(event);
 });
 
+/** An answer that begins in the lower half of the screen is easily missed. */
+function reveal(target) {
+  const { top } = target.getBoundingClientRect();
+  const isInView = getComputedStyle(target).position === "sticky" && top >= 0 && top < innerHeight / 2;
+  if (!isInView) target.scrollIntoView();
+}
+
 addEventListener("hashchange", () => {
   if (!view.state) return;
-  choose();
+  choose(() => reveal(byId("details"))); // without the answer, the page may be too short to scroll so far
   const target = byId("queue" in view.chosen ? "jobs" : "details");
   target.focus({ preventScroll: true });
-  const isInView = getComputedStyle(target).position === "sticky" && target.getBoundingClientRect().top >= 0;
-  if (!isInView) target.scrollIntoView();
+  reveal(target);
 });
 
 byId("namespace").addEventListener("change", ({ target }) => {

@@ -1,19 +1,44 @@
-// The queues of teams: a bar for each resource, with the guarantee, what is used and borrowed, and the limit.
+// The totals of the GPUs, and the queues of teams: a bar for each resource, with the guarantee, what is used and borrowed, and the limit.
 import { address, byId, fill, make } from "./dom.js";
-import { amountText, brief, counted, podLink, resourceText } from "./words.js";
+import { amountText, brief, counted, durationText, podLink, resourceText } from "./words.js";
 
 const LEAST_SHOWN = 0.0005; // less would read 0.0 %
 const KIND_OF_GROUP = /^[a-z]+:/; // as in volcano:team/job
 const percentText = (part) => `${(100 * part).toFixed(1)} %`;
 
-export function drawQueues({ queues = [], faults = [], notes = [] }) {
+const IDLE_STATES = { held: "held for waiting jobs", kept: "kept for pods that are to come", unavailable: "on cordoned or unready nodes", free: "free" };
+
+export function drawGpus({ states = {}, waiting }) {
+  const resources = Object.entries(states);
+  byId("gpus").hidden = !resources.length;
+  fill(byId("gpus"), resources.map(gpuTotals), waiting > 0 && make("p.warm", {}, `Waiting pods ask for ${counted(waiting, "GPU")}.`));
+}
+
+function gpuTotals([resource, counts]) {
+  const parts = Object.entries(counts).filter(([, count]) => count > 0);
+  const total = parts.reduce((sum, [, count]) => sum + count, 0);
+  const idle = Object.entries(IDLE_STATES).filter(([state]) => counts[state] > 0 || state === "free");
+  return make(
+    "div",
+    {},
+    make(
+      "div.head",
+      {},
+      make("h2", {}, `${counts.used} of ${counted(total, "GPU")} used `, make("small", {}, resource)),
+      make("ul.legend", {}, idle.map(([state, text]) => make("li", {}, make(`i.gpus-${state}`), `${counts[state]} ${text}`))),
+    ),
+    make("p.gpu-bar", { "aria-hidden": true }, parts.map(([state, count]) => make(`i.gpus-${state}`, { style: { flexGrow: count } }))),
+  );
+}
+
+export function drawQueues({ queues = [], faults = [], notes = [] }, waits) {
   byId("queues").hidden = !queues.length;
   const amounts = queues.flatMap((queue) => queue.resources);
   const scales = new Map();
   for (const { resource, used, guaranteed = 0, limit = 0 } of amounts) {
     scales.set(resource, Math.max(scales.get(resource) ?? 1, used, guaranteed, limit));
   }
-  fill(byId("teams"), queues.map((queue) => queueItem(queue, scales)));
+  fill(byId("teams"), queues.map((queue) => queueItem(queue, scales, waits.get(queue.name))));
   fill(
     byId("quota-notes"),
     faults.map(({ object, text }) => make("li.warm", {}, `${object}: ${text}`)),
@@ -21,7 +46,7 @@ export function drawQueues({ queues = [], faults = [], notes = [] }) {
   );
 }
 
-function queueItem({ name, object, depth, share, weight = 1, past = 0, namespaces = [], waiting, turn, next, nextJob, resources, notes = [] }, scales) {
+function queueItem({ name, object, depth, share, weight = 1, past = 0, namespaces = [], waiting, turn, next, nextJob, resources, notes = [] }, scales, waits) {
   return make(
     "li",
     {},
@@ -43,6 +68,7 @@ function queueItem({ name, object, depth, share, weight = 1, past = 0, namespace
       "div.turn",
       {},
       waiting > 0 && make("span.tag.warm", {}, `${counted(waiting, "pod")} ${waiting === 1 ? "waits" : "wait"}`),
+      waiting > 0 && waits && make("small", {}, waits.gpus > 0 && `for ${counted(waits.gpus, "GPU")}, `, `oldest wait ${durationText(waits.oldestS)}`),
       turn > 0 && make("small", {}, `${turn === 1 ? "goes next" : `turn ${turn}`}: `, KIND_OF_GROUP.test(next) ? brief(nextJob ?? next.replace(KIND_OF_GROUP, "group ")) : podLink(next)),
     ),
   );

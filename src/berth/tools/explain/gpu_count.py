@@ -1,0 +1,171 @@
+"""`count_gpus`: the state of every GPU, and what waits for one. The metrics and the web page show these numbers.
+
+A GPU is in the first of these states that applies, so the states add up to what the nodes offer:
+
+    used          a pod of any scheduler has it, also while it terminates, or a claim has it or a share of it
+    unavailable   its node is cordoned or not ready
+    kept          for a nominated pod, or for the lost or late members of a job
+    held          for a job that has waited long
+    free
+
+The devices of ResourceSlices count under the name of their driver.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from berth.api.json_objects import parse_time
+from berth.api.quantity import QuantityError
+from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource
+from berth.core.batch.quotas.tally import Demand
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.kinds import RESOURCE_CLAIM, RESOURCE_SLICE
+from berth.core.cluster.needed_members import needed_members
+from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.stand_ins import is_held
+from berth.core.questions import Questions
+from berth.tools.explain.jobs import gpus_among, is_gpu
+
+STATES: Final = ("used", "held", "kept", "unavailable", "free")
+
+_NOT_READY: Final = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+
+
+class QueueWaits(msgspec.Struct, rename="camel"):
+    """The pods without a node in a queue and below it. A wait begins with a pod's creation.
+
+    *oldest_due_s* is about the queue's own jobs that its unused guarantee covers, so that a job raises one alert.
+    """
+
+    gpus: int = 0
+    oldest_s: float = 0
+    oldest_due_s: float = 0
+
+
+class GpuCount(msgspec.Struct):
+    """*states* has the GPUs by resource and state. *waiting* also has those that pods without a queue ask for."""
+
+    states: dict[str, dict[str, int]] = msgspec.field(default_factory=dict)
+    queues: dict[str, QueueWaits] = msgspec.field(default_factory=dict)
+    waiting: int = 0
+
+
+def count_gpus(count: GpuCount, questions: Questions, now_s: float, recorded: Iterable[PodInfo] = ()) -> Iterator[None]:
+    """Fill an empty *count* in short steps, between which the cluster may change. *recorded* are a dump's stand-ins."""
+    cluster = questions.cluster
+    table = cluster.table
+    of_drivers = yield from _devices_in_slices(cluster)
+    of_dump = defaultdict[str, list[PodInfo]](list)
+    for each in recorded:
+        of_dump[each.pod.status.nominated_node_name].append(each)
+    resources = list(filter(is_gpu, table.resources()))
+    for node in {*map(table.name, table.live_rows().tolist() if resources else ()), *of_drivers}:
+        yield
+        nominated = {each.uid: each for each in (*of_dump[node], *cluster.nominations.pods_on(node))}
+        coming = [each for each in nominated.values() if not cluster.placed(each.uid)]
+        _count_node(count, questions, node, of_drivers.get(node, {}), coming)
+    count.states = dict(sorted(count.states.items()))
+    count.queues = {queue.name: QueueWaits() for queue in questions.quotas}
+    jobs = defaultdict[object, list[PodInfo]](list)
+    for pod in list(cluster.unscheduled.values()):
+        yield
+        if not pod.metadata.deletion_timestamp:
+            jobs[cluster.group_of(pod) or pod.uid, questions.quotas.queue_of(pod)].append(questions.info(pod))
+    for members in jobs.values():
+        yield
+        if waiting := [each for each in members if cluster.pending(each.pod) and not cluster.placed(each.uid)]:
+            _count_job(count, questions, waiting, now_s)
+
+
+def _devices_in_slices(cluster: Cluster) -> Generator[None, None, dict[str, dict[str, list[bool]]]]:
+    """Say of each GPU whether it is allocated, by node and driver. The empty name has those of no single node."""
+    slices = [each.spec for each in cluster.objects.list(RESOURCE_SLICE) if is_gpu(each.spec.driver)]
+    slices.sort(key=lambda spec: -spec.pool.generation)
+    claims = cluster.device_claims
+    taken = set[tuple[str, str, str]]()
+    for listed in list(cluster.objects.list(RESOURCE_CLAIM)) if slices else ():
+        yield
+        claim = claims.pending_allocation(listed.metadata.uid) or claims.current(listed)
+        results = claim.status.allocation.devices.results if claim and claim.status.allocation else ()
+        taken.update((each.driver, each.pool, each.device) for each in results if not each.admin_access)
+    newest: dict[tuple[str, str], int] = {}
+    found: dict[str, dict[str, list[bool]]] = {}
+    for spec in slices:
+        yield
+        pool = spec.driver, spec.pool.name
+        for device in spec.devices if newest.setdefault(pool, spec.pool.generation) == spec.pool.generation else ():
+            on_node = found.setdefault(spec.node_name or device.node_name or "", {})
+            on_node.setdefault(spec.driver, []).append((*pool, device.name) in taken)
+    return found
+
+
+def _count_node(
+    count: GpuCount, questions: Questions, name: str, drivers: dict[str, list[bool]], coming: Sequence[PodInfo]
+) -> None:
+    table = questions.cluster.table
+    amounts = {driver: (len(taken), sum(taken)) for driver, taken in drivers.items()}
+    is_closed = bool(name)  # a slice may outlast its node
+    if (row := table.row_of(name)) is not None:
+        is_closed = table.unschedulable.item(row) or any(it.key in _NOT_READY for it in table.node(row).spec.taints)
+        for index, resource in enumerate(table.resources()):
+            if is_gpu(resource) and (offered := table.allocatable.item(index, row)):
+                amounts[resource] = offered, table.requested.item(index, row)
+    kept = _asked(questions, [each for each in coming if not is_held(each.pod)])
+    held = _asked(questions, [each for each in coming if is_held(each.pod)])
+    for resource, (offered, used) in amounts.items():
+        wanted = Counter(used=used, unavailable=offered if is_closed else 0)
+        for state, asked in (("kept", kept), ("held", held)):
+            wanted[state] = _of_classes(asked) if resource in drivers else asked.get(resource, 0)
+        states = count.states.setdefault(resource, dict.fromkeys(STATES, 0))
+        left = offered
+        for state, amount in wanted.items():
+            states[state] += min(left, amount)
+            left -= min(left, amount)
+        states["free"] += left
+
+
+def _count_job(count: GpuCount, questions: Questions, pods: Sequence[PodInfo], now_s: float) -> None:
+    asked = _asked(questions, pods)
+    class_for = questions.cluster.device_classes.class_for
+    # An extended resource that a class provides is there under both names.
+    twice = {class_resource(class_for(name) or "") for name in asked if is_gpu(name)}
+    gpus = gpus_among({name: amount for name, amount in asked.items() if name not in twice})
+    count.waiting += gpus
+    waited_s = 0.0
+    with suppress(ValueError):  # a manifest has no time
+        waited_s = now_s - parse_time(min(each.pod.metadata.creation_timestamp or "" for each in pods)).timestamp()
+    queue = questions.quotas.queue_of(pods[0].pod)
+    for level in queue.path if queue else ():
+        waits = count.queues.setdefault(level.name, QueueWaits())
+        waits.gpus += gpus
+        waits.oldest_s = max(waits.oldest_s, waited_s)
+        if level is queue and waited_s > waits.oldest_due_s and asked and _is_due(questions, pods):
+            waits.oldest_due_s = waited_s
+
+
+def _is_due(questions: Questions, pods: Sequence[PodInfo]) -> bool:
+    """Say whether a job is Berth's to start, and its queue's unused guarantee covers the members that it needs."""
+    quotas = questions.quotas
+    ours = (each for each in pods if each.pod.spec.scheduler_name in questions.profiles)
+    ready = [each for each in ours if not each.pod.spec.scheduling_gates]
+    group = questions.cluster.group_of(pods[0].pod)
+    if not ready or quotas.refusal(ready[0].pod) or (group and len(ready) < group.missing):
+        return False
+    with questions.cluster.question():
+        unit = quotas.unit_of(needed_members(group, ready) if group else ready)
+        return unit is not None and unit.queue in quotas.due_levels(unit)
+
+
+def _asked(questions: Questions, pods: Sequence[PodInfo]) -> Demand:
+    try:
+        return questions.quotas.requests_of(pods) if pods else {}
+    except QuantityError:  # the pod's attempt reports that
+        return {}
+
+
+def _of_classes(asked: Demand) -> int:
+    return gpus_among({name: amount for name, amount in asked.items() if name.endswith(CLASS_RESOURCE_SUFFIX)})
