@@ -75,6 +75,8 @@ spec:
         - {name: State, type: string, jsonPath: .status.state}
         - {name: Allocated, type: string, jsonPath: .status.allocated}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+        - {name: Deserved, type: string, jsonPath: .spec.deserved}
+        - {name: Capability, type: string, jsonPath: .spec.capability}
       schema:
         openAPIV3Schema:
           type: object

@@ -205,6 +205,9 @@ rbac:
   # RBAC subjects that may ask the leader about the pods that they can get. They may forward ports to all pods of the
   # release's namespace, so give Berth one of its own. In kube-system, that right is left out.
   explainers: []
+  # RBAC subjects that may read all Queues and ElasticQuotas. They see every team's name, namespaces, guarantee, limit,
+  # use and number of gangs, and the labels and annotations of these objects, but no pods or jobs.
+  quotaReaders: []
   # Rights to the PodGroups of Volcano and Coscheduling, for all who have the usual roles in a namespace.
   podGroupUsers:
     read: false  # for view, edit and admin
@@ -228,6 +231,7 @@ metrics:
   prometheusRule:
     enabled: false
     additionalLabels: {}
+    withoutPodsWait: false  # leaves out the alert BerthPodsWait, which always fires where jobs queue
     extraRules: []  # printed as they are
   dashboard:  # a ConfigMap for the sidecar of Grafana
     enabled: false

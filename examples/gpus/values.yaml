@@ -8,3 +8,5 @@ topology:
   levels: [example.com/rack]  # your nodes' labels, the widest first
 rbac:
   podGroupUsers: {read: true}  # users see the gangs of their own namespace
+metrics:
+  prometheusRule: {withoutPodsWait: true}  # waiting jobs are normal here; BerthGuaranteeUnmet still alerts

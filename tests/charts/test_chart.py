@@ -70,6 +70,7 @@ OTHER: dict[str, Any] = {
     "config.profiles": [{"schedulerName": "other"}],
     "plugins.files": {"mine.py": "pass"},
     "extraArgs": ["--v=2"],
+    "rbac.quotaReaders": [{"kind": "Group", "name": "developers"}],
     "rbac.explainers": [{"kind": "Group", "name": "developers"}],
 }
 """Alternative values for fields that accept only some values."""
@@ -603,6 +604,21 @@ def test_alerts_and_dashboard_ask_only_for_metrics_that_berth_has(render):
     assert {"berth_placeholders_refused_total", "berth_pods_refused_by_kubelet_total"} <= asked
     assert "berth_device_collisions_total" in asked
     assert asked <= set(re.findall(r"berth_\w+", metrics()))
+
+
+def test_quota_readers_may_only_read_quotas(render):
+    readers = OTHER["rbac.quotaReaders"]
+    usual = objects(render({}))
+    role, binding = (it for key, it in objects(render({"rbac": {"quotaReaders": readers}})).items() if key not in usual)
+    assert binding["subjects"] == readers
+    assert [rule["resources"] for rule in role["rules"]] == [["queues"], ["elasticquotas"]]
+    assert {verb for rule in role["rules"] for verb in rule["verbs"]} == {"get", "list", "watch"}
+
+
+def test_only_the_alert_for_waiting_pods_is_turned_off_and_not_by_a_missing_value(render):
+    values = ({"metrics": {"prometheusRule": {"enabled": True, "withoutPodsWait": it}}} for it in (None, True))
+    usual, fewer = (set(re.findall(r"alert: (\w+)", render(each))) for each in values)
+    assert usual - fewer == {"BerthPodsWait"}
 
 
 def test_the_selector_never_changes(render: Any) -> None:

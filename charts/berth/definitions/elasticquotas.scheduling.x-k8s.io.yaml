@@ -10,7 +10,7 @@ versions:
       - {name: Used, type: string, jsonPath: .status.used}
       - {name: Max, type: string, jsonPath: .spec.max}
       - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
-      - {name: Min, type: string, jsonPath: .spec.min, priority: 1}
+      - {name: Min, type: string, jsonPath: .spec.min}
     schema:
       openAPIV3Schema:
         type: object

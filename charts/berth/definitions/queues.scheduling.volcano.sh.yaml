@@ -11,6 +11,8 @@ versions:
       - {name: State, type: string, jsonPath: .status.state}
       - {name: Allocated, type: string, jsonPath: .status.allocated}
       - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+      - {name: Deserved, type: string, jsonPath: .spec.deserved}
+      - {name: Capability, type: string, jsonPath: .spec.capability}
     schema:
       openAPIV3Schema:
         type: object

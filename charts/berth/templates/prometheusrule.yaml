@@ -68,6 +68,7 @@ spec:
           annotations:
             summary: Pods that fit at the first attempt wait more than 5 seconds for their node.
             description: The dashboard's row "Where the time goes" shows which step is slow.
+        {{- if not .withoutPodsWait }}
         - alert: BerthPodsWait
           expr: berth:pending_pods{ {{- $job }},queue="unschedulable"} > 0
           for: 30m
@@ -76,6 +77,16 @@ spec:
           annotations:
             summary: Some pods have fitted on no node for half an hour.
             description: See the reasons with "kubectl get events -A --field-selector reason=FailedScheduling".
+        {{- end }}
+        # An old job may only just have come within the guarantee, and reclaim takes time.
+        - alert: BerthGuaranteeUnmet
+          expr: max by (queue) (berth_queue_oldest_due_wait_seconds{ {{- $job -}} }) > 900
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A job has waited for half an hour, although it fits into its queue's unused guarantee.
+            description: The label queue names the team. See its jobs and their causes with "berth jobs -A".
         - alert: BerthConfigRefused
           expr: max(berth_config_refused{ {{- $job -}} }) > 0
           for: 2m
