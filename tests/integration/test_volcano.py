@@ -1,5 +1,6 @@
 """The chart in place of Volcano's scheduler. Scheduler and operator run outside, under the chart's accounts."""
 
+import re
 import subprocess
 
 import pytest
@@ -62,8 +63,8 @@ def until_status(scene, path, **wanted):
 def columns(scene, kind):
     kubectl = [scene.cluster.plane.assets / "kubectl", f"--kubeconfig={scene.cluster.kubeconfig}"]
     text = subprocess.check_output([*kubectl, f"--cache-dir={scene.folder}", "get", kind], text=True)
-    names, *rows = (line.split() for line in text.splitlines())
-    return [dict(zip(names, row, strict=True)) for row in rows]
+    head, *rows = text.splitlines()
+    return [{it[0]: row[it.start() :].partition(" ")[0] for it in re.finditer(r"\S+", head)} for row in rows]
 
 
 def test_a_gang_starts_when_its_queue_allows_it(scene, requests):

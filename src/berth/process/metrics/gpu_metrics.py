@@ -9,11 +9,11 @@ from collections.abc import Callable
 from itertools import islice
 from typing import Final
 
+from berth.core.gpu_count import GpuCount, count_gpus
 from berth.core.questions import Questions
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.quota_metrics import show
-from berth.tools.explain.gpu_count import GpuCount, count_gpus
 
 _LOG = logging.getLogger(__name__)
 

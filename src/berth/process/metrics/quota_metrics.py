@@ -8,8 +8,7 @@ from typing import Any, Final
 
 from berth.api.quotas import written_resource
 from berth.api.requests import CPU
-from berth.core.batch.quotas.demand import is_device
-from berth.core.batch.quotas.quotas import Quotas
+from berth.core.batch.quotas.quotas import Quotas, is_device
 from berth.core.batch.quotas.summary import QueueSummary, summarize
 from berth.process.metrics import buckets
 from berth.process.metrics.instruments import Family, Gauge, Labels, MetricRegistry

@@ -3,11 +3,10 @@
 A job is a pod group, or else the pods of one workload, or else a single pod. DaemonSets and static pods are no jobs.
 """
 
-import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from functools import lru_cache
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
+from berth.api.gpus import gpus_among
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
@@ -24,8 +23,6 @@ JOBS_VERSION: Final = 1
 Owner = tuple[str, str]
 """Kind and name."""
 
-_GPU: Final = re.compile(r"gpu|/mig-")
-_PART_OF_GPU: Final = re.compile(r"gpu(.*[-_/])?(mem|(milli)?core|tiles|monitoring)")  # resources that count no devices
 _MOST_IN_LEADER: Final = 2000  # pods; they take the leader some tens of milliseconds
 _TOO_MANY: Final = f'This page lists no jobs in a cluster of over {_MOST_IN_LEADER} pods. Run "berth jobs -A".'
 
@@ -108,16 +105,6 @@ def list_jobs(
     lent = questions.lent(now_s)
     jobs = [_entry(questions, _name(job, own[0], owner_of), own, lent, causes) for (_, job), own in members.items()]
     return Jobs(JOBS_VERSION, now_s, in_order(jobs), tuple(causes.notes()))
-
-
-@lru_cache(maxsize=256)  # bounded, because users can invent names
-def is_gpu(name: str) -> bool:
-    """Say whether a resource, a class of devices or a driver stands for GPUs, or for slices of one."""
-    return bool(_GPU.search(name)) and not _PART_OF_GPU.search(name)
-
-
-def gpus_among(devices: Mapping[str, int]) -> int:
-    return sum(amount for name, amount in devices.items() if is_gpu(name))
 
 
 def in_order(jobs: Iterable[JobEntry]) -> tuple[JobEntry, ...]:

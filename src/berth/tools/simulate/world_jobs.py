@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from berth.api.gpus import gpus_among
 from berth.api.json_objects import JsonObject, section
 from berth.api.kueue import QUEUE_LABEL
 from berth.api.meta import ObjectMeta
@@ -16,7 +17,7 @@ from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.brief_causes import BriefCauses
 from berth.tools.explain.events import Events
-from berth.tools.explain.jobs import JobEntry, Jobs, gpus_among, in_order, list_jobs
+from berth.tools.explain.jobs import JobEntry, Jobs, in_order, list_jobs
 from berth.tools.simulate.owners import Owners
 
 

@@ -4,10 +4,10 @@ import math
 from collections.abc import Sequence
 from heapq import nlargest
 
+from berth.core.gpu_count import GpuCount, count_gpus
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import LAST_DECISIONS, PastDecision
 from berth.tools.explain.document import Overview
-from berth.tools.explain.gpu_count import GpuCount, count_gpus
 from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues
 from berth.tools.simulate.free_room import pods_on
@@ -47,7 +47,7 @@ def state_of(
         decisions=decisions[-LAST_DECISIONS:],
         notes=found.limits,
         queues=describe_queues(questions, questions.turns()),
-        gpus=gpus,
+        gpus=None if "pods" in world.source.refused else gpus,  # the GPUs of unseen pods would look free
         jobs=jobs_in_copy(world, now_s),
         set_aside=set_aside([*recorded, *questions.queue.rooms.stand_ins()]),
     )

@@ -8,9 +8,9 @@ import msgspec
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.cluster.cache import Cluster
+from berth.core.gpu_count import GpuCount
 from berth.simulated.worlds.snapshot import PastDecision
 from berth.tools.explain.document import Explanation, MissingPods
-from berth.tools.explain.gpu_count import GpuCount
 from berth.tools.explain.jobs import Jobs
 from berth.tools.explain.queues import Queues
 from berth.tools.explain.words import workload_of

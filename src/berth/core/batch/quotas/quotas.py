@@ -44,7 +44,7 @@ from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.tried_models import ModelsOfPods
 
-__all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "quotas_of"]
+__all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "is_device", "quotas_of"]
 
 
 SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical

@@ -10,6 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from berth.api.pod import Pod
+from berth.core.gpu_count import GpuCount
 from berth.core.scheduler import Scheduler
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.process.runtime.process import Process
@@ -18,7 +19,6 @@ from berth.process.runtime.serving.messages import JSON, Request, Response
 from berth.process.runtime.serving.server import status_response
 from berth.process.runtime.serving.time_budget import TimeBudget
 from berth.tools.explain.document import Explanation
-from berth.tools.explain.gpu_count import GpuCount
 from berth.tools.explain.jobs import jobs_in_leader
 from berth.tools.explain.network_facts import rack_level
 from berth.tools.explain.queues import describe_queues, turns_in_leader

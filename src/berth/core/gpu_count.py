@@ -18,17 +18,17 @@ from typing import Final
 
 import msgspec
 
+from berth.api.gpus import gpus_among, is_gpu
 from berth.api.json_objects import parse_time
 from berth.api.quantity import QuantityError
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX, class_resource
-from berth.core.batch.quotas.tally import Demand
+from berth.core.batch.quotas.quotas import Demand
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.kinds import RESOURCE_CLAIM, RESOURCE_SLICE
 from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stand_ins import is_held
 from berth.core.questions import Questions
-from berth.tools.explain.jobs import gpus_among, is_gpu
 
 STATES: Final = ("used", "held", "kept", "unavailable", "free")
 

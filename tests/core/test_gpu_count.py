@@ -6,7 +6,7 @@ from testkit.live.device_claims import DRIVER, a_device_claim, a_device_class, a
 from testkit.live.quotas import GPU, a_gpu_node, a_team_pod
 
 from berth.api.json_objects import merge_patch
-from berth.tools.explain.gpu_count import GpuCount, count_gpus
+from berth.core.gpu_count import GpuCount, count_gpus
 
 NOWHERE = {"nodeSelector": {"pool": "absent"}}
 
