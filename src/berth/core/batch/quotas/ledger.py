@@ -68,6 +68,7 @@ class Ledger:
     def drop_overdue(self) -> None:
         while self._overdue_at and self.next_overdue_s <= self._history.now_s:
             self.count(heapq.heappop(self._overdue_at)[1])
+            self._pods.preemptions.retry_at_s = self._history.now_s  # it may have kept a guarantee for its replacement
 
     def all_uids(self) -> list[PodUid]:
         infos = [*(placed.info for placed in self._pods.placed_pods()), *self._pods.nominations.pods()]

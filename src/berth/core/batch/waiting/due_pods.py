@@ -2,6 +2,7 @@
 
 Such a pod was rejected by a filter, and the hints of filters know no queues. It is worth another attempt if its queue
 has fallen below the guarantee, if another queue starts a borrower, or if the minimum run time of a borrower has ended.
+The same goes if a nominated pod of its own queue starts, because only then can it evict that pod to become due.
 A changed quota wakes all pods.
 """
 
@@ -28,6 +29,7 @@ class DuePods:
         self._used: dict[QuotaQueue, Demand] = {}
         self._have_specs_changed = False
         self._starting: set[tuple[QuotaQueue, str]] = set()  # the resources that pods have got since the last look
+        self._with_kept_promise: set[QuotaQueue] = set()  # a nominated pod has started there since the last look
         quotas_of(cluster).spec_changes.follow(self._spec_changed)
 
     def note_start(self, pods: Sequence[PodInfo]) -> None:
@@ -36,11 +38,15 @@ class DuePods:
         for pod in pods if self._cluster.preemptions.unserved else ():
             if charge := quotas.charge_of(pod.uid):
                 self._starting.update(product(charge.queue.path, demand_of([charge.load])))
+                if pod.pod.status.nominated_node_name:
+                    self._with_kept_promise.update(charge.queue.path)
 
     def test_for_waking(self, now_s: float) -> EntryTest | None:
         """Return a function that says whether an entry is worth an attempt, or None if none is."""
         preemptions = self._cluster.preemptions
         owed, is_more_on_offer = self._follow_use()
+        owed |= self._with_kept_promise
+        self._with_kept_promise.clear()
         if now_s >= preemptions.retry_at_s:
             preemptions.retry_at_s = math.inf
             is_more_on_offer = True
