@@ -48,7 +48,7 @@ class OverQuota:
         self._waking = queue.waking
         self._reports = RefusalReports(queue.reports)
         self._clock = parts.tasks.clock
-        self._refused = RefusedUnits(cluster, queue.sub_queues, queue.transitions, self._wake, self._clock)
+        self._refused = RefusedUnits(cluster, queue.sub_queues, queue.transitions, queue.rooms, self._wake, self._clock)
         self._wants_no_node = wants_no_node
         self.due_pods = DuePods(cluster)
         self._mark: Mark | None = None  # None while no pod waits for a change

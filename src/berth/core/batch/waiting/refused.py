@@ -14,6 +14,7 @@ import msgspec
 from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.batch.holds.held_quota import HeldQuotas
+from berth.core.batch.holds.late_rooms import LateRoom
 from berth.core.batch.quotas.limits import Refusal, refusal_of
 from berth.core.batch.quotas.quotas import Rule, quotas_of
 from berth.core.batch.quotas.tree import QuotaQueue
@@ -21,6 +22,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pod_ends import longest_run_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.rooms.rooms import Rooms
 from berth.core.queueing.sub_queues import ACTIVE, BACKOFF, SubQueues
 from berth.core.queueing.transitions import Transitions
 
@@ -55,6 +57,7 @@ class RefusedUnits:
         cluster: Cluster,
         sub_queues: SubQueues,
         transitions: Transitions,
+        rooms: Rooms,
         wake: Callable[[Pod], None],
         clock: Callable[[], float],
     ) -> None:
@@ -63,6 +66,7 @@ class RefusedUnits:
         self._held = cluster.attached(HeldQuotas)
         self._sub_queues = sub_queues
         self._transitions = transitions
+        self._rooms = rooms
         self._wake = wake
         self._clock = clock
         self._batches: dict[Hashable, _Batch] = {}
@@ -75,7 +79,16 @@ class RefusedUnits:
 
     def refusal(self, pods: Sequence[PodInfo]) -> Refusal | None:
         """Return the reason why a unit may not start now, which may be quota that is held for another one."""
-        return self._held.refusal(pods, self._clock()) or refusal_of(self._quotas, pods)
+        group = self._cluster.group_of(pods[0].pod)
+        rooms = self._rooms if group and group.has_late_room else ()
+        own = next((room for room in rooms if isinstance(room, LateRoom) and room.is_for(pods[0])), None)
+        if own:  # as in an attempt, or a late member would wait for the quota that is kept for it
+            self._rooms.open(own)
+        try:
+            return self._held.refusal(pods, self._clock()) or refusal_of(self._quotas, pods)
+        finally:
+            if own:
+                self._rooms.close()
 
     def firsts(self) -> list[Refusal]:
         """Return the first unit of each batch."""

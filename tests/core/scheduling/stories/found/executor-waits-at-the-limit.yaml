@@ -1,4 +1,4 @@
-# late guarantee: Seed 25028. At a limit, an executor that comes before its driver's victim has ended waits for its next retry.
+# late guarantee: Seed 25028. At a limit, an executor waited for the quota that was kept for it.
 features: {"gangs": "volcano"}
 steps:
 - {"do": "Node", "name": "cpu", "offered": {"cpu": 4}}
