@@ -178,7 +178,8 @@ class HeldRoom:
             oldest = _oldest_members(entry.root)
         pods = entry.members or (entry.info,)  # a group has members only from its first attempt on
         since_s = wait.since_s if wait else waits_since_s(pods, self._clock())
-        is_judged = wait is not None or (isinstance(entry, GroupEntry) and entry.job_since_s < since_s)
+        has_run = isinstance(entry, GroupEntry) and (entry.job_since_s < since_s or entry.root.scheduled > 0)
+        is_judged = wait is not None or has_run
         for hold in holds:
             passes = hold is own or (bool(oldest) and any(pod.uid in oldest for pod in hold.awaited))
             if is_judged and not hold.is_due and hold.entry.info.priority == entry.info.priority:

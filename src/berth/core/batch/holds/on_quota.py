@@ -121,7 +121,9 @@ class QuotaHolding:
             self.release(entry)
             return
         if entry not in self._waits:
-            self._waits[entry] = HoldWait.of(pods, self._parts.tasks.now_s)
+            # A further member waits alone while it is gated, and else in its group. A pause must last through both.
+            member = None if is_gang else self._parts.queue.transitions.entry_of(pods[0].key)
+            self._waits[entry] = self._waits.setdefault(member or entry, HoldWait.of(pods, self._parts.tasks.now_s))
         wait = self._waits[entry]
         self._life_cycle.advance(self, WaitingJob(entry, pods, wait, is_gang), self.review)
         # If that time has passed, the job could get no hold. Only an event or a change of standings helps it.

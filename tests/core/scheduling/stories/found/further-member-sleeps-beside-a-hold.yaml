@@ -1,4 +1,4 @@
-# missed turn: Seed 25027. A further member that is older than its queue's hold sleeps until its next retry, although it may pass.
+# missed turn: Seed 25027. A further member that is older than its queue's hold did not pass it at its first attempt.
 features: {"quotas": "Volcano", "holds": true}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
