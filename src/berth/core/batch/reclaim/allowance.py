@@ -9,7 +9,8 @@ So owned pods may go if both of these hold:
 - The guarantee would cover none of the victims beside the pods that stay. Otherwise that one would reclaim in turn.
 """
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Container, Mapping, Sequence
 
 from berth.core.batch.quotas.demand import is_device
 from berth.core.batch.quotas.ledger import Charge
@@ -30,6 +31,7 @@ class Allowance:
     def __init__(self, cluster: Cluster, level: QuotaQueue, now_s: float) -> None:
         quotas = self._quotas = quotas_of(cluster)
         self._level = level
+        self._repeats_0_6 = cluster.groups.repeats_0_6
         self._counted = {*exceeded(level), *filter(is_device, level.guarantee)}
         units = quotas.ownership.units_below(level)
         self._unit_of = {pod.uid: unit for unit in units for pod in unit.pods}
@@ -56,10 +58,11 @@ class Allowance:
                 return False
         kept = self._running.without([load for unit in lost if unit in self._sure for load in lost[unit]]).amounts
         guarantee = self._level.guarantee
+        lost_jobs = () if self._repeats_0_6 else _lost_jobs(lost)
         return not any(
             is_covered(demand, guarantee, kept, demand, self._quotas.root.guarantee)
             for unit, loads in lost.items()
-            for demand in _to_start_again(unit, loads)
+            for demand in _to_start_again(unit, loads, lost_jobs)
         )
 
     def _from_priority(self, priority: int) -> tuple[Tally, Demand]:
@@ -70,6 +73,17 @@ class Allowance:
         return self._by_priority[priority]
 
 
-def _to_start_again(unit: PlacedUnit, lost: list[Load]) -> list[Demand]:
-    """The members that a minimum loses in place of further ones come back one by one."""
+def _lost_jobs(lost: Mapping[PlacedUnit, list[Load]]) -> set[PlacedUnit]:
+    """Return the minimum of each job with further members that loses all its pods."""
+    counts = Counter(unit.minimum or unit for unit, loads in lost.items() for _ in loads)
+    return {unit for unit, count in counts.items() if unit.further and count == len(unit.loads) + unit.further.total()}
+
+
+def _to_start_again(unit: PlacedUnit, lost: list[Load], lost_jobs: Container[PlacedUnit]) -> list[Demand]:
+    """The members that a minimum loses in place of further ones come back one by one.
+
+    If the whole job is lost, a further member comes back only on top of the minimum.
+    """
+    if unit.minimum and unit.minimum in lost_jobs:
+        return [demand_of([*unit.minimum.loads, *lost])]
     return [demand_of([load]) for load in lost] if len(lost) < len(unit.loads) else [unit.demand]

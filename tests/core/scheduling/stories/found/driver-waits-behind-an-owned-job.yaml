@@ -1,4 +1,4 @@
-# late guarantee: Seed 22708. A due driver waits behind an older Spark job of a team that borrows with other jobs. The judge may err.
+# late guarantee: Seed 22708. An owned Spark job was spared, because its executor seemed to be due again without its driver.
 features: {"quotas": "Volcano"}
 steps:
 - {"do": "Node", "name": "cpu", "offered": {"cpu": 3}}
