@@ -47,7 +47,7 @@ from testkit.stories.judge.parts import Act, Chapter
 from testkit.stories.judge.promises import Promises, placed_ahead
 from testkit.stories.judge.racks import SegmentStarts, judge_limits
 from testkit.stories.judge.rest import judge_reported_use, judge_waiting
-from testkit.stories.judge.room import Waiting, waiting_units
+from testkit.stories.judge.room import Waiting, is_surely_due, waiting_units
 from testkit.stories.judge.rounds import Rounds
 from testkit.stories.judge.shares import Shares
 from testkit.stories.judge.short_gangs import ShortGangs, concerns, lost_members
@@ -79,11 +79,20 @@ class _Decision(NamedTuple):
     by_model: Mapping[str, Snapshot]
     placed: Mapping[str, str]
 
-    def on_model_of(self, victims: Iterable[str]) -> Snapshot:
-        """A preemptor without a GPU, such as a driver, reclaims for its `minResources` on the model of its victim."""
+    def on_model_of(self, victims: Iterable[str], preemptor: str) -> Snapshot:
+        """A preemptor without a GPU, such as a driver, reclaims for its `minResources` on the model of its victim.
+
+        If the victims have no GPU either, it counts on a model on which it is due.
+        """
         first = next(iter(self.by_model.values()))
         models = (first.pods[uid].model for uid in victims if uid in first.pods)
-        return self.by_model.get(next(filter(None, models), ""), first)
+        due = (model for model, snapshot in self.by_model.items() if model and _is_due_driver(snapshot, preemptor))
+        return self.by_model.get(next(filter(None, models), "") or next(due, ""), first)
+
+
+def _is_due_driver(snapshot: Snapshot, owner: str) -> bool:
+    units = (unit for unit in waiting_units(snapshot) if unit.first.owner == owner and not total(unit.pods)[GPU])
+    return any(is_surely_due(snapshot, unit, at) for unit in units for at in snapshot.path(unit.first.queue))
 
 
 class Judge:
@@ -326,7 +335,7 @@ class Judge:
             before = self._preemptions[preemptor].before
         else:
             decision = self._decisions[uid] if uid in self._chosen else self._before_marks
-            before = decision.on_model_of((uid, *sorted(self._marked)))
+            before = decision.on_model_of((uid, *sorted(self._marked)), preemptor)
             self._preemptions[preemptor] = Preemption(
                 before,
                 [pod for pod in before.pods.values() if not pod.node and preemptor in (pod.uid, pod.owner)],

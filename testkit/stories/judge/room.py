@@ -118,7 +118,8 @@ def _waits_for_turn(snapshot: Snapshot, unit: Waiting) -> bool:
     group = unit.first.group
     if not (unit.min_resources and group.keeps_room and any(node.is_tainted for node in snapshot.nodes.values())):
         return False
-    members = [pod for pod in group.members if not pod.node]
+    # Ray's spare workers are placed after its minimum, and do not stand for the submitter in `minResources`.
+    members = unit.pods if group.operator == "ray" else [pod for pod in group.members if not pod.node]
     rest = unit.min_resources - total(members)
     if not rest or rest[GPU] or all(pod.tolerates for pod in members) or not _begins_with_driver(group):
         return False

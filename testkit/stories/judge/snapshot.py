@@ -344,7 +344,9 @@ class Snapshot:
             is_leaving="deletionTimestamp" in meta or is_marked,
             is_preemptable=annotations.get("volcano.sh/preemptable") != "false",
             is_picky=_PICKY in meta["labels"],
-            limits=limits_of(obj, group.manifest) if group else Limits(),
+            limits=limits_of(obj, group.manifest if group else {"metadata": {}, "spec": {}})
+            if group_name
+            else Limits(),
             model=section(spec, "nodeSelector").get(_PRODUCT, ""),
             tolerates=bool(spec.get("tolerations")),
             is_of_ray="ray.io/node-type" in meta["labels"],

@@ -1,6 +1,7 @@
 """Units, and what a guarantee covers.
 
 A job's minimum is one unit, and so is each further segment or member, and each pod without a group.
+A segment that its pods declare stays one unit when their PodGroup is deleted.
 The rules leave open which of two pods is the older one, if times are equal or disagree.
 So a verdict must hold in each of the `ORDERS`.
 """
@@ -92,7 +93,11 @@ def with_segments(pods: Iterable[Pod], among: Sequence[Pod]) -> list[Pod]:
 
 def units_of(pods: Sequence[Pod], order: Order) -> list[Unit]:
     """Divide running pods into units, in the order in which they get the guarantee."""
-    units = [Unit([pod]) for pod in pods if pod.group is None]
+    without_group: dict[object, list[Pod]] = {}
+    for pod in (pod for pod in pods if pod.group is None):
+        key = (pod.job, pod.limits.segment) if pod.limits.segment_size else pod
+        without_group.setdefault(key, []).append(pod)
+    units = [Unit(sorted(together, key=order)) for together in without_group.values()]
     for group in dict.fromkeys(pod.group for pod in pods if pod.group):
         members = [pod for pod in pods if pod.group is group]
         minimum = Unit(running_minimum(group, members, order))

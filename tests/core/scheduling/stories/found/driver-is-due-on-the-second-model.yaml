@@ -1,4 +1,4 @@
-# Q2 not due: Seed 21826. With quotas by model, a Spark driver reclaims although its team exceeds its guarantee of H100.
+# Q2 not due: Seed 21826. A driver that is due on L4 evicts pods without a GPU, and the judge counted it on H100.
 features: {"gangs": "volcano", "models": true}
 steps:
 - {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 4, "cpu": 6}, "model": "H100"}

@@ -1,4 +1,4 @@
-# age: Seed 22162. While a RayJob waits for the executors of a Spark driver, a job of lower priority takes the GPUs.
+# age: Seed 22162. A job passes a head that waits for its turn, and the judge took the head's spare workers for its submitter.
 features: {"quotas": "Volcano", "gangs": "volcano"}
 steps:
 - {"do": "Node", "name": "cpu", "offered": {"cpu": 3}}

@@ -1,4 +1,4 @@
-# Q2 owned: Seed 21640. A segment whose PodGroup was deleted is evicted whole, with pods that its guarantee covers. The judge may err.
+# Q2 owned: Seed 21640. A segment that its pods declare goes whole without its PodGroup, and the judge saw single pods.
 features: {"places": ["b1/r0", "b0/r0", "b1/r0", "b0/r0", "b0/r0", "b1/r0"]}
 steps:
 - {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 6}}
