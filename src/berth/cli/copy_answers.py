@@ -24,6 +24,7 @@ from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, PastDecision, Snapshot
 from berth.tools.explain import last_attempt
+from berth.tools.explain.cause_order import may_pass
 from berth.tools.explain.claim_facts import MISSING
 from berth.tools.explain.document import HELD_ROOM, TURN, Explanation, MissingPods, Overview, SharedCause
 from berth.tools.explain.evicted import being_evicted
@@ -34,7 +35,7 @@ from berth.tools.explain.explanation import (
     with_repairs,
     with_stated_cause,
 )
-from berth.tools.explain.findings import cause_key, precedence, with_evidence, with_remedy, without_ids
+from berth.tools.explain.findings import cause_key, precedence, with_advice, with_evidence, with_remedy, without_ids
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.kueue_refusals import has_kueue_gate
 from berth.tools.explain.last_attempt import last_message
@@ -43,7 +44,7 @@ from berth.tools.explain.network_facts import network_notes
 from berth.tools.explain.overview import MAX_EXPLAINED, overview
 from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.real_use import MEASURED, RealUse
-from berth.tools.explain.stated_causes import StatedCauses
+from berth.tools.explain.stated_causes import THEN_WAITS, StatedCauses
 from berth.tools.explain.taints import HELD_BY_BERTH
 from berth.tools.explain.usual_steps import full_nodes, pods_on, usual_step
 from berth.tools.explain.words import counted
@@ -51,6 +52,7 @@ from berth.tools.repairs.mistakes.case import Mistake
 from berth.tools.repairs.mistakes.table import is_before_repairs, main_mistake, mistakes_of, with_mistake
 from berth.tools.repairs.prices import DEFAULT_PRICES
 from berth.tools.repairs.search import SearchOptions, find_repairs
+from berth.tools.repairs.turns import adds_room, keeps_devices, with_turn
 
 _ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
 _ONE_NAMESPACE: Final = "You may not list all nodes and pods. So only one namespace was read, and no remedy was tried."
@@ -58,6 +60,7 @@ _ONLY_QUOTED: Final = "The time was up before all pods were tried. For the other
 _GAP: Final = "No source has the "
 _GAPS_OF_ALL: Final = (f"{_GAP}Node ", f"{_GAP}DaemonSet ")  # other missing objects concern only the pods that use them
 _BEYOND_THE_COPY: Final = ("last-attempt", "not-tried", KEPT_ROOM, HELD_ROOM, TURN)  # kinds of causes
+_ON_MORE_ROOM: Final = "To see how many more nodes would start it, add --all."
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
 
@@ -275,7 +278,11 @@ class CopyAnswers:
         return group is None or namespace in self.world.source.refused.get(group.kind.plural, [namespace])
 
     def _may_be_repaired(self, found: Explanation) -> bool:
-        """Return True if a search for repairs is useful: the pod waits, and the copy has the rules that reject it."""
+        """Return True if a search for repairs is useful. A job that only has to wait gets one only on request."""
+        return (self._search.show_all or not _is_settled(found)) and self._can_search(found)
+
+    def _can_search(self, found: Explanation) -> bool:
+        """Return True if the pod waits, and the copy has the rules that reject it."""
         pod = self.world.pod(found.pod)
         if pod is None or found.state != "waiting" or found.because.kind in _BEYOND_THE_COPY:
             return False
@@ -289,18 +296,30 @@ class CopyAnswers:
 
     def _completed(self, found: Explanation, time_s: float) -> Explanation:
         pod = self.world.pod(found.pod)
-        if pod and self._may_be_repaired(found):
-            found = self._with_use(self._with_usual_fix(found, pod), pod)
-        if pod and time_s > 0 and self._may_be_repaired(found):
-            options = replace(self._search, time_s=time_s)
-            repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
-            proven = [each for each in repairs if all(map(self._is_judged, each.displaced))]
-            searched = searched if proven or not repairs else ""
-            if (mistake := self._mistakes.get(found.pod)) and is_before_repairs(mistake, proven):
-                found = replace(found, repairs=tuple(proven), searched=searched)
-            else:
-                found = with_repairs(found, proven, searched)
+        meets_hold = pod is not None and found.state == "waiting" and self._stated.meets_hold(pod)
+        if meets_hold and found.finding and not (_is_settled(found) or found.finding.advice.startswith("wait")):
+            found = with_advice(found, f"{found.finding.advice}; {THEN_WAITS}", command=found.finding.command)
+        if pod and self._can_search(found):
+            found = self._with_use(found if _is_settled(found) else self._with_usual_fix(found, pod), pod)
+            if self._may_be_repaired(found) and time_s > 0:
+                found = self._with_repairs(found, pod, time_s, meets_hold=meets_hold)
+            elif _is_settled(found) and may_pass(found.because) and not self._search.show_all:
+                found = replace(found, searched=_ON_MORE_ROOM)
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
+
+    def _with_repairs(self, found: Explanation, pod: Pod, time_s: float, *, meets_hold: bool) -> Explanation:
+        mistake = self._mistakes.get(found.pod)
+        has_place = mistake is None and _has_place(found)
+        options = replace(self._search, time_s=time_s)
+        if has_place or _is_settled(found):
+            options = replace(options, allows=adds_room if _is_settled(found) else keeps_devices)
+        repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
+        judged = (each for each in repairs if all(map(self._is_judged, each.displaced)))
+        proven = [with_turn(each, meets_hold=meets_hold, has_place=has_place) for each in judged]
+        searched = searched if proven or not repairs else ""
+        if _is_settled(found) or (mistake and is_before_repairs(mistake, proven)):
+            return replace(found, repairs=tuple(proven), searched=searched)
+        return with_repairs(found, proven, searched)
 
     def _with_usual_fix(self, found: Explanation, pod: Pod) -> Explanation:
         if self._mistakes.get(found.pod) or found.because.kind == "preemption":
@@ -326,6 +345,21 @@ class CopyAnswers:
             return True
         needs = {"VolumeBinding": any(claims_of(pod, pod.spec.volumes)), "DynamicResources": pod.spec.resource_claims}
         return all(plugin in profile.plugins for plugin, is_needed in needs.items() if is_needed)
+
+
+def _is_settled(found: Explanation) -> bool:
+    return found.finding is not None and found.finding.is_settled
+
+
+def _has_place(found: Explanation) -> bool:
+    """Say whether a job waits in a team's queue, and would start there if other pods ended."""
+    because = found.because
+    is_beyond_limit = because.kind == "quota-limit" and (because.asked or 0) > (because.largest or 0)
+    return (
+        bool(found.quota and found.finding and not found.finding.is_lasting)
+        and may_pass(because)
+        and not is_beyond_limit
+    )
 
 
 def _concerns(found: Explanation, note: str) -> bool:

@@ -19,11 +19,14 @@ from berth.api.meta import PodKey, PodUid
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
 from berth.core.batch.batch import Batch
+from berth.core.batch.holds.held_quota import HeldQuotas
 from berth.core.batch.order.fair_order import Place, Turn
 from berth.core.batch.reclaim.lenders import Lenders
 from berth.core.cluster.groups import Groups, GroupWait
 from berth.core.cluster.needed_members import needed_members
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.interface import LEVEL_NODES, Plugin
@@ -223,6 +226,19 @@ class Questions:
                 return Attempt(error(str(fault)))
             except QuantityError as fault:
                 return Attempt(error(f"pod {pod.key}: {fault}"))
+
+    def quota_set_aside(self, pod: Pod, attempt: Attempt) -> WaitCause | None:
+        """Return the cause if a pod's *attempt* has failed because its queue keeps quota for another job."""
+        plugin = self.profiles[pod.spec.scheduler_name].quota_plugin
+        if plugin is None or attempt.victims or not attempt.status.rejected:
+            return None
+        needed = self.needed_with(pod)
+        if plugin.name in (attempt.gated_by, attempt.status.plugin) and not attempt.post_filter:
+            refusal = self.cluster.attached(HeldQuotas).refusal(needed, self.now_s)
+            return refusal.cause if refusal else None
+        preemptor = Preemptor.of_group(needed, now_s=self.now_s)
+        is_behind = attempt.post_filter and self.cluster.preemptions.policy.explain_failure(preemptor).is_behind
+        return WaitCause(Wait.OWED_GUARANTEE) if is_behind else None
 
     def rooms_in_the_way(self, pod: Pod) -> list[Room]:
         """Return the held or kept rooms of others without which a rejected pod would get a node. Mostly none."""

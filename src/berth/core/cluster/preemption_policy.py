@@ -179,10 +179,12 @@ class Obstacle(NamedTuple):
     Attributes:
         text: a sentence for the preemptor's message, or empty.
         until_s: the time at which the policy will offer more.
+        is_behind: an older job of the preemptor's queue gets the guarantee first.
     """
 
     text: str = ""
     until_s: float = math.inf
+    is_behind: bool = False
 
 
 class Reclaim(NamedTuple):

@@ -33,6 +33,7 @@ _ROWS: Final = (
     ("free ports", "host port is taken"),
     ("pods? (anti-)?affinity|topology spread", "rules between pods"),
     ("node affinity|node selector|taint|were unschedulable", "no suitable node"),
+    (r"\d+ members exist", "lacks members"),
     ("(?i)members|minResources|minMember|minCount|pod ?group", "no room for the whole gang"),
 )
 

@@ -38,11 +38,11 @@ def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool) -> Obstacle:
         detail = f", which can give it {has} at most" if lack.largest else ""
     elif lack.kind in ("pieces", "full"):
         clause = f"its node does not have {asked} free"
-        advice = "ask for less, make room there, or give the DaemonSet a higher priority"
+        advice = "ask for less, make room there, or give the DaemonSet a higher priority, which evicts other pods"
         detail = f", which has {has} free" + ("" if may_preempt else ", and no less important pods")
     elif lack.kind == "pod-limit":
         clause = "its node has reached its limit of pods"
-        advice = "raise maxPods of its kubelet, or give the DaemonSet a higher priority"
+        advice = "raise maxPods of its kubelet, or give the DaemonSet a higher priority, which evicts other pods"
         detail = f", which may hold {counted(lack.largest or 0, 'pod')}"
     elif lack.kind == "combination":
         advice = "ask for less, or make room there"

@@ -65,6 +65,8 @@ class Finding(Part, frozen=True):
         command: carries out advice that is no repair.
         node: the one node that the evidence is about.
         is_secondary: the pod probably waits for another one.
+        is_lasting: the cause is a mistake of the job, behind one that would pass.
+        is_settled: after the *advice*, the job only has to wait. So no repair replaces that.
     """
 
     clause: str
@@ -76,6 +78,8 @@ class Finding(Part, frozen=True):
     command: str = ""
     node: str = ""
     is_secondary: bool = False
+    is_lasting: bool = False
+    is_settled: bool = False
 
 
 class UsualFix(Part, frozen=True):

@@ -14,7 +14,7 @@ from berth.core.cluster.dead_ends import dead_end_of
 from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.needed_members import devices_of
 from berth.core.cluster.refusals import Refusals
-from berth.core.cluster.wait_causes import Wait, cause_in, without_cause
+from berth.core.cluster.wait_causes import Wait, WaitCause, without_cause
 from berth.core.config.plugin_args import REFUSAL_FILTER
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME
 from berth.core.extending.doubts import adapters_of
@@ -24,15 +24,16 @@ from berth.core.plugins.dynamic_resources.claims import COLLIDED
 from berth.core.questions import Attempt, Cause, CycleError, Questions, Turn
 from berth.core.registry import IN_TREE
 from berth.tools.explain import claim_facts, last_attempt, network_facts, pod_facts, quota_facts
-from berth.tools.explain.document import HELD_ROOM, NOT_TRIED, TURN, VERSION, Because, Explanation, Fact, Finding, State
-from berth.tools.explain.findings import with_advice, with_evidence, with_finding, with_remedy
-from berth.tools.explain.kept_room import IS_PLACEHOLDER, KEPT_ROOM, of_kept_room, placeholder_text
+from berth.tools.explain.cause_order import finding_of, is_too_full, may_pass, ranked
+from berth.tools.explain.document import NOT_TRIED, VERSION, Because, Explanation, Fact, State
+from berth.tools.explain.findings import with_evidence, with_finding, with_remedy
+from berth.tools.explain.kept_room import IS_PLACEHOLDER, of_kept_room, placeholder_text
 from berth.tools.explain.last_attempt import advice_on_plugin, last_message
 from berth.tools.explain.leaving_pods import MOST_PODS_READ, with_leaving_pods
 from berth.tools.explain.node_scores import choice_text, node_scores
 from berth.tools.explain.obstacles import Obstacle
+from berth.tools.explain.own_mistakes import own_mistake
 from berth.tools.explain.repair import Repair
-from berth.tools.explain.room import is_larger_than_all_nodes
 from berth.tools.explain.sent_pods import is_sent, reachable_profiles, senders
 from berth.tools.explain.stated_causes import MAY_BE_OLD, StatedCauses
 from berth.tools.explain.survey import Survey
@@ -54,9 +55,8 @@ NOT_STARTED_YET: Final = "Its kubelet has not started it yet."
 
 _CLAIM_PLUGINS: Final = ("VolumeRestrictions", "NodeVolumeLimits", "VolumeBinding", "VolumeZone", "DynamicResources")
 _GATES: Final = "SchedulingGates"
-_PASSING: Final = ("quota-limit", HELD_ROOM, TURN, KEPT_ROOM, "group-room", "group-later")  # kinds of causes
 _NOT_JUDGED_HERE: Final = ("last-attempt", "other-scheduler")  # a copy lacks the objects, or the rules
-_OF_ROOM: Final = ("full", "pieces", "combination", "group-room", "group-topology")
+_OWN_ROOM: Final = WaitCause(Wait.OWN_ROOM)
 _PROMPT_S: Final = 5.0  # a scheduler that runs and is not swamped has tried a new pod by then
 _VICTIMS_MAY_RETURN: Final = (
     "A victim has another schedulerName. Unless a placeholder keeps the room, a separate kube-scheduler "
@@ -189,44 +189,28 @@ def with_stated_cause(found: Explanation, pod: Pod, stated: StatedCauses) -> Exp
         return found
     kind = found.because.kind
     cause = None if kind not in _NOT_JUDGED_HERE and stated.has_ended(pod) else stated.read(pod)
-    if cause and _gives_way(found.because, cause.kind) and (obstacle := stated.obstacle(pod)):
+    is_lasting = found.finding is not None and found.finding.is_lasting
+    if cause and not is_lasting and _is_unseen(found.because, cause.kind) and (obstacle := stated.obstacle(pod)):
         quoting = [found.finding.clause] if found.finding and kind == "last-attempt" else []
-        first = _waits(pod, replace(obstacle, more=(*obstacle.more, MAY_BE_OLD, *quoting)))
         facts = {name: getattr(found, name) for name in ("quota", "group", "claims", "limits", "quotes")}
-        return replace(first, message=last_message(pod), **facts)
+        bare = replace(_about(pod, "waiting", ""), message=last_message(pod), **facts)
+        return ranked(bare, set_aside=replace(obstacle, more=(*obstacle.more, MAY_BE_OLD, *quoting)))
     if found.state == "fits" and last_message(pod):
         return replace(found, summary=f"{found.summary} {_REFUSED}", cause=f"{found.cause} {_REFUSED}")
-    if cause and cause.kind in (Wait.HELD_QUOTA, Wait.TOO_LARGE) and _lacks_room_or_quota(found.because):
+    if cause and cause.kind in (Wait.HELD_QUOTA, Wait.TOO_LARGE) and may_pass(found.because) and not is_lasting:
         return with_evidence(found, f"at its last attempt, its scheduler said that {stated.worded(pod, cause).clause}")
-    return _led_by(found, cause.clause if cause and cause.kind is Wait.OWN_ROOM else stated.place_in_line(pod))
+    is_next = cause is not None and cause.kind is Wait.OWN_ROOM
+    return ranked(found, place=stated.worded(pod, _OWN_ROOM) if is_next else stated.place_in_line(pod))
 
 
-def _gives_way(because: Because, stated: Wait) -> bool:
-    """Say whether a stated cause replaces the one that a copy has found."""
+def _is_unseen(because: Because, stated: Wait) -> bool:
+    """Say whether a stated cause is about something that a copy cannot see, and that has stopped the pod."""
     if because.kind in _NOT_JUDGED_HERE:
         return True
     if stated is Wait.TOO_LARGE:  # a copy knows the nodes, which may have changed since
         return False
-    is_checked_first = stated is Wait.HELD_QUOTA and _is_too_full(because)
+    is_checked_first = stated is Wait.HELD_QUOTA and is_too_full(because)
     return is_checked_first or because.kind in ("fits", "preemption")
-
-
-def _is_too_full(because: Because) -> bool:
-    """Say whether the nodes are too full. If a pod may only use a pool of them, the kind names that rule instead."""
-    return because.kind in _OF_ROOM or (because.free is not None and because.kind != "quota-limit")
-
-
-def _lacks_room_or_quota(because: Because) -> bool:
-    return _is_too_full(because) or because.kind == "quota-limit"
-
-
-def _led_by(found: Explanation, clause: str) -> Explanation:
-    """Put a job's own hold, or its place in a line, before a cause that may pass."""
-    finding = found.finding
-    may_pass = _is_too_full(found.because) or found.because.kind in _PASSING
-    if not (clause and finding and may_pass) or clause in finding.clause:
-        return found
-    return with_finding(found, replace(finding, clause=f"{clause}; {finding.clause}"))
 
 
 def with_repairs(found: Explanation, repairs: Sequence[Repair], searched: str) -> Explanation:
@@ -244,8 +228,7 @@ def _about(pod: Pod, state: State, predicate: str) -> Explanation:
 
 
 def _waits(pod: Pod, obstacle: Obstacle) -> Explanation:
-    finding = Finding(obstacle.clause, obstacle.advice, evidence=obstacle.more, node=obstacle.node)
-    return with_finding(_about(pod, "waiting", ""), finding, obstacle.because)
+    return with_finding(_about(pod, "waiting", ""), finding_of(obstacle), obstacle.because)
 
 
 def _repeats(last: str, found: Explanation) -> bool:
@@ -347,7 +330,7 @@ def _pending(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
         obstacle = _of_last_attempt(questions, pod, "its scheduler reports", last_attempt.ON_COLLISION)
         return replace(_waits(pod, obstacle), message=last_message(pod))
     if kept := of_kept_room(questions, pod, viewer):
-        return replace(_waits(pod, _lasting_first(questions, pod, kept, viewer)), message=last_message(pod))
+        return replace(_waits(pod, kept), message=last_message(pod))
     if pod.spec.scheduler_name not in questions.profiles:
         return _waits(pod, _without_profile(questions, pod))
     return _tried(questions, pod, viewer)
@@ -363,21 +346,22 @@ def _tried(questions: Questions, pod: Pod, viewer: Viewer) -> Explanation:
     found = _not_fitting(questions, pod, attempt, viewer)
     stated = StatedCauses(questions, viewer)
     entry = questions.queue.groups.entry_of(pod) or questions.queue.get(pod.key)
-    if entry and _is_too_full(found.because) and (too_large := questions.too_large(entry)):
-        return with_advice(_led_by(found, too_large.clause), stated.worded(pod, too_large).advice)
-    obstacle = stated.present(pod, attempt)
-    if obstacle and found.because.kind == "quota-limit" and cause_in(attempt.status.message):  # it is over it anyway
-        found = with_evidence(found, obstacle.clause)
-    elif obstacle:
-        first = _waits(pod, _lasting_first(questions, pod, obstacle, viewer))
-        found = replace(first, message=found.message, nodes=found.nodes, preemption=found.preemption)
-    elif not attempt.victims and (refused := questions.cluster.attached(Refusals).cause(questions.cluster.info(pod))):
-        if found.because.subject == REFUSAL_FILTER:
-            return replace(_waits(pod, stated.worded(pod, refused)), message=found.message, nodes=found.nodes)
-        found = _led_by(found, refused.clause)
-    if entry and questions.held_room.of(entry.key) and not obstacle:
-        return _led_by(found, Wait.OWN_ROOM.value)
-    return _led_by(found, stated.place_in_line(pod)) if entry and questions.queue.is_parked(entry) else found
+    set_aside = stated.present(pod, attempt)
+    if set_aside and found.because.kind == "quota-limit" and questions.quota_set_aside(pod, attempt):
+        found = with_evidence(found, set_aside.clause)  # it is over the limit anyway
+        set_aside = None
+    mistake = own_mistake(questions, pod, set_aside.because if set_aside else found.because, viewer)
+    if not mistake and entry and is_too_full(found.because) and (too_large := questions.too_large(entry)):
+        return ranked(found, place=stated.worded(pod, too_large))
+    refused = None if set_aside or attempt.victims else questions.cluster.attached(Refusals).cause(questions.info(pod))
+    if refused and found.because.subject == REFUSAL_FILTER:
+        return replace(_waits(pod, stated.worded(pod, refused)), message=found.message, nodes=found.nodes)
+    if refused and not mistake:
+        found = ranked(found, place=stated.worded(pod, refused))
+    place = stated.place_in_line(pod) if entry and questions.queue.is_parked(entry) else None
+    if entry and questions.held_room.of(entry.key) and not set_aside:
+        place = stated.worded(pod, _OWN_ROOM)
+    return ranked(found, mistake=mistake, set_aside=set_aside, place=place)
 
 
 def _not_fitting(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) -> Explanation:
@@ -386,7 +370,7 @@ def _not_fitting(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewe
     if refusal := quota_facts.refusal_in(questions, pod, attempt):
         message = refusal.message() if attempt.gated_by else attempt.status.message
         obstacle = _with_idle_devices(questions, pod, quota_facts.of_refusal(questions, pod, refusal))
-        return replace(_waits(pod, _lasting_first(questions, pod, obstacle, viewer)), message=message)
+        return replace(_waits(pod, obstacle), message=message)
     return _rejected(questions, pod, attempt, viewer)
 
 
@@ -416,7 +400,6 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
         if no_reclaim not in obstacle.clause:
             obstacle = replace(obstacle, more=(*obstacle.more, no_reclaim))
         obstacle = _with_own_room(questions, pod, obstacle, viewer)
-        obstacle = _lasting_first(questions, pod, obstacle, viewer)
     obstacle = _with_idle_devices(questions, pod, obstacle)
     message = "" if attempt.gated_by else attempt.status.message
     if attempt.nominated and not viewer.sees_nodes:
@@ -427,16 +410,6 @@ def _rejected(questions: Questions, pod: Pod, attempt: Attempt, viewer: Viewer) 
     found = replace(_waits(pod, obstacle), message=message, nodes=nodes, preemption=preemption)
     is_mixed = any(each.pod.spec.scheduler_name != pod.spec.scheduler_name for each in attempt.victims)
     return replace(found, limits=(_VICTIMS_MAY_RETURN,)) if is_mixed else found
-
-
-def _lasting_first(questions: Questions, pod: Pod, obstacle: Obstacle, viewer: Viewer) -> Obstacle:
-    """If a pod is larger than every node, say that before an *obstacle* that may pass."""
-    if obstacle.because.kind not in _PASSING or pod.spec.scheduler_name not in questions.profiles:
-        return obstacle
-    if not is_larger_than_all_nodes(questions.cluster.table, questions.info(pod)):
-        return obstacle
-    lasting = Survey(questions, questions.verdicts(pod), viewer).cause()
-    return replace(lasting, more=(*lasting.more, obstacle.clause, *obstacle.more)) if lasting else obstacle
 
 
 def _of_awaited_volume(questions: Questions, pod: Pod) -> Obstacle | None:
@@ -484,7 +457,7 @@ def _with_own_room(questions: Questions, pod: Pod, obstacle: Obstacle, viewer: V
         return obstacle
     cause = hold.own_cause()
     text = cause.full_clause if viewer.sees_nodes else f"{cause.clause} on {viewer.nodes(list(set(hold.node_names)))}"
-    return replace(obstacle, advice=StatedCauses(questions).worded(pod, cause).advice, more=(*obstacle.more, text))
+    return replace(obstacle, more=(*obstacle.more, text))
 
 
 def _with_idle_devices(questions: Questions, pod: Pod, obstacle: Obstacle) -> Obstacle:
@@ -606,8 +579,8 @@ def _for_whole_gang(questions: Questions, pod: Pod, group: Group, alone: Obstacl
 
 
 def _group_advice(questions: Questions, pod: Pod, group: Group, cause: Cause) -> str:
-    if (said := cause_in(cause.sentence)) and said.kind is Wait.TURN:
-        return StatedCauses(questions).worded(pod, said).advice
+    if cause.awaits_turn:
+        return StatedCauses(questions).worded(pod, WaitCause(Wait.TURN)).advice
     if cause.kind == "quorum" and (advice := _advice_on_missing_members(questions, pod, group)):
         return advice
     if group.form is Form.KUEUE and cause.kind in _KUEUE_ADVICE:  # a Workload's minimum cannot be edited

@@ -74,7 +74,7 @@ def _obstacle(pod: Pod, in_the_way: Sequence[Pod], viewer: Viewer) -> Obstacle:
     clause = f"it would fit on {viewer.nodes([node])}, but Berth keeps that room for {listed(names)}"
     more = (f"room is also kept on {viewer.nodes(others)}",) if others else ()
     subject = next((each for each in names if each not in (OTHER_TEAM, _UNNAMED)), "")
-    advice = "wait until Berth has used or released the room, or give this pod a higher priority"
+    advice = "wait until Berth has used or released the room"
     return Obstacle(Because(KEPT_ROOM, subject=subject), clause, advice, more=more)
 
 

@@ -104,7 +104,9 @@ class KueueRefusals:
             return Refusal(f"it gets no quota: {quoted(message)}", advice, more)
         if queue and queue.spec.queueing_strategy == "StrictFIFO" and queue.status.pending_workloads > 1:
             clause = f'the ClusterQueue "{queue.metadata.name}" tries only its first Workload (StrictFIFO)'
-            return Refusal(clause, "wait for those before it, or give it a higher priority", more)
+            return Refusal(
+                clause, "wait for those before it, or give it a higher priority, which may evict others", more
+            )
         return Refusal("Kueue has not tried it yet", _CHECK_MANAGER, more)
 
     def _of_queues(self, namespace: str, name: str) -> Refusal | None:

@@ -82,7 +82,7 @@ class Obstacle(msgspec.Struct, frozen=True):
         detail: for the table of nodes.
         allowed: if the rule confines the pod to other nodes, a clause that names them.
         more: further clauses. They follow the first sentence, which has the cause and the remedy.
-        node: as in `Finding`.
+        node, is_settled: as in `Finding`.
     """
 
     because: Because
@@ -92,6 +92,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     allowed: str = ""
     more: tuple[str, ...] = ()
     node: str = ""
+    is_settled: bool = False
 
 
 class Obstacles:

@@ -14,7 +14,7 @@ from berth.core.batch.quotas.limits import Refusal, refusal_of
 from berth.core.batch.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
 from berth.core.batch.quotas.usage_history import Team
 from berth.core.cluster.preemption_policy import PROTECTED_CLASS, Preemptor
-from berth.core.cluster.wait_causes import Wait, cause_in
+from berth.core.cluster.wait_causes import Wait
 from berth.core.config.plugin_args import MODEL_FILTER
 from berth.core.questions import Attempt, Place, Questions, Turn
 from berth.tools.explain.document import Because, QuotaPlace
@@ -47,7 +47,7 @@ def refusal_in(questions: Questions, pod: Pod, attempt: Attempt) -> Refusal | No
         return None
     refusal = refusal_of(quotas, questions.needed_with(pod))
     said = f"{attempt.status.message} {attempt.cause.sentence if attempt.cause else ''}"
-    stated = cause_in(said)
+    stated = questions.quota_set_aside(pod, attempt) if refusal else None
     is_held = stated is not None and stated.kind is Wait.HELD_QUOTA  # that is checked before the limit
     return refusal if refusal and (is_held or refusal.reason in said) else None
 

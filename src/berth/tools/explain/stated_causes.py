@@ -4,14 +4,16 @@ The leader is asked for its present state. Any other view reads the pods' messag
 """
 
 import itertools
+import re
 from collections.abc import Iterator, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from berth.api.owner_groups import NAME_PREFIX
 from berth.api.pod import Pod
+from berth.api.requests import is_extended
 from berth.api.volcano import ELSEWHERE_ANNOTATION
 from berth.core.cluster.room_texts import workload_name
 from berth.core.cluster.wait_causes import OF_ANOTHER_NAMESPACE, Wait, WaitCause, cause_in
@@ -20,12 +22,14 @@ from berth.tools.explain.document import HELD_ROOM, TURN, Because
 from berth.tools.explain.events import Events
 from berth.tools.explain.last_attempt import ON_REFUSALS, advice_on, last_message
 from berth.tools.explain.obstacles import Obstacle
-from berth.tools.explain.words import SEES_ALL, Viewer
+from berth.tools.explain.own_mistakes import advice_on_domain
+from berth.tools.explain.words import SEES_ALL, Viewer, domain_noun
 
 MAY_BE_OLD: Final = "this cause is from its scheduler's last message, so it may be old"
+THEN_WAITS: Final = "it may then wait its turn, because another job goes first"
 
 _OF_ATTEMPTS: Final = ("FailedScheduling", "RoomKept", "RoomHeld", "RoomGivenUp")  # reasons of events
-_WAIT_OR_OUTRANK: Final = "wait until that has started, or give this job a higher priority"
+_WAIT: Final = "wait until that has started"
 _BACKFILL: Final = "a short job may also pass if its pods have activeDeadlineSeconds, and end before those in the way"
 _WAIT_BRIEFLY: Final = "wait, because that room is used or freed within minutes"
 
@@ -36,6 +40,7 @@ class _Words(NamedTuple):
     kind: str
     brief: str
     advice: str
+    clause: str = ""  # in place of the scheduler's
 
 
 class _Chain(NamedTuple):
@@ -51,20 +56,22 @@ _WORDS: Final = {
         "too large for its nodes",
         "ask for less, check its node selector and tolerations, or have nodes added; waiting does not help",
     ),
-    Wait.BEHIND: _Words(TURN, "behind {}", _WAIT_OR_OUTRANK),
+    Wait.BEHIND: _Words(TURN, "behind {}", _WAIT),
     Wait.REFUSED: _Words("refused", "{} refuses such pods", ON_REFUSALS),
     Wait.OWN_ROOM: _Words(HELD_ROOM, "room is held for it", "wait until the pods in the held room have ended"),
-    Wait.HELD_QUOTA: _Words(HELD_ROOM, "quota is held for {}", f"{_WAIT_OR_OUTRANK}; {_BACKFILL}"),
-    Wait.HELD_ROOM: _Words(HELD_ROOM, "room is held for {}", f"{_WAIT_OR_OUTRANK}; {_BACKFILL}"),
+    Wait.HELD_QUOTA: _Words(HELD_ROOM, "quota is held for {}", f"{_WAIT}; {_BACKFILL}"),
+    Wait.HELD_ROOM: _Words(HELD_ROOM, "room is held for {}", f"{_WAIT}; {_BACKFILL}"),
     Wait.LATE_ROOM: _Words(HELD_ROOM, "room is kept for {}", _WAIT_BRIEFLY),
     Wait.KEPT_ROOM: _Words(HELD_ROOM, "room is kept for {}", _WAIT_BRIEFLY),
-    Wait.OWED_GUARANTEE: _Words(HELD_ROOM, "behind an older job", _WAIT_OR_OUTRANK),
+    Wait.OWED_GUARANTEE: _Words(HELD_ROOM, "behind an older job", _WAIT),
     Wait.TURN: _Words(
         TURN,
         "behind the started {}",
         f'wait, or annotate it with {ELSEWHERE_ANNOTATION}: "true" if its own late members use other nodes',
     ),
 }
+_HELD: Final = (Wait.OWN_ROOM, Wait.HELD_ROOM, Wait.HELD_QUOTA)
+_DOMAINS: Final = re.compile(r"\bdomains? of ([\w./-]*\w)")
 _SUBJECTS: Final = {Wait.OWED_GUARANTEE: "its queue ", Wait.TURN: "it "}
 
 
@@ -111,6 +118,24 @@ class StatedCauses:
             return False
         return (pod.metadata.namespace, _plain(cause.job)) not in self._waiting_by_name
 
+    def meets_hold(self, pod: Pod) -> bool:
+        """Say whether the messages show that room or quota is held for a job that asks for the same kind of device."""
+        own = self._devices_of(pod)
+        return any(devices & own or not devices for devices in self._held_devices)
+
+    @cached_property
+    def _held_devices(self) -> set[frozenset[str]]:
+        by_job: dict[str, set[str]] = {}
+        read = cache(cause_in)
+        for pod in self._questions.waiting():
+            if (cause := read(last_message(pod))) and cause.kind in _HELD:
+                by_job.setdefault(self._questions.key_in_queue(pod), set()).update(self._devices_of(pod))
+        return set(map(frozenset, by_job.values()))
+
+    def _devices_of(self, pod: Pod) -> set[str]:
+        limits = (container.resources.limits or container.resources.requests for container in pod.spec.containers)
+        return {name for names in limits for name in names if is_extended(name)}
+
     def first_in_line(self, pods: Sequence[Pod]) -> Pod:
         """Return one of a workload's pods that does not wait behind another job, if any does not."""
         return next((pod for pod in pods if not self._chain(pod).behind), pods[0])
@@ -150,7 +175,9 @@ class StatedCauses:
 
     def present(self, pod: Pod, attempt: Attempt) -> Obstacle | None:
         """Return the obstacle of a pod whose *attempt* has failed only because something is set aside for others."""
-        said = cause_in(f"{attempt.status.message} {attempt.cause.sentence if attempt.cause else ''}")
+        if attempt.cause and attempt.cause.awaits_turn:  # that rule has its own words
+            return None
+        said = self._questions.quota_set_aside(pod, attempt)
         namespace = pod.metadata.namespace
         told = self._chain(pod).last
         if said is None:
@@ -160,34 +187,56 @@ class StatedCauses:
         else:
             rooms = []
         if room := next((room for room in rooms if room.cause(namespace) == told), rooms[0] if rooms else None):
-            end = room.explain(namespace).partition(" until ")[2]
-            return replace(self.worded(pod, room.cause(namespace)), more=(f"that lasts until {end}",))
-        return self.worded(pod, said) if said and said.kind is not Wait.TURN else None  # that rule has its own words
+            return replace(self.worded(pod, room.cause(namespace)), more=(f"that lasts {room.ending()}",))
+        return self.worded(pod, said) if said else None
 
     # -- words ----------------------------------------------------------------------------------------------------
 
     def worded(self, pod: Pod, cause: WaitCause) -> Obstacle:
-        words = _WORDS[cause.kind]
+        words = self._words(pod, cause)
         named = cause._replace(job=self._known_name(cause.job, pod))
-        clause = _SUBJECTS.get(cause.kind, "") + named.clause
-        return Obstacle(Because(words.kind, subject=named.job), clause, words.advice)
+        clause = words.clause or _SUBJECTS.get(cause.kind, "") + named.clause
+        is_settled = words.kind in (HELD_ROOM, TURN)
+        return Obstacle(Because(words.kind, subject=named.job), clause, words.advice, is_settled=is_settled)
+
+    def _words(self, pod: Pod, cause: WaitCause) -> _Words:
+        """The scheduler calls a job too large for three reasons. The rest of its message tells them apart."""
+        words = _WORDS[cause.kind]
+        message = self.message_of(pod) if cause.kind is Wait.TOO_LARGE else ""
+        device = min(self._devices_of(pod), default="") if "untolerated taint" in message else ""
+        if device and all(each.key.startswith("node.kubernetes.io/") for each in pod.spec.tolerations):
+            clause = f"it tolerates no taint, and the nodes without one have too little {device}, even when empty"
+            advice = f"tolerate the taint of the nodes with {device}; if they have none, ask for less"
+            return words._replace(brief="tolerates no taint", advice=advice, clause=clause)
+        if limit := _DOMAINS.search(message):
+            noun = domain_noun(limit[1])
+            clause = f"no {noun} holds its gang, even when it is empty"
+            return words._replace(brief=f"too large for a {noun}", advice=advice_on_domain(noun), clause=clause)
+        return words
 
     def obstacle(self, pod: Pod) -> Obstacle | None:
         """Word the cause in a pod's message. For a sleeper, it goes on with that of the first job in the line."""
         causes = [self.worded(pod, cause) for cause in self._chain(pod) if cause]
         return replace(causes[-1], clause="; ".join(each.clause for each in causes)) if causes else None
 
-    def place_in_line(self, pod: Pod) -> str:
-        """Return the clause of a pod whose message says that it sleeps, or else an empty text."""
-        behind = self._chain(pod).behind
-        return self.worded(pod, behind).clause if behind else ""
+    def place_in_line(self, pod: Pod) -> Obstacle | None:
+        """Word the cause of a pod whose message says that it sleeps."""
+        behind, last = self._chain(pod)
+        if behind is None:
+            return None
+        place = self.worded(pod, behind)
+        if last and last.kind in (Wait.TOO_LARGE, Wait.REFUSED):  # the older job will not start by waiting
+            return replace(place, advice=self.worded(pod, last).advice, is_settled=False)
+        return place
 
     def brief(self, pod: Pod) -> str:
         """Return the cause in a few words, or an empty text."""
         parts = []
         for cause in filter(None, self._chain(pod)):
             job = self._known_name(cause.job, pod)
-            parts.append(_WORDS[cause.kind].brief.format("another job" if job.endswith(OF_ANOTHER_NAMESPACE) else job))
+            parts.append(
+                self._words(pod, cause).brief.format("another job" if job.endswith(OF_ANOTHER_NAMESPACE) else job)
+            )
         return "; ".join(parts)
 
     def _known_name(self, job: str, reader: Pod) -> str:

@@ -11,6 +11,7 @@ import msgspec
 import numpy as np
 from msgspec.structs import replace
 
+from berth.api.requests import is_extended
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.preemption_policy import Preemptor
 from berth.core.framework.preemption.victim_units import evictable
@@ -120,6 +121,8 @@ class Survey:
         """Return the main obstacle, taken from the nodes that come closest to a fit. Return None if some node fits."""
         if not self._kinds or not all(kind.plugins for kind in self._kinds):
             return None
+        if (taint := self.missing_toleration()) and taint.is_settled:
+            return taint
         kinds = sorted(self._kinds, key=_distance_for_cause)
         for plugin in self._confining(kinds):
             inside = [kind for kind in kinds if plugin not in kind.statuses]
@@ -134,6 +137,21 @@ class Survey:
         if node := self._node_of_daemon(_rows(kinds)):
             return on_own_node(found, node, may_preempt=self._may_preempt(kinds[0].rows.item()))
         return found
+
+    def missing_toleration(self) -> Obstacle | None:
+        """Return the obstacle of a pod that tolerates none of the nodes with its devices, however full they are."""
+        device = next((name for name, amount in self._verdicts.pod.asked.items() if amount and is_extended(name)), "")
+        near = (kind for kind in self._kinds if set(kind.plugins) <= {FIT, _TAINTS, _CORDONS})
+        large = [kind for kind in near if not kind.distance.is_too_small]
+        taints = [kind.obstacles.get(_TAINTS) for kind in large]
+        kept = next((it for it in taints if it and it.advice == KEPT.advice), None)
+        if not (device and kept and all(it and kept.because.subject in it.because.subject for it in taints)):
+            return None
+        taint = f"the taint {kept.because.subject}".rstrip()
+        is_full = all(kind.plugins != [_TAINTS] for kind in large)
+        advice = f"tolerate {taint} if these nodes are meant for it" + "; it then waits for room there" * is_full
+        clause = f"it does not tolerate {taint} of the nodes that have {device}"
+        return replace(kept, clause=clause, advice=advice, is_settled=is_full)
 
     def _node_of_daemon(self, rows: Rows) -> str:
         """Return the name of the node if *rows* has only the one to which a DaemonSet has pinned the pod."""

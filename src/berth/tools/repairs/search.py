@@ -81,12 +81,16 @@ _WITHOUT_SPREAD: Final = Change("", "", {}, {}, partial(with_spec, patch={_SPREA
 
 
 class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """The settings of the search for repairs. *depth* is the most changes in one repair: 1, 2 or 3."""
+    """The settings of the search for repairs. *depth* is the most changes in one repair: 1, 2 or 3.
+
+    *allows* says which offers are tried.
+    """
 
     prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
     depth: int = 2
     show_all: bool = False
     time_s: float = 10.0
+    allows: Callable[[Offer], bool] = bool
 
 
 def find_repairs(
@@ -293,7 +297,7 @@ class _Search:
 
     def _bearable(self, offers: Iterable[Offer]) -> Iterator[Offer]:
         """Keep the waiting pod's requests above what its running replicas use."""
-        for offer in offers:
+        for offer in filter(self._options.allows, offers):
             if offer.kind == "request" and offer.subject in MEASURED:
                 yield from above_use(offer, decoded(self._prover.members[0], Pod), self._use)
             else:

@@ -105,7 +105,7 @@ class HeldQuotas:
                 used = at.booked.amounts.get(name, 0) + amounts.get(name, 0)
                 if name in amounts and 0 < (asked := unit.demand.get(name, 0)) <= limit < used + asked:
                     cause = WaitCause(Wait.HELD_QUOTA, name_for(held.owner, pods[0].pod.metadata.namespace))
-                    return Refusal(pods, cause.clause, Excess(at, name, used, asked, limit), amounts[name])
+                    return Refusal(pods, cause.clause, Excess(at, name, used, asked, limit), amounts[name], cause)
         return None
 
     def _may_pass(self, unit: Unit, held: HeldQuota, now_s: float) -> bool:

@@ -111,8 +111,10 @@ class Hold(Room, eq=False, kw_only=True):
         return self.entry.root if isinstance(self.entry, GroupEntry) else self.entry.info
 
     def explain(self, namespace: str) -> str:
-        end = f"until that starts, or until {time_text(self.until_s)} if no pod ends there"
-        text = f"{self.cause(namespace).clause}, {end}"
+        return f"{self.cause(namespace).clause}, {self.ending()}"
+
+    def ending(self) -> str:
+        text = f"until that starts, or until {time_text(self.until_s)} if no pod ends there"
         if self.step_at_s == math.inf or self.lent_until_s is None:
             return f"{text}. A pod of higher priority may use it"
         lent = f"a pod whose activeDeadlineSeconds and grace period end well before {time_text(self.lent_until_s)}"

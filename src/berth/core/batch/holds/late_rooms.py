@@ -67,7 +67,10 @@ class LateRoom(Room, eq=False, kw_only=True):
 
     def explain(self, namespace: str) -> str:
         owner = name_for(self.group, namespace)
-        return f"room is kept for the late members of the {owner}, until {time_text(self.until_s)} at the latest"
+        return f"room is kept for the late members of the {owner}, {self.ending()}"
+
+    def ending(self) -> str:
+        return f"until {time_text(self.until_s)} at the latest"
 
     def amounts_by_node(self) -> dict[str, Counter[str]]:
         return {name: Counter(pod.asked) for name, pod in zip(self.node_names, self.stand_ins, strict=True)}

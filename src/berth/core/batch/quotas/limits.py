@@ -12,6 +12,7 @@ from berth.core.batch.quotas.quotas import Excess, Quotas, Rule
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.changelog import Mark
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.wait_causes import WaitCause
 
 
 class Refusal(NamedTuple):
@@ -21,12 +22,14 @@ class Refusal(NamedTuple):
         reason: a clause that completes "because".
         excess: None if the pods may not use their queue at all.
         held: the part of the excess's use that is only held for a waiting unit.
+        cause: names that unit.
     """
 
     pods: Sequence[PodInfo]
     reason: str
     excess: Excess | None = None
     held: int = 0
+    cause: WaitCause | None = None
 
     @property
     def is_for_lack_of_nodes(self) -> bool:

@@ -271,7 +271,8 @@ class QuotaPolicy(PriorityPolicy):
             return Obstacle(reclaim_texts.WITHOUT_QUEUE)
         if not (levels := self._quotas.reclaim_levels(unit)):
             is_behind = any(self._quotas.is_due(unit, level) for level in unit.queue.path)
-            return Obstacle(reclaim_texts.behind_older_job(unit) if is_behind else reclaim_texts.not_due(unit))
+            text = reclaim_texts.behind_older_job(unit) if is_behind else reclaim_texts.not_due(unit)
+            return Obstacle(text, is_behind=is_behind)
         lacks = self._lacks(unit)
         self._follow_changes()
         lenders = self._lenders.of(unit, levels, preemptor)

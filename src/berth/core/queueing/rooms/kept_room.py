@@ -69,11 +69,15 @@ class Vacancy(Room, eq=False, kw_only=True):
         return WaitCause(Wait.KEPT_ROOM, name_for(self.group, namespace))
 
     def explain(self, namespace: str) -> str:
+        owner = name_for(self.group, namespace)
+        return f"room is kept for {len(self.stand_ins)} lost member(s) of the {owner} {self.ending()}"
+
+    def ending(self) -> str:
         end = f"until {time_text(self.until_s)} at the latest"
         if self.next_end_s < self.until_s and next(self.group.waiting(), None) is None:
             end = f"until {time_text(self.next_end_s)}, or until {time_text(self.until_s)} if a replacement is created"
         return (
-            f"room is kept for {len(self.stand_ins)} lost member(s) of the {name_for(self.group, namespace)} {end}. "
+            f"{end}. "
             f'To free it, lower the minimum of that PodGroup, or give it the annotation {ELASTIC_ANNOTATION}: "false"'
         )
 

@@ -57,7 +57,11 @@ class Room(msgspec.Struct, eq=False, kw_only=True):
 
     @abstractmethod
     def explain(self, namespace: str) -> str:
-        """Explain it to such a pod, with its end and the ways around it."""
+        """Explain it to such a pod, with its `ending`."""
+
+    @abstractmethod
+    def ending(self) -> str:
+        """Say until when it lasts, and what gets around it."""
 
     def is_for(self, pod: PodInfo) -> bool:
         """Return True if *pod* is the owner, or a member of it."""

@@ -95,6 +95,7 @@ class Cause(msgspec.Struct, frozen=True):
         placed, needed: the members that have found a node, and the members that must.
         member: the key of the member that the sentence is about, if any.
         is_proven: False if another search might succeed in the same cluster.
+        awaits_turn: the group would fit, but a started one goes first.
     """
 
     kind: str
@@ -103,6 +104,7 @@ class Cause(msgspec.Struct, frozen=True):
     needed: int = 0
     member: str = ""
     is_proven: bool = True
+    awaits_turn: bool = False
 
 
 class Decision(msgspec.Struct, frozen=True, eq=False):
