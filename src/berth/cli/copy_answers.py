@@ -35,7 +35,7 @@ from berth.tools.explain.explanation import (
     with_repairs,
     with_stated_cause,
 )
-from berth.tools.explain.findings import cause_key, precedence, with_advice, with_evidence, with_remedy, without_ids
+from berth.tools.explain.findings import cause_key, precedence, with_evidence, with_remedy, without_ids
 from berth.tools.explain.kept_room import KEPT_ROOM
 from berth.tools.explain.kueue_refusals import has_kueue_gate
 from berth.tools.explain.last_attempt import last_message
@@ -44,7 +44,7 @@ from berth.tools.explain.network_facts import network_notes
 from berth.tools.explain.overview import MAX_EXPLAINED, overview
 from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.real_use import MEASURED, RealUse
-from berth.tools.explain.stated_causes import THEN_WAITS, StatedCauses
+from berth.tools.explain.stated_causes import StatedCauses
 from berth.tools.explain.taints import HELD_BY_BERTH
 from berth.tools.explain.usual_steps import full_nodes, pods_on, usual_step
 from berth.tools.explain.words import counted
@@ -296,18 +296,16 @@ class CopyAnswers:
 
     def _completed(self, found: Explanation, time_s: float) -> Explanation:
         pod = self.world.pod(found.pod)
-        meets_hold = pod is not None and found.state == "waiting" and self._stated.meets_hold(pod)
-        if meets_hold and found.finding and not (_is_settled(found) or found.finding.advice.startswith("wait")):
-            found = with_advice(found, f"{found.finding.advice}; {THEN_WAITS}", command=found.finding.command)
         if pod and self._can_search(found):
             found = self._with_use(found if _is_settled(found) else self._with_usual_fix(found, pod), pod)
             if self._may_be_repaired(found) and time_s > 0:
-                found = self._with_repairs(found, pod, time_s, meets_hold=meets_hold)
+                found = self._with_repairs(found, pod, time_s)
             elif _is_settled(found) and may_pass(found.because) and not self._search.show_all:
                 found = replace(found, searched=_ON_MORE_ROOM)
+        found = self._stated.with_turn(found, pod) if pod else found
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
 
-    def _with_repairs(self, found: Explanation, pod: Pod, time_s: float, *, meets_hold: bool) -> Explanation:
+    def _with_repairs(self, found: Explanation, pod: Pod, time_s: float) -> Explanation:
         mistake = self._mistakes.get(found.pod)
         has_place = mistake is None and _has_place(found)
         options = replace(self._search, time_s=time_s)
@@ -315,6 +313,7 @@ class CopyAnswers:
             options = replace(options, allows=adds_room if _is_settled(found) else keeps_devices)
         repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
         judged = (each for each in repairs if all(map(self._is_judged, each.displaced)))
+        meets_hold = self._stated.meets_hold(pod)
         proven = [with_turn(each, meets_hold=meets_hold, has_place=has_place) for each in judged]
         searched = searched if proven or not repairs else ""
         if _is_settled(found) or (mistake and is_before_repairs(mistake, proven)):

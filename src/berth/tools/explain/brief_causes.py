@@ -33,7 +33,8 @@ _ROWS: Final = (
     ("free ports", "host port is taken"),
     ("pods? (anti-)?affinity|topology spread", "rules between pods"),
     ("node affinity|node selector|taint|were unschedulable", "no suitable node"),
-    (r"\d+ members exist", "lacks members"),
+    (r"\d+ members exist|enough sibling pods|waiting for minCount pods", "lacks members"),
+    (r"waiting for .* a PodGroup|PodGroup not found|does not exist, \d+ pod", "lacks its PodGroup"),
     ("(?i)members|minResources|minMember|minCount|pod ?group", "no room for the whole gang"),
 )
 

@@ -107,6 +107,8 @@ def explain(
         return _about(pod, "ended", "is being deleted, and needs no node.")
     with questions.asking():
         found = _placed(questions, placed, viewer, is_just_bound) if placed else _pending(questions, pod, viewer)
+    if with_queue and questions.held_room:
+        found = StatedCauses(questions).with_turn(found, pod)
     if found.state == "fits" and not with_queue:
         found = _if_neglected(found, pod, now_s or questions.now_s)
     visible = [each if viewer.sees_nodes else replace(each, node="") for each in repairs]

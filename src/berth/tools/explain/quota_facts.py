@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
-from berth.api.requests import quantity_text
+from berth.api.requests import is_extended, quantity_text
 from berth.core.batch.plugins.gpu_models import NO_LABEL
 from berth.core.batch.quotas.limits import Refusal, refusal_of
 from berth.core.batch.quotas.quotas import Excess, QuotaQueue, Quotas, Rule, Unit
@@ -67,7 +67,8 @@ def of_refusal(questions: Questions, pod: Pod, refusal: Refusal) -> Obstacle:
     adding = "add a node, " * excess.is_for_lack_of_nodes
     free = max(0, excess.limit - excess.used)
     because = Because("quota-limit", resource, excess.asked, excess.limit, free, excess.queue.name)
-    return Obstacle(because, clause, f"{waiting}{adding}ask for less, or have {raised} raised")
+    cutting = "" if waiting and is_extended(resource) else "ask for less, "  # a job needs its devices, and its place
+    return Obstacle(because, clause, f"{waiting}{adding}{cutting}or have {raised} raised")
 
 
 def with_models(questions: Questions, pod: Pod, obstacle: Obstacle) -> Obstacle:

@@ -146,7 +146,9 @@ class Room:
         offer = f"the largest {node} has {quantity_like(resource, largest, asked)}" if largest else f"no {node} has any"
         clause = f"it can never fit here: it asks for {amount_text(resource, asked)}, and {offer}{beside}"
         advice = f"add a node with {'more ' * bool(largest)}{resource_text(resource)}"
-        if largest and not is_extended(resource):
+        if largest and is_extended(resource):
+            advice = f"{advice}, or split the work into pods that ask for at most {largest}"
+        elif largest:
             advice = f"ask for less, or {advice}"
         return Obstacle(Because("too-large", resource, asked, largest), clause, advice)
 

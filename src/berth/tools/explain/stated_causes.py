@@ -18,19 +18,20 @@ from berth.api.volcano import ELSEWHERE_ANNOTATION
 from berth.core.cluster.room_texts import workload_name
 from berth.core.cluster.wait_causes import OF_ANOTHER_NAMESPACE, Wait, WaitCause, cause_in
 from berth.core.questions import Attempt, Questions
-from berth.tools.explain.document import HELD_ROOM, TURN, Because
+from berth.tools.explain.document import HELD_ROOM, TURN, Because, Explanation
 from berth.tools.explain.events import Events
+from berth.tools.explain.findings import with_evidence
 from berth.tools.explain.last_attempt import ON_REFUSALS, advice_on, last_message
 from berth.tools.explain.obstacles import Obstacle
 from berth.tools.explain.own_mistakes import advice_on_domain
 from berth.tools.explain.words import SEES_ALL, Viewer, domain_noun
 
 MAY_BE_OLD: Final = "this cause is from its scheduler's last message, so it may be old"
-THEN_WAITS: Final = "it may then wait its turn, because another job goes first"
 
+_TURN_AFTER_CHANGE: Final = "room or quota is held for another job, so after a change it may still wait its turn"
 _OF_ATTEMPTS: Final = ("FailedScheduling", "RoomKept", "RoomHeld", "RoomGivenUp")  # reasons of events
 _WAIT: Final = "wait until that has started"
-_BACKFILL: Final = "a short job may also pass if its pods have activeDeadlineSeconds, and end before those in the way"
+_BACKFILL: Final = "new jobs may pass if their pods have activeDeadlineSeconds, and end before the pods in the way"
 _WAIT_BRIEFLY: Final = "wait, because that room is used or freed within minutes"
 
 
@@ -118,13 +119,21 @@ class StatedCauses:
             return False
         return (pod.metadata.namespace, _plain(cause.job)) not in self._waiting_by_name
 
+    def with_turn(self, found: Explanation, pod: Pod) -> Explanation:
+        """Warn that untried advice may not start a pod at once."""
+        finding = found.finding
+        is_open = finding and found.state == "waiting" and not (finding.is_settled or finding.is_tried)
+        return with_evidence(found, _TURN_AFTER_CHANGE) if is_open and self.meets_hold(pod) else found
+
     def meets_hold(self, pod: Pod) -> bool:
-        """Say whether the messages show that room or quota is held for a job that asks for the same kind of device."""
+        """Say whether room or quota is held for a job that asks for the same kind of device."""
         own = self._devices_of(pod)
         return any(devices & own or not devices for devices in self._held_devices)
 
     @cached_property
     def _held_devices(self) -> set[frozenset[str]]:
+        if holds := self._questions.held_room:
+            return {frozenset().union(*(self._devices_of(it.pod) for it in hold.entry.members)) for hold in holds}
         by_job: dict[str, set[str]] = {}
         read = cache(cause_in)
         for pod in self._questions.waiting():

@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from berth.api.requests import is_extended
 from berth.tools.explain.repair import Repair
-from berth.tools.explain.stated_causes import THEN_WAITS
 from berth.tools.repairs.changes import Offer
 
+_THEN_WAITS: Final = "it may then wait its turn, because another job goes first"
 _PASSES: Final = "it then takes room that is held for another job"
 _LOSES_PLACE: Final = "as a new job, it loses its place in the queue"
 
@@ -29,5 +29,5 @@ def with_turn(repair: Repair, *, meets_hold: bool, has_place: bool) -> Repair:
         remarks = [_PASSES] * meets_hold
     else:
         is_recreated = "you" in repair.who.split(" and ")
-        remarks = [_LOSES_PLACE] * (has_place and is_recreated) + [THEN_WAITS] * (meets_hold and "node" not in kinds)
+        remarks = [_LOSES_PLACE] * (has_place and is_recreated) + [_THEN_WAITS] * (meets_hold and "node" not in kinds)
     return replace(repair, text="; ".join((repair.text, *remarks)))

@@ -181,8 +181,9 @@ class HeldRoom:
         pods = entry.members or (entry.info,)  # a group has members only from its first attempt on
         since_s = wait.since_s if wait else waits_since_s(pods, self._clock())
         has_run = isinstance(entry, GroupEntry) and (entry.job_since_s < since_s or entry.root.scheduled > 0)
-        is_judged = wait is not None or has_run
+        gated_s = (entry.initial_attempt_timestamp_s or 0.0) - entry.timestamp_s  # as at its queue's limit
         for hold in holds:
+            is_judged = wait is not None or has_run or (not entry.is_group and gated_s > hold.overtaking.wait_s)
             passes = hold is own or (bool(oldest) and any(pod.uid in oldest for pod in hold.awaited))
             if is_judged and not hold.is_due and hold.entry.info.priority == entry.info.priority:
                 judge = hold.overtaking.goes_first if entry.is_group else hold.overtaking.passes_by_standing
