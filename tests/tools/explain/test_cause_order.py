@@ -72,8 +72,10 @@ def test_a_correction_says_that_the_job_may_then_wait_its_turn():
     views = Views(world)
     pod = pod_of(world, "wide")
     of_tenant = views.tenant("a").about_many([pod]).causes[0].example
-    for found in (views.about(pod)["leader"], of_tenant, with_remedies(world, "wide")):
+    for found in (views.about(pod)["leader"], of_tenant):
         assert "wait its turn" in found.summary
+    by_kind = {each.kind: each.text for each in with_remedies(world, "wide", show_all=True).repairs}
+    assert "wait its turn" in by_kind["request"]
 
 
 def test_without_a_hold_a_correction_has_no_such_warning():
