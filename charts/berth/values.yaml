@@ -57,13 +57,13 @@ record:
 podGroups:
   builtIn: false  # PodGroups of scheduling.k8s.io: sets the feature gates. The API server must serve them.
   coscheduling: false  # PodGroups of scheduling.x-k8s.io: adds the plugin Coscheduling to all profiles, unless one enables it
-  volcano: false  # PodGroups of scheduling.volcano.sh: adds VolcanoGangs in the same way
+  volcano: false  # PodGroups of scheduling.volcano.sh: adds the plugin VolcanoGangs to all profiles, unless one enables it
   forOwners: false  # a Job or StatefulSet with the annotation group-min-member gets a PodGroup. Implies volcano.
-  kueue: false  # the pods of a Workload that Kueue has admitted: adds KueueGangs in the same way
+  kueue: false  # the pods of a Workload that Kueue has admitted: adds the plugin KueueGangs to all profiles, unless one enables it
 
 # Guarantees, limits and a fair order for teams.
 quotas:
-  from: ""  # ElasticQuota or Volcano: adds CapacityScheduling in the same way. Volcano implies podGroups.volcano.
+  from: ""  # ElasticQuota or Volcano: adds CapacityScheduling to all profiles, unless one enables it. Volcano implies podGroups.volcano.
   halfLife: ""  # after it, past use counts half in the turn of teams. Empty: 4h. 0s: only the present use counts.
   modelLabel: ""  # the node label that tells GPU models apart, such as nvidia.com/gpu.product. Quotas can then name a model.
   packing: true  # with quotas, pods with devices fill nodes, so that large jobs find whole ones. Other pods still spread.
@@ -73,11 +73,11 @@ quotas:
 
 # Places gangs in the fewest racks, and keeps their hard limits.
 topology:
-  enabled: false  # adds NetworkTopology in the same way. Without levels, Volcano's HyperNodes describe the network.
+  enabled: false  # adds NetworkTopology to all profiles, unless one enables it. Without levels, Volcano's HyperNodes describe the network.
   levels: []  # node labels, the widest first, such as [example.com/block, example.com/rack]; implies enabled
 
 packing:
-  score: false  # strands fewer GPUs and other devices: adds the plugin DevicePacking in the same way
+  score: false  # strands fewer GPUs and other devices: adds the plugin DevicePacking to all profiles, unless one enables it
   # A CronJob that evicts pods to empty nodes, within their disruption budgets. Each move is simulated first.
   moves:
     enabled: false

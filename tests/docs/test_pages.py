@@ -56,3 +56,12 @@ def test_the_pages_name_the_image_that_the_chart_uses() -> None:
         tag for page in PAGES for tag in re.findall(r"(?:berth:|image\.tag=)(\d[\w.]*\d)", page.read_text("utf-8"))
     }
     assert named == {chart["appVersion"]}
+
+
+def test_the_page_on_labels_has_every_released_label_and_annotation() -> None:
+    surface = (ROOT / "hack" / "release" / "surface.txt").read_text("utf-8")
+    keys = re.findall(r"^key berth\.dev/(\S+)$", surface, re.MULTILINE)
+    page = (render.DOCS / "reference" / "labels.md").read_text("utf-8")
+    first_cells = " ".join(re.findall(r"^\| (.+?) \|", page, re.MULTILINE))
+    assert keys
+    assert [key for key in keys if f"`{key}`" not in first_cells] == []
