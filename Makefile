@@ -68,7 +68,7 @@ ifneq ($(shell $(PRESENT)),$(shell $(WANTED)))
 endif
 endif
 
-demo: runtime ## schedule some pods in a sandbox cluster, and show their nodes
+demo: runtime ## schedule some pods in a sandbox cluster, and ask why one waits
 	@$(BIN)/berth demo $(ARGS)
 
 sandbox: runtime ## the demo's cluster, kept running

@@ -119,7 +119,7 @@ def commands() -> Iterator[str]:
     yield from (f"program {name}" for name in project["scripts"])
     yield from (f"entry point {group} {name}" for group, named in project["entry-points"].items() for name in named)
     yield f"entry point group {ENTRY_POINT_GROUP}"
-    yield from (f"command {name}" for name in cli._LISTED)
+    yield from (f"command {name}" for name in (*cli._LISTED, *cli._ALIASES))
     for name in cli.COMMANDS:
         with patch.object(ArgumentParser, "print_help", autospec=True) as asked:
             _, text = _run(name, "--help")

@@ -111,10 +111,9 @@ def test_help_starts_with_the_commands(
     assert ran == []
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("Berth is a Kubernetes scheduler")
-    assert len(lines) < 24
     assert max(map(len, lines)) <= 80
-    commands = lines[lines.index("Commands:") + 1 :]
-    assert [line.split()[0] for line in commands[:-1]] == [*COMMANDS, "version"]
+    assert [line.split()[0] for line in lines if line.startswith(" ")] == [*COMMANDS, "version"]
+    assert lines[lines.index("Try it without a cluster:") + 1].split()[0] == "demo"
 
 
 ENDED_WHILE_IMPORTING = """
@@ -160,14 +159,13 @@ def test_a_name_that_the_locale_lacks_is_printed_with_escapes(tmp_path):
 def test_without_words_the_scheduler_runs_only_in_a_pod(ran, monkeypatch, capsys, host, code):
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", host)
     assert main([]) == code
-    assert ("Commands:" in capsys.readouterr().err) == (not ran)
+    assert ("Usage:" in capsys.readouterr().err) == (not ran)
 
 
 @pytest.mark.parametrize(
     ("line", "meant", "code"),
     [
         ("simulat", "simulate", 1),
-        ("why", "explain", 1),
         ("--confg a", "--config", 1),
         ("doctor --rbacc", "--rbac", 1),
         ("simulate example --drian n1", "--drain", 2),
@@ -191,3 +189,10 @@ def test_each_price_has_a_line_in_the_help(capsys):
         main(["explain", "--help"])
     lines = capsys.readouterr().out.partition("default prices:\n")[2].partition("\n\n")[0].splitlines()
     assert [line.partition("=")[0].strip() for line in lines] == list(PRICE_LIST)
+
+
+@pytest.mark.parametrize("words", [["why", "--help"], ["help", "why"]])
+def test_why_is_another_name_of_explain(capsys, words):
+    with pytest.raises(SystemExit):
+        main(words)
+    assert capsys.readouterr().out.startswith("usage: berth explain")

@@ -1,7 +1,7 @@
 """The parts that state measured figures. They are made from the results file of ``make bench``."""
 
 from hack.bench import results
-from hack.bench.results import BERTH, REQUESTS_PER_S, UPSTREAM, Scene
+from hack.bench.results import BERTH, UPSTREAM, Scene
 from hack.pages.parts.markdown import table
 
 RATE = "pods_per_s_with_events"
@@ -15,20 +15,17 @@ def headline() -> str:
     run = results.read()
     scenes = run.measured()
     large = [scene for scene in scenes.values() if scene.nodes == max(each.nodes for each in scenes.values())]
-    small = min(scenes.values(), key=lambda scene: scene.nodes)
-    rates = [ratio for scene in large for ratio in scene.ratios(RATE)]
     costs = [ratio for scene in large for ratio in scene.ratios(CPU)]
     lone = [ratio for scene in run.measured(has_arrivals=True).values() for ratio in scene.ratios(CPU)]
     most = max(lone, default=0)
-    loss = f" It loses if pods arrive one by one in a small cluster: it then needs up to {most:.1f} times the CPU."
-    fewest = min(len(scene.rounds) for scene in scenes.values())
-    rounds = "one round" if fewest == 1 else f"{fewest} rounds"
+    loss = f" If pods arrive one by one in a small cluster, it needs up to {most:.1f} times as much."
+    ceilings = [float(scene.pods_per_s) for scene in run.ceilings.values() if scene.nodes == large[0].nodes]
+    ceiling = f"Berth's one thread tops out at {_span(ceilings, '.0f')} pods a second. " if ceilings else ""
     return (
-        f"On {_count(large[0].nodes)} nodes, Berth places pods {_span(rates, '.1f')} times as fast as "
-        f"kube-scheduler, with {_span(costs, '.0%')} of its CPU time. On {_count(small.nodes)} nodes, "
-        f"it is {_span(small.ratios(RATE), '.1f')} times as fast.{loss * (most > 1)}\n"
-        f"That is from {rounds} with `qps: {REQUESTS_PER_S}`, on {run.hardware}. "
-        "The API server and etcd shared them, which favours the scheduler that needs less CPU."
+        f"On {_count(large[0].nodes)} nodes, Berth needs {_span(costs, '.0%')} of kube-scheduler's CPU time."
+        f"{loss * (most > 1)}\n"
+        f"That is on {run.hardware}, shared with the API server. "
+        f"{ceiling}With many cores, kube-scheduler may be faster."
     )
 
 

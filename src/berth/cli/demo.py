@@ -1,4 +1,4 @@
-"""`berth demo`: schedules a few Deployments in a sandbox cluster, and prints the node of each pod.
+"""`berth demo`: schedules a few Deployments in a sandbox cluster, and asks why one pod waits.
 
 The scheduler runs as in production: as a separate process that gets only a kubeconfig.
 """
@@ -40,6 +40,7 @@ _DEPLOYMENTS: Final = "/apis/apps/v1/namespaces/default/deployments"
 _PODS: Final = "/api/v1/namespaces/default/pods"
 _DEADLINE_S: Final = 60.0  # the demo takes a few seconds, also on a slow machine
 _POLL_S: Final = 0.1  # often enough for a smooth progress bar
+_SEARCH_S: Final = 3  # for remedies; the first one takes under a second
 _STOP_S: Final = 10.0  # for the scheduler's orderly end, before it is killed
 _INTERRUPTED: Final = 130  # the exit code that shells expect after Ctrl-C
 
@@ -48,7 +49,7 @@ def demo_parser() -> argparse.ArgumentParser:
     parser = FlagParser(
         prog=called("demo"),
         example="--kubeconfig demo.kubeconfig",
-        description="Schedule some pods in a sandbox cluster, and show their nodes.",
+        description="Schedule some pods in a sandbox cluster, and ask why one waits.",
     )
     parser.add_argument(
         "--kubeconfig", type=Path, metavar="FILE", help="where to write one (default: a new temporary folder)"
@@ -80,7 +81,8 @@ def _run(console: Console, kubeconfig: Path, log: Path, *, keep: bool) -> int:
     with SandboxProcess(SandboxOptions(nodes=demo_nodes(), kubeconfig=kubeconfig)):
         console.print("[bold]2[/] the scheduler: berth run --kubeconfig … --leader-elect=false")
         with _scheduler(kubeconfig, log) as scheduler:
-            code = asyncio.run(_show(console, kubeconfig, scheduler))
+            waiting = asyncio.run(_show(console, kubeconfig, scheduler))
+            code = _ask_why(console, kubeconfig, waiting) if waiting else 1
             if (ended := scheduler.poll()) is not None:
                 console.print(f"the scheduler ended with code {ended}:")
                 console.print(escape(log.read_text(encoding="utf-8", errors="replace")), soft_wrap=True)
@@ -145,7 +147,8 @@ def demo_nodes() -> tuple[HollowNode, ...]:
     return (*alike[:-_GPU_NODES], *pool)
 
 
-async def _show(console: Console, kubeconfig: Path, scheduler: subprocess.Popen[bytes]) -> int:
+async def _show(console: Console, kubeconfig: Path, scheduler: subprocess.Popen[bytes]) -> str:
+    """Schedule the workloads. Returns the name of the one pod that waits, or nothing if the result is another."""
     keeper = await CredentialKeeper.open(Kubeconfig(str(kubeconfig)))
     async with ApiSession(keeper) as session:
         workloads = yaml.safe_load(files("berth.cli").joinpath("demo_workloads.yaml").read_text(encoding="utf-8"))
@@ -161,7 +164,15 @@ async def _show(console: Console, kubeconfig: Path, scheduler: subprocess.Popen[
         for pod in waiting:
             console.print(f"  [bold]{pod['metadata']['name']}[/] waits: {escape(_why(pod))}", soft_wrap=True)
     decided = len(pods) == total and all(pod["spec"].get("nodeName") or _why(pod) for pod in pods)
-    return 0 if decided and len(waiting) == 1 else 1
+    return str(waiting[0]["metadata"]["name"]) if decided and len(waiting) == 1 else ""
+
+
+def _ask_why(console: Console, kubeconfig: Path, pod: str) -> int:
+    console.print(f"[bold]5[/] kubectl why {pod}")
+    command = [sys.executable, "-m", "berth", "explain", pod, f"--kubeconfig={kubeconfig}", f"--time={_SEARCH_S}"]
+    code = subprocess.run(command, check=False).returncode  # noqa: S603 - ourselves
+    console.print()
+    return code
 
 
 async def _apply(session: ApiSession, workload: dict[str, Any]) -> None:

@@ -17,26 +17,36 @@ from importlib import import_module
 from types import ModuleType
 
 # Each command is a function in the module of its name. Modules are imported on demand, to save memory.
-COMMANDS = {
-    "run": "schedule pods, with the flags of kube-scheduler (the default)",
-    "explain": "say why a pod waits and what helps, or why it has its node",
-    "jobs": "list running and waiting jobs, and those that could be evicted",
-    "queues": "show the teams' guarantees and use, and whose turn it is",
-    "simulate": "try other pods, nodes or configurations on a cluster's copy",
-    "size": "count the nodes that manifests need, without a cluster",
-    "move": "carry out a plan that evicts pods to make room for another",
-    "release-holds": "remove placeholders and taints that a killed Berth has left",
-    "ui": "show waiting pods, nodes and decisions in a browser",
-    "config": "check, show or compare configuration files",
-    "dump": "write all that scheduling needs to a file, without secrets",
-    "replay": "repeat recorded decisions, also with another configuration",
-    "doctor": "check that Berth can work in a cluster",
-    "plugin": "write a new plugin, or list plugins",
-    "operator": "write the status of the PodGroups of scheduling.x-k8s.io",
-    "example": "print the files of the built-in cluster 'example'",
-    "demo": "schedule some pods in a sandbox cluster, and show their nodes",
-    "sandbox": "run a sandbox cluster for kubectl",
+_GROUPS = {
+    "Try it without a cluster": {
+        "demo": "schedule some pods in a sandbox cluster, and ask why one waits",
+        "sandbox": "run a sandbox cluster for kubectl",
+        "example": "print the files of the built-in cluster 'example'",
+    },
+    "Ask about a cluster": {
+        "explain": "say why a pod waits, or has its node; 'why' does the same",
+        "jobs": "list running and waiting jobs, and those that could be evicted",
+        "queues": "show the teams' guarantees and use, and whose turn it is",
+        "ui": "show waiting pods, nodes and decisions in a browser",
+        "dump": "write all that scheduling needs to a file, without secrets",
+    },
+    "Prepare a change": {
+        "simulate": "try other pods, nodes or configurations on a cluster's copy",
+        "size": "count the nodes that manifests need, without a cluster",
+        "replay": "repeat recorded decisions, also with another configuration",
+        "config": "check, show or compare configuration files",
+        "plugin": "write a new plugin, or list plugins",
+    },
+    "Operate": {
+        "run": "schedule pods, with the flags of kube-scheduler (the default)",
+        "operator": "create PodGroups, and write their status and that of Queues",
+        "doctor": "check that Berth can work in a cluster",
+        "move": "carry out a plan that evicts pods to make room for another",
+        "release-holds": "remove placeholders and taints that a killed Berth has left",
+    },
 }
+COMMANDS = {name: what for group in _GROUPS.values() for name, what in group.items()}
+_ALIASES = {"why": "explain"}
 _ABOUT = "Berth is a Kubernetes scheduler with gangs and quotas. It says why pods wait."
 _LISTED = {**COMMANDS, "version": "print the version"}
 _KILLED = 128  # plus the signal's number: the exit code that shells expect
@@ -87,13 +97,14 @@ def _run(words: list[str]) -> int:
         print(_overview(), end="", file=sys.stderr)
         return 1
     if words and words[0] in _HELP:
-        if not words[1:] or words[1] not in COMMANDS:
+        if not words[1:] or words[1] not in (*COMMANDS, *_ALIASES):
             print(_overview(), end="")
             return 0
         words = [words[1], "--help"]
     elif words == ["version"]:
         words = ["run", "--version"]
     command = words.pop(0) if words and not words[0].startswith("-") else "run"
+    command = _ALIASES.get(command, command)
     if command not in COMMANDS:
         print(f"Error: unknown command {command!r}; {_hint(command)}", file=sys.stderr)
         return 1
@@ -105,7 +116,7 @@ def _run(words: list[str]) -> int:
 def _hint(command: str) -> str:
     from berth.core.config.faults import closest  # noqa: PLC0415 - see the module's docstring
 
-    meant = "explain" if command == "why" else closest(command, [*_LISTED, "help"])
+    meant = closest(command, [*_LISTED, *_ALIASES, "help"])
     return f"did you mean {meant}?" if meant else f"there are: {', '.join(_LISTED)}"
 
 
@@ -125,7 +136,8 @@ def _imported(module: str) -> ModuleType:
 
 
 def _overview(program: str = "berth") -> str:
-    """The list of commands. With a prompt, it fits on 24 lines of 80 columns."""
-    listed = "\n".join(f"  {name:15}{what}" for name, what in _LISTED.items())
+    """The list of commands. It fits into 80 columns."""
+    titles = {next(iter(group)): f"\n{title}:\n" for title, group in _GROUPS.items()}
+    listed = "".join(f"{titles.get(name, '')}  {name:15}{what}\n" for name, what in _LISTED.items())
     more = f"'{program} COMMAND --help' lists a command's flags. Try '{program} demo'."
-    return f"{_ABOUT}\nUsage: {program} [command] [flags]\nCommands:\n{listed}\n{more}\n"
+    return f"{_ABOUT}\nUsage: {program} [command] [flags]\n{listed}\n{more}\n"

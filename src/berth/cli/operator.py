@@ -20,7 +20,7 @@ def operator_parser() -> argparse.ArgumentParser:
     parser = FlagParser(
         prog=called("operator"),
         example="--api volcano",
-        description="Write phase and counts of custom PodGroups, and of Volcano's Queues.",
+        description="Write the status of custom PodGroups and of Volcano's Queues. It can create Volcano's PodGroups.",
     )
     parser.add_argument(
         "--api",

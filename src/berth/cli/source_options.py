@@ -79,14 +79,35 @@ def add_scheduler_options(parser: ArgumentParser) -> Callable[..., object]:
         help=f"the scheduler's configuration, or '{DEFAULT_CONFIG}'",
     )
     add("--emulated-version", metavar="VERSION", help="decide as this Kubernetes does; default: that of the source")
-    add("--feature-gates", action="append", default=[], metavar="NAME=BOOL", help="as for berth run")
-    add("--held-room", action="append", default=[], metavar="NAME=DURATION", help="as for berth run")
-    add("--job-rules", default="", metavar="RELEASE", help="as for berth run")
-    add("--cluster-grows", action="store_true", help="as for berth run")
-    add("--autoscaler-patience", default="", metavar="DURATION", help="as for berth run")
-    add("--eviction-delay", default="", metavar="DURATION", help="as for berth run")
-    add("--plugin", action="append", default=[], metavar="MODULE:CLASS", help="as for berth run")
-    add("--plugin-dir", default="", metavar="FOLDER", help="as for berth run")
+    add("--feature-gates", action="append", default=[], metavar="NAME=BOOL", help="turn a feature gate on or off")
+    add(
+        "--held-room",
+        action="append",
+        default=[],
+        metavar="NAME=DURATION",
+        help="change a time of held room, as in forGangsAfter=0s",
+    )
+    add(
+        "--job-rules",
+        default="",
+        metavar="RELEASE",
+        help="v0.4 for that release's rules for restarts and operators' jobs",
+    )
+    add("--cluster-grows", action="store_true", help="decide as if a node autoscaler added nodes")
+    add(
+        "--autoscaler-patience",
+        default="",
+        metavar="DURATION",
+        help="time after which a gang that new nodes have not helped pauses",
+    )
+    add(
+        "--eviction-delay",
+        default="",
+        metavar="DURATION",
+        help="time for which a pod waits for a new node before it evicts others",
+    )
+    add("--plugin", action="append", default=[], metavar="MODULE:CLASS", help="load this plugin")
+    add("--plugin-dir", default="", metavar="FOLDER", help="load the plugins in this folder's Python files")
     return add
 
 
