@@ -52,7 +52,7 @@ from berth.tools.repairs.mistakes.case import Mistake
 from berth.tools.repairs.mistakes.table import is_before_repairs, main_mistake, mistakes_of, with_mistake
 from berth.tools.repairs.prices import DEFAULT_PRICES
 from berth.tools.repairs.search import SearchOptions, find_repairs
-from berth.tools.repairs.turns import adds_room, keeps_devices, with_turn
+from berth.tools.repairs.turns import adds_room, keeps_devices, restores_room, with_turn
 
 _ONE_BY_ONE: Final = "Each pod is tried alone. To see if all fit together, use berth simulate."
 _ONE_NAMESPACE: Final = "You may not list all nodes and pods. So only one namespace was read, and no remedy was tried."
@@ -60,6 +60,7 @@ _ONLY_QUOTED: Final = "The time was up before all pods were tried. For the other
 _GAP: Final = "No source has the "
 _GAPS_OF_ALL: Final = (f"{_GAP}Node ", f"{_GAP}DaemonSet ")  # other missing objects concern only the pods that use them
 _BEYOND_THE_COPY: Final = ("last-attempt", "not-tried", KEPT_ROOM, HELD_ROOM, TURN)  # kinds of causes
+_ONLY_MORE_ROOM: Final = "It only has to wait, so the search was limited to nodes and quotas."
 _ON_MORE_ROOM: Final = "To see how many more nodes would start it, add --all."
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
@@ -278,11 +279,7 @@ class CopyAnswers:
         return group is None or namespace in self.world.source.refused.get(group.kind.plural, [namespace])
 
     def _may_be_repaired(self, found: Explanation) -> bool:
-        """Return True if a search for repairs is useful. A job that only has to wait gets one only on request."""
-        return (self._search.show_all or not _is_settled(found)) and self._can_search(found)
-
-    def _can_search(self, found: Explanation) -> bool:
-        """Return True if the pod waits, and the copy has the rules that reject it."""
+        """Return True if a search for repairs is useful: the pod waits, and the copy has the rules that reject it."""
         pod = self.world.pod(found.pod)
         if pod is None or found.state != "waiting" or found.because.kind in _BEYOND_THE_COPY:
             return False
@@ -296,21 +293,25 @@ class CopyAnswers:
 
     def _completed(self, found: Explanation, time_s: float) -> Explanation:
         pod = self.world.pod(found.pod)
-        if pod and self._can_search(found):
+        if pod and self._may_be_repaired(found):
             found = self._with_use(found if _is_settled(found) else self._with_usual_fix(found, pod), pod)
-            if self._may_be_repaired(found) and time_s > 0:
-                found = self._with_repairs(found, pod, time_s)
-            elif _is_settled(found) and may_pass(found.because) and not self._search.show_all:
-                found = replace(found, searched=_ON_MORE_ROOM)
+            if time_s > 0:
+                search = self._with_more_room if _only_waits(found) else self._with_repairs
+                found = search(found, pod, replace(self._search, time_s=time_s))
         found = self._stated.with_turn(found, pod) if pod else found
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
 
-    def _with_repairs(self, found: Explanation, pod: Pod, time_s: float) -> Explanation:
+    def _with_more_room(self, found: Explanation, pod: Pod, options: SearchOptions) -> Explanation:
+        """A job that only has to wait hears of broken and cordoned nodes, and of new ones only on request."""
+        options = replace(options, allows=adds_room if options.show_all else restores_room)
+        repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
+        return with_repairs(found, repairs, f"{_ONLY_MORE_ROOM} {searched}" if options.show_all else _ON_MORE_ROOM)
+
+    def _with_repairs(self, found: Explanation, pod: Pod, options: SearchOptions) -> Explanation:
         mistake = self._mistakes.get(found.pod)
         has_place = mistake is None and _has_place(found)
-        options = replace(self._search, time_s=time_s)
-        if has_place or _is_settled(found):
-            options = replace(options, allows=adds_room if _is_settled(found) else keeps_devices)
+        if has_place:
+            options = replace(options, allows=keeps_devices)
         repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
         judged = (each for each in repairs if all(map(self._is_judged, each.displaced)))
         meets_hold = self._stated.meets_hold(pod)
@@ -348,6 +349,10 @@ class CopyAnswers:
 
 def _is_settled(found: Explanation) -> bool:
     return found.finding is not None and found.finding.is_settled
+
+
+def _only_waits(found: Explanation) -> bool:
+    return _is_settled(found) and may_pass(found.because)
 
 
 def _has_place(found: Explanation) -> bool:

@@ -9,6 +9,7 @@ from testkit.views import Views
 from berth.api.json_objects import merge_patch
 from berth.cli.copy_answers import CopyAnswers
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
+from berth.testing import an_object
 from berth.tools.repairs.search import SearchOptions
 
 NODES = a_gpu_node("n1", 8), a_gpu_node("n2", 8)
@@ -88,3 +89,30 @@ def test_a_job_that_fits_its_limit_when_others_end_is_not_told_to_give_up_gpus()
     world = played(*NODES, queue("a", deserved=8, capability=8), job("a", "tune", 1, 4), job("a", "train", 2, 4))
     for found in (*in_each_view(world, "train"), with_remedies(world, "train")):
         assert "ask for" not in " ".join((found.remedy, *(each.text for each in found.repairs)))
+
+
+def test_the_next_job_hears_of_a_cordoned_node_that_would_start_it():
+    world = played(merge_patch(a_gpu_node("n3", 8), {"spec": {"unschedulable": True}}), *HELD)
+    assert with_remedies(world, "train").remedy == "What helps: uncordon n3."
+
+
+@pytest.mark.parametrize(
+    "own", [a_gpu_node("own", 0), merge_patch(a_gpu_node("own", 8), {"spec": {"unschedulable": True}})]
+)
+def test_a_job_whose_own_node_is_out_of_service_is_not_sent_to_a_full_tainted_one(own):
+    tainted = merge_patch(NODES[0], {"spec": {"taints": [TAINT]}})
+    world = played(tainted, own, TEAM, job("a", "full", 1, 8, tolerations=[TOLERATION]), job("a", "mine"))
+    assert "does not tolerate" not in with_remedies(world, "mine").finding.clause
+
+
+def test_a_toleration_that_would_evict_says_so():
+    tainted = merge_patch(NODES[0], {"spec": {"taints": [TAINT]}})
+    high = an_object("scheduling.k8s.io/v1", "PriorityClass", "high", value=1000)
+    full = job("a", "full", 1, 8, tolerations=[TOLERATION])
+    world = played(tainted, high, TEAM, full, job("a", "mine", priorityClassName="high"))
+    assert "may then evict" in with_remedies(world, "mine").remedy
+
+
+def test_a_gang_for_one_rack_is_explained_in_a_cluster_without_nodes():
+    world = played(TEAM, merge_patch(job("a", "ring", 2), {"metadata": {"annotations": {"berth.dev/topology": RACK}}}))
+    assert {found.state for found in in_each_view(world, "ring")} == {"waiting"}

@@ -66,7 +66,7 @@ class Finding(Part, frozen=True):
         node: the one node that the evidence is about.
         is_secondary: the pod probably waits for another one.
         is_lasting: the cause is a mistake of the job, behind one that would pass.
-        is_settled: after the *advice*, the job only has to wait. So no repair replaces that.
+        is_settled: after the *advice*, the job only has to wait. So no change of the job replaces that.
     """
 
     clause: str

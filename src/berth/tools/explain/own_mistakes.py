@@ -34,9 +34,9 @@ def own_mistake(questions: Questions, pod: Pod, because: Because, viewer: Viewer
 def _beyond_each_domain(questions: Questions, pod: Pod) -> Obstacle | None:
     group = questions.cluster.group_of(pod)
     level = hard_limits(questions, pod).of_gang
-    if group is None or level is None:
-        return None
     table = questions.cluster.table
+    if group is None or level is None or not len(table):
+        return None
     by_spec: dict[bytes, list[PodInfo]] = {}
     for member in questions.needed_with(pod):
         by_spec.setdefault(member.spec_template, []).append(member)
@@ -58,10 +58,15 @@ def advice_on_domain(noun: str) -> str:
 
 
 def _slots_if_empty(table: NodeTable, equals: Sequence[PodInfo]) -> Amounts:
-    """Tainted nodes count, because most are only out of service. A resource that no node offers may be a claim's."""
+    """Count nodes that are only out of service too: tainted ones, and those whose device plugin reports 0.
+
+    A resource that no node offers may be a claim's.
+    """
     rows = table.live_rows()
     slots = np.array([len(equals) * equals[0].required_node_affinity.matches(table.node(row)) for row in rows.tolist()])
     for name, amount in equals[0].asked.items():
         if amount and (index := table.resource_index(name)) is not None and table.allocatable[index].any():
-            slots = np.minimum(slots, table.allocatable[index, rows] // amount)
+            offered = table.allocatable[index, rows]
+            is_named = np.array([name in table.node(row).status.allocatable for row in rows.tolist()])
+            slots = np.minimum(slots, np.where(is_named & (offered == 0), offered.max(), offered) // amount)
     return slots

@@ -141,17 +141,25 @@ class Survey:
     def missing_toleration(self) -> Obstacle | None:
         """Return the obstacle of a pod that tolerates none of the nodes with its devices, however full they are."""
         device = next((name for name, amount in self._verdicts.pod.asked.items() if amount and is_extended(name)), "")
-        near = (kind for kind in self._kinds if set(kind.plugins) <= {FIT, _TAINTS, _CORDONS})
+        near = (kind for kind in self._kinds if set(kind.plugins) - {FIT} == {_TAINTS})
         large = [kind for kind in near if not kind.distance.is_too_small]
-        taints = [kind.obstacles.get(_TAINTS) for kind in large]
-        kept = next((it for it in taints if it and it.advice == KEPT.advice), None)
-        if not (device and kept and all(it and kept.because.subject in it.because.subject for it in taints)):
+        kept = next((it for kind in large if (it := kind.obstacles[_TAINTS]).advice == KEPT.advice), None)
+        if not (device and kept) or any(self._offers_without(kept, device, kind) for kind in self._kinds):
             return None
         taint = f"the taint {kept.because.subject}".rstrip()
-        is_full = all(kind.plugins != [_TAINTS] for kind in large)
-        advice = f"tolerate {taint} if these nodes are meant for it" + "; it then waits for room there" * is_full
+        advice = f"tolerate {taint} if these nodes are meant for it"
+        if is_full := all(FIT in kind.plugins for kind in large):
+            may_evict = any(map(self._may_preempt, _rows(large).tolist()))
+            advice += "; it may then evict less important pods" if may_evict else "; it then waits for room there"
         clause = f"it does not tolerate {taint} of the nodes that have {device}"
         return replace(kept, clause=clause, advice=advice, is_settled=is_full)
+
+    def _offers_without(self, taint: Obstacle, device: str, kind: _Alike) -> bool:
+        """Say whether selected nodes have a device and lack a taint. Those whose device plugin is down offer 0."""
+        own = kind.obstacles.get(_TAINTS)
+        if "NodeAffinity" in kind.statuses or (own and taint.because.subject in own.because.subject):
+            return False
+        return any(device in self._table.node(row).status.allocatable for row in kind.rows.tolist())
 
     def _node_of_daemon(self, rows: Rows) -> str:
         """Return the name of the node if *rows* has only the one to which a DaemonSet has pinned the pod."""
