@@ -125,7 +125,7 @@ def test_kubectl_berth_without_a_command_starts_no_scheduler(
 @pytest.mark.parametrize(
     ("typed", "offered"),
     [
-        ("ex", "explain example :4"),
+        ("ex", "example explain :4"),
         ("explain -o j", "json :4"),
         ("explain --kube", "--kubeconfig :4"),
         ("explain -f we", ":0"),
