@@ -60,7 +60,7 @@ _ONLY_QUOTED: Final = "The time was up before all pods were tried. For the other
 _GAP: Final = "No source has the "
 _GAPS_OF_ALL: Final = (f"{_GAP}Node ", f"{_GAP}DaemonSet ")  # other missing objects concern only the pods that use them
 _BEYOND_THE_COPY: Final = ("last-attempt", "not-tried", KEPT_ROOM, HELD_ROOM, TURN)  # kinds of causes
-_ONLY_MORE_ROOM: Final = "It only has to wait, so the search was limited to nodes and quotas."
+_ONLY_MORE_ROOM: Final = "Only nodes and quotas were changed. Less may do, if other teams' jobs do not go first."
 _ON_MORE_ROOM: Final = "To see how many more nodes would start it, add --all."
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
@@ -303,7 +303,9 @@ class CopyAnswers:
 
     def _with_more_room(self, found: Explanation, pod: Pod, options: SearchOptions) -> Explanation:
         """A job that only has to wait hears of broken and cordoned nodes, and of new ones only on request."""
-        options = replace(options, allows=adds_room if options.show_all else restores_room)
+        options = replace(
+            options, allows=adds_room if options.show_all else restores_room, is_next=self._stated.is_next(pod)
+        )
         repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
         return with_repairs(found, repairs, f"{_ONLY_MORE_ROOM} {searched}" if options.show_all else _ON_MORE_ROOM)
 

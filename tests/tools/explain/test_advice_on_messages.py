@@ -11,7 +11,7 @@ from berth.tools.explain.last_attempt import advice_on
         (
             "1 node(s) had untolerated taint(s), 3 Insufficient nvidia.com/gpu",
             False,
-            "wait for a free device, or have a node with such devices added; if the nodes that lack room are the wrong",
+            "wait if jobs use these devices, but have a node added if services do; if the nodes that lack room are the",
         ),
         (
             "1 Insufficient cpu, 2 node(s) didn't match PersistentVolume's node affinity",

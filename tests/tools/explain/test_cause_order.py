@@ -54,12 +54,12 @@ def test_a_job_that_only_has_to_wait_gets_no_cut_and_no_priority(name):
     world = played(*HELD, job("a", "next", 2, 8), job("a", "small", 2))
     for found in (*in_each_view(world, name), with_remedies(world, name)):
         assert found.finding.advice.startswith("wait until")
-        assert "priority" not in found.remedy
+        assert "raise" not in found.remedy
         assert not found.repairs
 
 
 def test_the_admin_can_learn_how_many_nodes_start_the_next_job():
-    world = played(*HELD)
+    world = played(*HELD, job("a", "next", 2, 8), job("a", "small", 2))
     assert "--all" in with_remedies(world, "train").searched
     (repair,) = with_remedies(world, "train", show_all=True).repairs
     assert repair.text.startswith("one more node")

@@ -201,8 +201,7 @@ def with_stated_cause(found: Explanation, pod: Pod, stated: StatedCauses) -> Exp
         return replace(found, summary=f"{found.summary} {_REFUSED}", cause=f"{found.cause} {_REFUSED}")
     if cause and cause.kind in (Wait.HELD_QUOTA, Wait.TOO_LARGE) and may_pass(found.because) and not is_lasting:
         return with_evidence(found, f"at its last attempt, its scheduler said that {stated.worded(pod, cause).clause}")
-    is_next = cause is not None and cause.kind is Wait.OWN_ROOM
-    return ranked(found, place=stated.worded(pod, _OWN_ROOM) if is_next else stated.place_in_line(pod))
+    return ranked(found, place=stated.worded(pod, _OWN_ROOM) if stated.is_next(pod) else stated.place_in_line(pod))
 
 
 def _is_unseen(because: Because, stated: Wait) -> bool:

@@ -24,6 +24,7 @@ ON_QUEUE_ACCESS: Final = "name another queue, or have that queue created or chan
 _BEYOND_LIMIT: Final = "ask for less, or have the limit raised; waiting does not help"
 _BEYOND_NODES: Final = "ask for less, or have a larger node added"
 _ON_OTHER_NODES: Final = "if the nodes that lack room are the wrong ones, check its node selector and tolerations"
+_ON_DEVICES: Final = "wait if jobs use these devices, but have a node added if services do"
 _ON_SELECTORS: Final = "check its node selector and affinity"
 _USE: Final = re.compile(r" \S+ of (\d[\w.]*) used, (\d[\w.]*\w|\d) asked")
 _NO_NODE_COULD: Final = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
@@ -49,7 +50,7 @@ _RULES: Final = (
     _OF_QUOTAS,
     _Rule("DynamicResources", COLLIDED, ON_COLLISION),
     _Rule("KubeletRefusals", "had refused such pods", ON_REFUSALS),
-    _Rule(_FIT, r"Insufficient [\w.-]+/", "wait for a free device, or have a node with such devices added"),
+    _Rule(_FIT, r"Insufficient [\w.-]+/", _ON_DEVICES),
     _Rule(_FIT, "Too many pods", "have a node added"),
     _Rule(_FIT, "Insufficient ", "ask for less, or have a node added"),
     _Rule("VolumeBinding", "volume node affinity|PersistentVolume's node affinity", "have a node added at its volume"),

@@ -32,6 +32,10 @@ _TURN_AFTER_CHANGE: Final = "room or quota is held for another job, so after a c
 _OF_ATTEMPTS: Final = ("FailedScheduling", "RoomKept", "RoomHeld", "RoomGivenUp")  # reasons of events
 _WAIT: Final = "wait until that has started"
 _BACKFILL: Final = "new jobs may pass if their pods have activeDeadlineSeconds, and end before the pods in the way"
+_WAIT_FOR_ENDS: Final = (
+    "wait until the pods in the held room have ended; a job with a higher priority, an unused guarantee "
+    "or a team that has used less may still go first"
+)
 _WAIT_BRIEFLY: Final = "wait, because that room is used or freed within minutes"
 
 
@@ -59,7 +63,7 @@ _WORDS: Final = {
     ),
     Wait.BEHIND: _Words(TURN, "behind {}", _WAIT),
     Wait.REFUSED: _Words("refused", "{} refuses such pods", ON_REFUSALS),
-    Wait.OWN_ROOM: _Words(HELD_ROOM, "room is held for it", "wait until the pods in the held room have ended"),
+    Wait.OWN_ROOM: _Words(HELD_ROOM, "room is held for it", _WAIT_FOR_ENDS),
     Wait.HELD_QUOTA: _Words(HELD_ROOM, "quota is held for {}", f"{_WAIT}; {_BACKFILL}"),
     Wait.HELD_ROOM: _Words(HELD_ROOM, "room is held for {}", f"{_WAIT}; {_BACKFILL}"),
     Wait.LATE_ROOM: _Words(HELD_ROOM, "room is kept for {}", _WAIT_BRIEFLY),
@@ -72,6 +76,7 @@ _WORDS: Final = {
     ),
 }
 _HELD: Final = (Wait.OWN_ROOM, Wait.HELD_ROOM, Wait.HELD_QUOTA)
+_INCOMPLETE: Final = re.compile(r"\d+ members exist|waiting for .* a PodGroup")
 _DOMAINS: Final = re.compile(r"\bdomains? of ([\w./-]*\w)")
 _SUBJECTS: Final = {Wait.OWED_GUARANTEE: "its queue ", Wait.TURN: "it "}
 
@@ -103,7 +108,12 @@ class StatedCauses:
         return self._waiting_by_name.get((pod.metadata.namespace, _owner_name(pod)), ()) if _owner_name(pod) else ()
 
     def read(self, pod: Pod) -> WaitCause | None:
+        if _INCOMPLETE.search(last_message(pod)):  # that comes before any room, whatever an event has guessed
+            return None
         return cause_in(last_message(pod)) or cause_in(self.message_of(pod)) or self._in_events(pod)
+
+    def is_next(self, pod: Pod) -> bool:
+        return (cause := self.read(pod)) is not None and cause.kind is Wait.OWN_ROOM
 
     def _in_events(self, pod: Pod) -> WaitCause | None:
         """Find a hold in the event that has followed the last message. Only there, 0.5 tells a gang of it."""

@@ -94,6 +94,7 @@ class Prover:
     """Tries changes for one waiting pod or group, and undoes them.
 
     Create it within `SimulatedCluster.trial`, because it hides the waiting pods from the scheduler between its checks.
+    A job that *is_next* in its queue has no rivals there at its own priority.
 
     Attributes:
         members: the pod, then the other waiting members of its group.
@@ -105,7 +106,9 @@ class Prover:
         left_out_moves: True if a search for moves has ended at a limit.
     """
 
-    def __init__(self, world: SimulatedCluster, members: Sequence[Pod], is_late: Callable[[], bool]) -> None:
+    def __init__(
+        self, world: SimulatedCluster, members: Sequence[Pod], is_late: Callable[[], bool], *, is_next: bool = False
+    ) -> None:
         self.world = world
         self._is_late = is_late
         self._keys = [each.key for each in members]
@@ -125,8 +128,11 @@ class Prover:
         counts = world.cluster.preemptions.policy.nomination_counts
         for each in (*replicas, *(it for it in self._others() if not counts(it, pod))):
             self._hide(each)
-        world.schedule()
         self._queue_name = self._queue_of(pod)
+        for each in self._others() if is_next else ():
+            if each.priority <= pod.priority and self._queue_of(each) == self._queue_name:
+                self._hide(each)
+        world.schedule()
         near = (each for each in self._others() if self._queue_name and self._queue_of(each) == self._queue_name)
         self.wanting = [*members, *(decoded(each, Pod) for each in self.workload.replicas), *near]
         self.rivals = list(map(self._hide, self._others()))

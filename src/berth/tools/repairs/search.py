@@ -83,7 +83,7 @@ _WITHOUT_SPREAD: Final = Change("", "", {}, {}, partial(with_spec, patch={_SPREA
 class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The settings of the search for repairs. *depth* is the most changes in one repair: 1, 2 or 3.
 
-    *allows* says which offers are tried.
+    *allows* says which offers are tried. With *is_next*, the job goes first in its queue.
     """
 
     prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
@@ -91,6 +91,7 @@ class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     show_all: bool = False
     time_s: float = 10.0
     allows: Callable[[Offer], bool] = bool
+    is_next: bool = False
 
 
 def find_repairs(
@@ -123,7 +124,7 @@ def find_repairs(
     with _without_warnings(), world.stopping(is_late):
         of_daemon_set = [] if is_outdated else list(daemon_set_repairs(world, pod, options.prices, is_late))
     with _without_warnings(), world.stopping(is_late), world.trial():
-        prover = Prover(world, members, is_late)
+        prover = Prover(world, members, is_late, is_next=options.is_next)
         search = _Search(prover, options, [*priorities, MOVE_OFFER], mistakes, use)
         sentences = [search.run(has_others=bool(of_daemon_set))]
     waits = waits_for_node(prover.workload, Events(world.source.events, world.all("Node")), options.prices)
