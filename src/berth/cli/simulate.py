@@ -291,9 +291,8 @@ def _render(options: Namespace, simulation: Simulation) -> str:
         return encoded(simulation, options.output)
     is_on_screen = sys.stdout.isatty() and options.output != "html"
     is_wide = options.output == "wide"
-    is_piped_comparison = len(simulation.runs) > 1 and not (
-        is_on_screen or is_wide
-    )  # a pager would tear the columns apart
+    # A pager would tear long columns apart.
+    is_piped_comparison = len(simulation.runs) > 1 and not (is_on_screen or is_wide)
     width = min(shutil.get_terminal_size().columns, WIDEST) if is_on_screen else WIDEST
     fit = partial(_folded, width) if is_on_screen or is_piped_comparison else list
     text = simulation_text(simulation, wide=is_wide, with_shapes=options.until_full == "", fit=fit)

@@ -7,6 +7,7 @@ from testkit.worlds import a_workload, world_of
 
 from berth.api.json_objects import merge_patch
 from berth.simulated.controllers.job import end_of
+from berth.simulated.controllers.job_failures import policy_faults
 from berth.simulated.controllers.pods import is_active
 from berth.testing import a_node
 
@@ -133,3 +134,17 @@ def test_a_suspension_is_no_failure():
     world.run()
     assert world.all("Pod") == []
     assert end_of(world.stored(job)) is None
+
+
+@pytest.mark.parametrize(
+    ("rule", "places"),
+    [
+        ({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}, []),
+        ({"action": "ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}, ["rules[0].action"]),
+        ({"action": "Ignore", "onExitCodes": {"operator": "In"}}, ["rules[0].onExitCodes"]),
+        ({"action": "Ignore", "onPodConditions": [{"status": "True"}]}, ["rules[0]"]),
+    ],
+)
+def test_a_rule_that_a_cluster_refuses_is_named(rule, places):
+    faults = policy_faults({"spec": {"podFailurePolicy": {"rules": [rule]}}})
+    assert [each.partition(":")[0].removeprefix("spec.podFailurePolicy.") for each in faults] == places

@@ -5,12 +5,14 @@ Source: k8s pkg/controller/job/{pod_failure_policy,indexed_job_utils}.go.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, section
 from berth.simulated.controllers.pods import is_terminating, phase
 
 INDEX_FAILURES: Final = "batch.kubernetes.io/job-index-failure-count"
+_ACTIONS: Final = ("Count", "FailIndex", "FailJob", "Ignore")
 _KILLED: Final = 137  # the exit code of a container that outlasts its grace period, as all simulated ones do
 
 
@@ -37,6 +39,19 @@ def earlier_failures(pod: JsonObject) -> int:
     return int(section(pod["metadata"], "annotations").get(INDEX_FAILURES) or 0)
 
 
+def policy_faults(job: JsonObject) -> Iterator[str]:
+    """Yield the mistakes in a Job's `podFailurePolicy` that would change a result."""
+    for index, rule in enumerate(items(section(job["spec"], "podFailurePolicy"), "rules")):
+        place = f"spec.podFailurePolicy.rules[{index}]"
+        codes = section(rule, "onExitCodes")
+        if rule.get("action") not in _ACTIONS:
+            yield f"{place}.action: want one of {', '.join(_ACTIONS)}, got {rule.get('action')!r}"
+        elif codes and not (codes.get("values") and codes.get("operator") in ("In", "NotIn")):
+            yield f"{place}.onExitCodes: want values, and the operator In or NotIn, got {codes}"
+        elif not (codes or any(each.get("type") for each in items(rule, "onPodConditions"))):
+            yield f"{place}: want onExitCodes, or onPodConditions with a type, got neither"
+
+
 def _matches(rule: JsonObject, pod: JsonObject) -> bool:
     status = section(pod, "status")
     if wanted := rule.get("onExitCodes"):
@@ -44,6 +59,6 @@ def _matches(rule: JsonObject, pod: JsonObject) -> bool:
         containers = items(pod["spec"], "containers") if pod["spec"].get("nodeName") else []
         names = (it["name"] for it in containers if wanted.get("containerName") in (None, it["name"]))
         codes = (ends.get(name, {}).get("exitCode", _KILLED) for name in names)
-        return any(code and (code in wanted["values"]) == (wanted["operator"] == "In") for code in codes)
+        return any(code and (code in (wanted.get("values") or ())) == (wanted["operator"] == "In") for code in codes)
     conditions = {(each.get("type"), each.get("status")) for each in items(status, "conditions")}
     return any((each["type"], each.get("status") or "True") in conditions for each in items(rule, "onPodConditions"))

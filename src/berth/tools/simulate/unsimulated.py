@@ -7,6 +7,7 @@ from functools import partial
 from typing import Final
 
 from berth.api.json_objects import JsonObject, items, section
+from berth.simulated.controllers.job_failures import policy_faults
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import title_of
@@ -24,6 +25,7 @@ def unsimulated(world: SimulatedCluster, manifests: Sequence[JsonObject], *, pod
     jobs = [job for job in world.all("Job") if pods_end and not is_from_table(job)]
     yield from _note("successPolicy is not simulated, so all pods of {} must succeed.", _has_success_policy, jobs)
     yield from _note("A real Job pauses for up to 10 minutes after failures, but {} did not.", _would_pause, jobs)
+    yield from (f"A cluster would refuse {title_of(job)}: {fault}." for job in jobs for fault in policy_faults(job))
     existing = (obj for obj in manifests if obj["kind"] == "Job" and obj["metadata"].get("uid") and not pods_end)
     would_fail = partial(_would_fail, _replaced_pods(world))
     yield from _note("The lost pods of {} were replaced, but they exceed backoffLimit.", would_fail, existing)
@@ -48,9 +50,8 @@ def _has_success_policy(job: JsonObject) -> bool:
 
 def _would_pause(job: JsonObject) -> bool:
     failed: int = section(job, "status").get("failed") or 0
-    return "backoffLimitPerIndex" not in job["spec"] and _FAILURES_FOR_A_MINUTE <= failed <= job["spec"].get(
-        "backoffLimit", 0
-    )
+    limit: int = job["spec"].get("backoffLimit", 0)
+    return "backoffLimitPerIndex" not in job["spec"] and _FAILURES_FOR_A_MINUTE <= failed <= limit
 
 
 def _replaced_pods(world: SimulatedCluster) -> Counter[str]:
