@@ -26,8 +26,6 @@ class _MutatingWebhook(HoldingWebhook):
         return {**super().configuration(), "kind": "MutatingWebhookConfiguration"}
 
     async def _review(self, request: web.BaseRequest) -> web.StreamResponse:
-        if request.transport is not None:
-            self._open.add(request.transport)
         asked = json.loads(await request.read())["request"]
         answer = {"uid": asked["uid"], "allowed": True}
         if operations := self._patch_for(asked["object"]):

@@ -44,6 +44,7 @@ from berth.tools.explain.network_facts import network_notes
 from berth.tools.explain.overview import MAX_EXPLAINED, overview
 from berth.tools.explain.quotes import Quotes
 from berth.tools.explain.real_use import MEASURED, RealUse
+from berth.tools.explain.repair import Repair
 from berth.tools.explain.stated_causes import StatedCauses
 from berth.tools.explain.taints import HELD_BY_BERTH
 from berth.tools.explain.usual_steps import full_nodes, pods_on, usual_step
@@ -60,7 +61,6 @@ _ONLY_QUOTED: Final = "The time was up before all pods were tried. For the other
 _GAP: Final = "No source has the "
 _GAPS_OF_ALL: Final = (f"{_GAP}Node ", f"{_GAP}DaemonSet ")  # other missing objects concern only the pods that use them
 _BEYOND_THE_COPY: Final = ("last-attempt", "not-tried", KEPT_ROOM, HELD_ROOM, TURN)  # kinds of causes
-_ONLY_MORE_ROOM: Final = "Only nodes and quotas were changed. Less may do, if other teams' jobs do not go first."
 _ON_MORE_ROOM: Final = "To see how many more nodes would start it, add --all."
 _SHORTEST_PLAY_S: Final = 5.0  # --time 0 asks for no search, but new pods must still be placed
 _SHORTEST_SEARCH_S: Final = 1.0  # many shorter ones would all find nothing
@@ -302,23 +302,27 @@ class CopyAnswers:
         return replace(found, limits=(*found.limits, *filter(partial(_concerns, found), self._notes)))
 
     def _with_more_room(self, found: Explanation, pod: Pod, options: SearchOptions) -> Explanation:
-        """A job that only has to wait hears of broken and cordoned nodes, and of new ones only on request."""
-        options = replace(
-            options, allows=adds_room if options.show_all else restores_room, is_next=self._stated.is_next(pod)
-        )
+        """A job that only has to wait hears of broken and cordoned nodes, and of other changes only on request."""
+        is_next = self._stated.is_next(pod)
+        repairs, searched = self._proven(pod, replace(options, allows=restores_room, is_next=is_next))
+        of_room = list(filter(adds_room, repairs))
+        others = [with_turn(each, meets_hold=not is_next, has_place=True) for each in repairs if not adds_room(each)]
+        found = with_repairs(found, of_room, searched if options.has_all_kinds else _ON_MORE_ROOM)
+        return replace(found, repairs=(*of_room, *others))
+
+    def _proven(self, pod: Pod, options: SearchOptions) -> tuple[list[Repair], str]:
         repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
-        return with_repairs(found, repairs, f"{_ONLY_MORE_ROOM} {searched}" if options.show_all else _ON_MORE_ROOM)
+        proven = [each for each in repairs if all(map(self._is_judged, each.displaced))]
+        return proven, searched if proven or not repairs else ""
 
     def _with_repairs(self, found: Explanation, pod: Pod, options: SearchOptions) -> Explanation:
         mistake = self._mistakes.get(found.pod)
         has_place = mistake is None and _has_place(found)
         if has_place:
             options = replace(options, allows=keeps_devices)
-        repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
-        judged = (each for each in repairs if all(map(self._is_judged, each.displaced)))
+        repairs, searched = self._proven(pod, options)
         meets_hold = self._stated.meets_hold(pod)
-        proven = [with_turn(each, meets_hold=meets_hold, has_place=has_place) for each in judged]
-        searched = searched if proven or not repairs else ""
+        proven = [with_turn(each, meets_hold=meets_hold, has_place=has_place) for each in repairs]
         if _is_settled(found) or (mistake and is_before_repairs(mistake, proven)):
             return replace(found, repairs=tuple(proven), searched=searched)
         return with_repairs(found, proven, searched)

@@ -32,4 +32,7 @@ def add_repair_options(parser: ArgumentParser) -> None:
 def search_options(args: Namespace) -> SearchOptions:
     """Return the settings of the search from the flags. Raises `InputError`."""
     depth = 3 if args.deep else 2
-    return SearchOptions(prices=parse_prices(args.price), depth=depth, show_all=args.all, time_s=args.time)
+    has_all_kinds = args.all or getattr(args, "output", "") in ("json", "yaml")  # programs rely on the whole list
+    return SearchOptions(
+        has_all_kinds=has_all_kinds, prices=parse_prices(args.price), depth=depth, show_all=args.all, time_s=args.time
+    )

@@ -61,7 +61,8 @@ def test_a_job_that_only_has_to_wait_gets_no_cut_and_no_priority(name):
 def test_the_admin_can_learn_how_many_nodes_start_the_next_job():
     world = played(*HELD, job("a", "next", 2, 8), job("a", "small", 2))
     assert "--all" in with_remedies(world, "train").searched
-    (repair,) = with_remedies(world, "train", show_all=True).repairs
+    repair, *others = with_remedies(world, "train", show_all=True, has_all_kinds=True).repairs
+    assert "loses its place" in next(each.text for each in others if each.kind == "request")
     assert repair.text.startswith("one more node")
     world.apply(a_gpu_node("n3", 8))
     world.run(100)

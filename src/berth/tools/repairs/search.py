@@ -83,7 +83,8 @@ _WITHOUT_SPREAD: Final = Change("", "", {}, {}, partial(with_spec, patch={_SPREA
 class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The settings of the search for repairs. *depth* is the most changes in one repair: 1, 2 or 3.
 
-    *allows* says which offers are tried. With *is_next*, the job goes first in its queue.
+    *allows* says which offers are tried, unless the answer *has_all_kinds*.
+    With *is_next*, the job goes first in its queue.
     """
 
     prices: Prices = msgspec.field(default_factory=lambda: DEFAULT_PRICES)
@@ -91,6 +92,7 @@ class SearchOptions(msgspec.Struct, frozen=True, kw_only=True):
     show_all: bool = False
     time_s: float = 10.0
     allows: Callable[[Offer], bool] = bool
+    has_all_kinds: bool = False
     is_next: bool = False
 
 
@@ -298,7 +300,7 @@ class _Search:
 
     def _bearable(self, offers: Iterable[Offer]) -> Iterator[Offer]:
         """Keep the waiting pod's requests above what its running replicas use."""
-        for offer in filter(self._options.allows, offers):
+        for offer in offers if self._options.has_all_kinds else filter(self._options.allows, offers):
             if offer.kind == "request" and offer.subject in MEASURED:
                 yield from above_use(offer, decoded(self._prover.members[0], Pod), self._use)
             else:

@@ -8,18 +8,19 @@ from berth.api.requests import is_extended
 from berth.tools.explain.repair import Repair
 from berth.tools.repairs.changes import Offer
 
+_RESTORING: Final = ("mend", "uncordon")
 _THEN_WAITS: Final = "it may then wait its turn, because room is held for another job"
 _PASSES: Final = "it then takes room that is held for another job"
 _LOSES_PLACE: Final = "as a new job, it loses its place in the queue"
 
 
 def restores_room(offer: Offer) -> bool:
-    return offer.kind in ("mend", "uncordon")
+    return offer.kind in _RESTORING
 
 
-def adds_room(offer: Offer) -> bool:
+def adds_room(repair: Repair) -> bool:
     """Only such a change helps a job that has its turn. Any change of the job itself would cost it that."""
-    return restores_room(offer) or offer.kind in ("node", "limit", "guarantee")
+    return set(repair.kind.split("+")) <= {*_RESTORING, "node", "limit", "guarantee"}
 
 
 def keeps_devices(offer: Offer) -> bool:
