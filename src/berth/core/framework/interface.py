@@ -295,7 +295,7 @@ class ComparingPlugin(Plugin, Protocol):
 
     @property
     def reach(self) -> Scope:
-        """What it reads besides the pod: one node, also that node's pods, or more.
+        """The data that it reads besides the pod: one node, also that node's pods, or more.
 
         For a pod whose `likeness` is None, it may read anything.
         """

@@ -49,7 +49,7 @@ class Call(NamedTuple):
 
 
 class Use(enum.Enum):
-    """What an attempt could do for an entry."""
+    """The best result that an attempt could have."""
 
     NONE = enum.auto()
     MESSAGE = enum.auto()

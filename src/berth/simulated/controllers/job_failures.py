@@ -1,4 +1,4 @@
-"""What the failure of a pod means for its Job: `podFailurePolicy`, `podReplacementPolicy` and the counts by index.
+"""A Job's rules for failed pods: `podFailurePolicy`, `podReplacementPolicy` and the counts by index.
 
 Source: k8s pkg/controller/job/{pod_failure_policy,indexed_job_utils}.go.
 """
