@@ -1,6 +1,7 @@
 """Racks and hard limits in the commands that read files."""
 
 import json
+import logging
 
 import pytest
 import yaml
@@ -238,6 +239,13 @@ def test_notes_name_a_limit_without_effect_and_a_level_without_nodes(berth):
             text = " ".join(berth(*command, *nodes, *objects, profile=network_profile("blok", "rack")).split())
             assert "No node has the label blok" in text
             assert "The annotation kueue.x-k8s.io/podset-required-topology of the pod has no effect" in text
+
+
+def test_a_level_without_nodes_is_not_also_logged_for_each_tried_remedy(why, caplog, monkeypatch):
+    monkeypatch.setattr(logging.getLogger("berth"), "propagate", False)  # as in a command, whose root has no handler
+    monkeypatch.setattr(logging, "lastResort", caplog.handler)
+    assert "No node has the label blok" in str(why(*NODES[:2], *gang(4), profile=network_profile("blok", "rack")))
+    assert not caplog.text
 
 
 def test_the_fewest_racks_are_not_claimed_for_a_gang_that_has_preempted(berth):

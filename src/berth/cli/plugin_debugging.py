@@ -11,6 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from berth.cli.source_options import QUIET_LOGGERS
 from berth.core.extending.plugin_class import NO_LIMITS
 from berth.core.scheduling.core_events import CoreEvent
 from berth.core.scheduling.instructions import CallPlugin
@@ -42,7 +43,7 @@ def watching_plugins(options: Namespace) -> Iterator[CallTimer | None]:
 def _show_log_lines(level: int, undo: ExitStack) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(logging.Formatter("%(levelname)s %(name)s: %(message)s"))
-    handler.addFilter(lambda record: not record.name.startswith(("berth.core.log_lines", "berth.core.batch.quotas")))
+    handler.addFilter(lambda record: not record.name.startswith(QUIET_LOGGERS))
     undo.callback(setattr, logging, "lastResort", logging.lastResort)
     logging.lastResort = handler  # a handler of the root would turn off a plugin's own `basicConfig`
     for logger, wanted in (

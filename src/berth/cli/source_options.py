@@ -50,6 +50,8 @@ from berth.tools.sources.recorded import scheduler_facts
 LIVE: Final = "live"
 SOURCES_HELP: Final = f"files, folders, dumps, recordings, -, {EXAMPLE} or {LIVE}"
 DEFAULT_CONFIG: Final = "default"
+# The answer of a command has the messages and faults that these would log.
+QUIET_LOGGERS: Final = ("berth.core.log_lines", "berth.core.batch.quotas", "berth.core.plugins.network_topology")
 _BROKEN_PIPE: Final = 141  # the exit code that shells expect after SIGPIPE
 
 
@@ -125,7 +127,7 @@ def seconds(text: str) -> float:
 def exit_code_of(command: Callable[[], int]) -> int:
     """Run *command*. For bad input, print the error and return 1."""
     gc.set_threshold(*COLLECT_AFTER)
-    for name in ("berth.core.log_lines", "berth.core.batch.quotas"):  # the answer has these messages and faults
+    for name in QUIET_LOGGERS:
         logging.getLogger(name).addHandler(logging.NullHandler())
     try:
         code = command()
