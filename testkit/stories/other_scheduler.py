@@ -17,6 +17,7 @@ def schedule_foreign_pod(api: Leader) -> bool:
         for name, node in api.listed("nodes").items():
             taken = sum(_cpu_of(each) for each in pods if _node_of(each) == name)
             if taken + _cpu_of(pod) <= int(node["status"]["allocatable"][CPU]):
+                api.judge.foreign_binding(pod["metadata"]["uid"])
                 api._store.bind(key_of(pod), name)
                 return True
         if "status" not in pod:

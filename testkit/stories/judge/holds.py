@@ -11,9 +11,13 @@ from testkit.stories.judge.violation import Violation
 
 
 def judge_hold(
-    snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str, bound_with: Collection[str]
+    snapshot: Snapshot, hold: Hold, pod: Pod, node_name: str, bound_with: Collection[str], later: Collection[str]
 ) -> Iterator[Violation]:
-    """Judge the binding of a pod, by the snapshot before it. The uids *bound_with* it are of the same instant."""
+    """Judge the binding of a pod, by the snapshot before it.
+
+    The uids *bound_with* it are of the same instant. Another scheduler has bound the *later* ones after Berth had
+    chosen the node. If the hold lacks room only with these, they have taken it, and not the pod.
+    """
     if _may_pass(snapshot, hold, pod, bound_with):
         return
     owner = names(hold.unit.pods)
@@ -26,7 +30,7 @@ def judge_hold(
             yield Violation("held quota", f"{pod.name} takes quota of {hold.at} that is held for {owner}")
     elif node_name in hold.nodes and node_name in snapshot.nodes:
         kept = hold.nodes[node_name]
-        used = total(each for each in snapshot.bound if each.node == node_name)
+        used = total(each for each in snapshot.bound if each.node == node_name and each.uid not in later)
         offered = {name: most for name, most in snapshot.nodes[node_name].offered.items() if kept[name]}
         if not fits(pod.demand, used + kept, offered):
             yield Violation("held room", f"{pod.name} takes room on {node_name} that is held for {owner}")

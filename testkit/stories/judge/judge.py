@@ -139,6 +139,7 @@ class Judge:
         self._marked: set[str] = set()  # by the preemptions under way
         self._stale_marks: set[str] = set()  # by a leader that has died
         self._just_bound: set[str] = set()  # since the writes last ended
+        self._foreign_since: dict[str, set[str]] = {}  # for a placed pod, those that another scheduler has bound since
         self._cancelled: dict[str, list[str]] = {}  # the victims that were not bound, by preemptor
         self._evictions = 0
         self._changed_s = -math.inf
@@ -207,6 +208,9 @@ class Judge:
                 self._promises.gang_is_whole(group.key)
                 self.chapters[-1].started[group.uid] = group.key
 
+    def foreign_binding(self, uid: str) -> None:
+        self._foreign_since = {own: {uid, *self._foreign_since.get(own, ())} for own in self.insight.placed()}
+
     def _judge_holds(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
         if self._promises.is_kept_for(snapshot, pod):  # kept room goes before holds
             return
@@ -214,7 +218,7 @@ class Judge:
             may_be_late = self._clock() < hold.since_s + self.lag_s
             self._note_unless(
                 "a binding was decided before a hold" * may_be_late,
-                judge_hold(snapshot, hold, pod, node, self._just_bound),
+                judge_hold(snapshot, hold, pod, node, self._just_bound, self._foreign_since.get(pod.uid, ())),
             )
 
     def _judge_order(self, snapshot: Snapshot, pod: Pod, node: str) -> None:
@@ -292,6 +296,9 @@ class Judge:
         if new := [uid for uid in chosen if uid not in self._chosen]:
             self._decisions |= dict.fromkeys(new, self._decision())
         self._chosen = chosen
+        if self._foreign_since:  # a pod that is placed again has seen them
+            placed = self.insight.placed()
+            self._foreign_since = {uid: later for uid, later in self._foreign_since.items() if uid in placed}
 
     def time_passes(self) -> None:
         """The leader has done all that is due."""

@@ -1,0 +1,34 @@
+# Berth's pod leaves the held room free. The other scheduler takes it before that pod is bound.
+features: {"holds": true, "other_scheduler": true}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 2, "cpu": 16}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Node", "name": "n2", "offered": {"nvidia.com/gpu": 4, "cpu": 16}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 5}}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 5}, "limit": {"nvidia.com/gpu": 5}}
+- {"do": "Job", "name": "j00", "team": "free", "asked": {"cpu": 2}, "scheduler": "other"}
+- {"do": "Job", "name": "j01", "team": "free", "asked": {"cpu": 2}, "size": 4, "scheduler": "other"}
+- {"do": "Job", "name": "j02", "team": "free", "asked": {"cpu": 4}, "size": 2, "shape": "plain", "scheduler": "other"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "Job", "name": "j03", "team": "free", "asked": {"cpu": 2}, "size": 4, "shape": "plain", "scheduler": "other"}
+- {"do": "Job", "name": "j04", "team": "free", "asked": {"cpu": 2}}
+- {"do": "Job", "name": "j05", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 4}
+- {"do": "Wait", "seconds": 2.0}
+- {"do": "Job", "name": "j05later", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Job", "name": "j06", "team": "team-a", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 2}
+- {"do": "Wait", "seconds": 2.0}
+- {"do": "Job", "name": "j06later", "team": "team-a", "asked": {"nvidia.com/gpu": 2, "cpu": 1}, "size": 2, "shape": "plain"}
+- {"do": "Job", "name": "j07", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}}
+- {"do": "Job", "name": "j09", "team": "team-b", "asked": {"nvidia.com/gpu": 2, "cpu": 1}}
+- {"do": "NodeFails", "jobs": ["j06", "j07", "j05"], "dead_s": 45}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "NodesReturn"}
+- {"do": "Job", "name": "j11", "team": "team-b", "asked": {"cpu": 1}, "size": 2}
+- {"do": "Job", "name": "j11later", "team": "team-b", "asked": {"cpu": 1}, "size": 3, "shape": "plain"}
+- {"do": "Wait", "seconds": 1.0}
+- {"do": "NodeFails", "jobs": ["j11", "j07", "j05", "j06", "j10"]}
+- {"do": "Wait", "seconds": 0}
+- {"do": "NodesReturn"}
+- {"do": "Rest"}
+- {"do": "NodeFails", "jobs": ["j05", "j11", "j10", "j07", "j06"], "dead_s": 20}
+- {"do": "Wait", "seconds": 20}
