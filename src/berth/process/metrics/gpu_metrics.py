@@ -73,7 +73,7 @@ class GpuMetrics:
                     await self._clock.sleep(_SLICE_S)
                     began_s = now()
             self.latest = count
-        except Exception:  # noqa: BLE001 - nobody awaits the result of this task
+        except Exception:  # noqa: BLE001 - this task is never awaited
             _LOG.exception("the GPUs could not be counted")
             self.latest = None  # old numbers would look true
         finally:
