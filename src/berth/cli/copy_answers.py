@@ -306,9 +306,9 @@ class CopyAnswers:
         is_next = self._stated.is_next(pod)
         repairs, searched = self._proven(pod, replace(options, allows=restores_room, is_next=is_next))
         of_room = list(filter(adds_room, repairs))
-        others = [with_turn(each, meets_hold=not is_next, has_place=True) for each in repairs if not adds_room(each)]
+        warned = partial(with_turn, meets_hold=not is_next, has_place=True)
         found = with_repairs(found, of_room, searched if options.has_all_kinds else _ON_MORE_ROOM)
-        return replace(found, repairs=(*of_room, *others))
+        return replace(found, repairs=tuple(each if adds_room(each) else warned(each) for each in repairs))
 
     def _proven(self, pod: Pod, options: SearchOptions) -> tuple[list[Repair], str]:
         repairs, searched = find_repairs(self.world, pod, options, time.monotonic, self._use)
