@@ -65,6 +65,13 @@ def test_a_deadlock_is_named_and_fails_the_check(form):
     assert useful_s(run_of("--config default --until 2h", NODE, *groups, *pods)) == pytest.approx(0, abs=10)
 
 
+def test_useful_time_that_rounds_to_zero_has_no_sign():
+    on_cpus = timed(a_workload("Job", "other"), runs_s=7000)
+    run = run_of("--config default", NODE, job("wide", 5, at_s=600), on_cpus)
+    gpus = next(use for use in run.over_time.resources if use.resource == GPU)
+    assert (f"{gpus.mean_useful:.1f}", f"{gpus.mean_kept:.1f}") == ("0.0", "0.0")
+
+
 def test_a_gang_that_loses_a_member_starts_from_zero():
     run = run_of("--config default", NODE, job("train", 4), *urgent_job())
     assert run.elapsed_s == pytest.approx(1230 + HOUR_S, abs=2)

@@ -190,7 +190,7 @@ def _mean_use(
         mean_used=mean_used,
         peak_used=max(each.used.get(name, 0) for each in samples),
         mean_stranded=mean(each.stranded for each in samples) if is_device else None,
-        mean_useful=round(mean_used - useless_s / sum(spans_s), DIGITS) if is_device else None,
+        mean_useful=round(max(0.0, mean_used - useless_s / sum(spans_s)), DIGITS) if is_device else None,
         destroyed_hours=round(destroyed_s / 3600, DIGITS) if is_device else None,
-        mean_kept=round(kept_s / sum(spans_s), DIGITS) if is_device else None,
+        mean_kept=round(max(0.0, kept_s) / sum(spans_s), DIGITS) if is_device else None,
     )
