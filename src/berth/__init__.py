@@ -1,3 +1,3 @@
 """Berth: a drop-in replacement for kube-scheduler, in Python."""
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
