@@ -118,7 +118,8 @@ class VolcanoGangs(CustomGangs):
         rest = self._for_executors(pod)
         shares = np.min([free_amounts(table, name, rows) / amount for name, amount in rest.items()], axis=0)
         holds_job = slots_on_nodes(table, rows, rest, taken=pod.asked) > 0
-        return np.where(holds_job | (shares <= np.median(shares)), MAX_NODE_SCORE, 0)
+        scores: Scores = np.where(holds_job | (shares <= np.median(shares)), MAX_NODE_SCORE, 0)
+        return scores
 
     def _for_executors(self, pod: PodInfo) -> Mapping[str, int]:
         """Return what a driver's executors may need of its nodes. That is nothing for any other pod."""
