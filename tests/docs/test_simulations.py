@@ -61,7 +61,7 @@ def test_a_command_makes_its_point(command, capsys, monkeypatch, tmp_path):
 
 
 def in_guide(arguments, *objects):
-    return printed(re.sub(r"\S+\.(yaml|csv)", lambda file: str(EXAMPLES / "gpus" / file[0]), arguments), *objects)
+    return printed(re.sub(r"\S+\.(yaml|csv)", lambda file: f"'{EXAMPLES}/gpus/{file[0]}'", arguments), *objects)
 
 
 def test_a_comparison_fits_a_terminal_and_its_notes_name_their_column(capsys, monkeypatch):

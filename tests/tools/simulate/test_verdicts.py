@@ -16,7 +16,7 @@ from berth.testing import an_object
 HOUR_S = 3600
 NODE = a_gpu_node("n", 4)
 URGENT = an_object("scheduling.k8s.io/v1", "PriorityClass", "urgent", value=10)
-BOTH = f"--config default --config {GUIDE}"
+BOTH = f"--config default --config '{GUIDE}'"
 
 
 def timed(obj, at_s=0, runs_s=HOUR_S):

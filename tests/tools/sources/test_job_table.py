@@ -192,7 +192,7 @@ def starts(arguments, *objects):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("flags", ["", "--history", f"--config {QUOTAS}/scheduler.yaml"])
+@pytest.mark.parametrize("flags", ["", "--history", f"--config '{QUOTAS}/scheduler.yaml'"])
 def test_members_start_together(table, flags):
     path = table("arrival,run time,gpu,members\n0s,1h,2,\n1m,1h,1,3\n")
     assert starts(f"{path} {flags}") == [0, HOUR_S, HOUR_S, HOUR_S]
