@@ -87,6 +87,7 @@ CASES = {
     "998333b with ElasticQuotas and groups for owners": Case(HERE / "998333b" / "chart.tgz", FOR_OWNERS),
     "998333b with Volcano": Case(HERE / "998333b" / "chart.tgz", ALL_VOLCANO),
     "9356af2 with Volcano": Case(HERE / "9356af2" / "chart.tgz", ALL_VOLCANO),
+    "a4741c9 with Volcano": Case(HERE / "a4741c9" / "chart.tgz", ALL_VOLCANO),
     "today with ElasticQuotas": Case(CHART, ELASTIC),
     "today with Volcano": Case(CHART, ALL_VOLCANO),
 }

@@ -30,6 +30,9 @@ submitter comes, the replica is deleted, and the Job starts.
 `9356af2` is 0.6.0. In its story, room is held for an annotated Job, and keeps two small pods out. Another Job is
 suspended. Two of four drivers wait for their turn. The leader changes as above. Two pods end, and the Job starts.
 
+`a4741c9` is 0.7.0. In its story, a drained gang passes a waiting one, and evicts a later Job. A node refuses two pods,
+and is closed to a third. The leader changes as above. The drain and a Job end, and the waiting gang starts.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -69,7 +72,8 @@ WITH_AUTOSCALER = Path(__file__).with_name("425a0f4")
 WITH_MODELS = Path(__file__).with_name("245daa5")
 WITH_OPERATORS = Path(__file__).with_name("998333b")
 WITH_DRIVERS = Path(__file__).with_name("9356af2")
-SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS, WITH_DRIVERS)
+WITH_FAILURES = Path(__file__).with_name("a4741c9")
+SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS, WITH_DRIVERS, WITH_FAILURES)
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -239,6 +243,13 @@ def test_the_recorded_drivers_keep_the_emptiest_nodes(berth):
     assert (sum(found["repeated"].values()), found["different"], found["skipped"]) == (10, 0, {})
 
 
+def test_the_recorded_decisions_after_failures_are_repeated(berth):
+    found = berth("replay", str(WITH_FAILURES / "failures"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 8, "preempt": 1, "wait": 5}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("failures/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(10, 0), (4, 0)]
+
+
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
     monkeypatch.chdir(file.parent)
@@ -301,7 +312,7 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(WITH_OPERATORS, "jobs"), (WITH_DRIVERS, "jobs")]
+    + [(WITH_OPERATORS, "jobs"), (WITH_DRIVERS, "jobs"), (WITH_FAILURES, "jobs")]
     + [(folder, kind) for folder in SINCE_RACKS for kind in ("queues", "simulate")]
     + [
         pytest.param(folder, kind, marks=pytest.mark.slow)
