@@ -11,6 +11,7 @@ from __future__ import annotations
 import base64
 import itertools
 import json
+import os
 import random
 import signal
 import socket
@@ -42,6 +43,17 @@ USERS: dict[str, tuple[str, ...]] = {
 
 class ControlPlaneError(Exception):
     """A server did not start, or ended; the text holds the end of its log."""
+
+
+def freeze(process: subprocess.Popen[bytes]) -> None:
+    """Stops a child process, and returns when all its threads have stopped.
+
+    One thread takes the signal. On a busy machine, the others can answer a whole request before it gets a core.
+    """
+    process.send_signal(signal.SIGSTOP)
+    _, status = os.waitpid(process.pid, os.WUNTRACED)
+    if not os.WIFSTOPPED(status):
+        raise ChildProcessError(f"process {process.pid} ended with {os.waitstatus_to_exitcode(status)}")
 
 
 class ServerProcess:
@@ -87,7 +99,7 @@ class ServerProcess:
 
     def pause(self) -> None:
         """Freezes the process. Connections stay open, but get no responses."""
-        self._process.send_signal(signal.SIGSTOP)
+        freeze(self._process)
 
     def resume(self) -> None:
         self._process.send_signal(signal.SIGCONT)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import yaml
+from testkit.servers.controlplane import freeze
 
 COMMAND = Path(sys.executable).with_name("berth")
 DEADLINE_S = 60.0
@@ -145,7 +146,7 @@ class SchedulerProcess:
 
     def pause(self) -> None:
         """Freezes the process, like a hung machine."""
-        self.process.send_signal(signal.SIGSTOP)
+        freeze(self.process)
 
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)

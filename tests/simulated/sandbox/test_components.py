@@ -62,9 +62,12 @@ async def test_the_reference_scheduler_binds_and_preempts(
         assert (await running(api, "low"))["low"] == "node-0"
         await api.post(PODS, high)
         assert (await running(api, "high"))["high"] == "node-0"
+        # kube-scheduler writes events in the background, and drops those that are left when it ends.
+        events = await api.watch("/apis/events.k8s.io/v1/namespaces/default/events")
+        missing = {"Scheduled", "Preempted"}
+        while missing:
+            missing.discard((await events.next(START_TIMEOUT_S))["object"]["reason"])
     assert await api.names(PODS) == ["high"]
-    events = (await api.get("/apis/events.k8s.io/v1/namespaces/default/events"))["items"]
-    assert {"Scheduled", "Preempted"} <= {event["reason"] for event in events}
     lease = await api.get("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler")
     assert lease["spec"]["holderIdentity"]
 
