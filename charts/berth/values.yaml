@@ -69,7 +69,7 @@ quotas:
   packing: true  # with quotas, pods with devices fill nodes, so that large jobs find whole ones. Other pods still spread.
   respectPreferences: true  # a pod's soft spread, preferred affinities and firstAvailable come before that packing
   groupPriorityPreempts: true  # false: the priorityClassName of a Volcano PodGroup only orders the waiting groups
-  interruptedGangsPreempt: false  # after a failure, a gang may evict later and no larger jobs of its queue and priority
+  interruptedGangsPreempt: false  # after a failure, a gang may evict later and much smaller jobs of its queue and priority
 
 # Places gangs in the fewest racks, and keeps their hard limits.
 topology:

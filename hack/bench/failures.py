@@ -18,6 +18,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -35,6 +36,7 @@ REPAIR_S: Final = 12 * HOUR_S
 
 class Outcome(NamedTuple):
     returns_s: Sequence[float]
+    eviction_waits_s: Sequence[float]
     useful_of_large: float
     useful: float
     evicted_gpus: float
@@ -43,7 +45,9 @@ class Outcome(NamedTuple):
         return (
             f"longest return {max(self.returns_s, default=0) / 60:.1f} min of {len(self.returns_s)}, "
             f"useful time {self.useful_of_large:.2%} of large jobs and {self.useful:.2%} of all, "
-            f"{self.evicted_gpus:.0f} evicted GPUs"
+            f"{self.evicted_gpus:.0f} evicted GPUs, "
+            f"evicted jobs wait {statistics.fmean(self.eviction_waits_s or [0]) / HOUR_S:.1f} h on average "
+            f"and {max(self.eviction_waits_s, default=0) / HOUR_S:.1f} h at most"
         )
 
 
@@ -75,6 +79,7 @@ class Week:
         node_gpu_s = NODE_GPUS * length_s
         return Outcome(
             [return_s for job in self._large for return_s in job.returns_s()],
+            [wait_s for job in self._large + self._small for wait_s in job.eviction_waits_s()],
             sum(map(Job.useful_gpu_s, self._large)) / node_gpu_s / sum(job.size for job in self._large),
             sum(map(Job.useful_gpu_s, self._large + self._small)) / node_gpu_s / len(stage.nodes),
             sum(job.gpus for job in stage.victims),
@@ -107,8 +112,8 @@ def _measure(options: argparse.Namespace, setting: str) -> None:
         outcomes.append(Week(seed, options.factor, preempts=setting == "on").played(options.days, failures))
         print(f"setting {setting}, seed {seed}: {outcomes[-1]}", flush=True)
     if len(outcomes) > 1:
-        returns_s, *others = zip(*outcomes, strict=True)
-        summary = Outcome([each for of_seed in returns_s for each in of_seed], *map(statistics.fmean, others))
+        returns_s, waits_s, *others = zip(*outcomes, strict=True)
+        summary = Outcome(list(chain(*returns_s)), list(chain(*waits_s)), *map(statistics.fmean, others))
         print(f"setting {setting}, all seeds: {summary}", flush=True)
 
 

@@ -7,6 +7,7 @@ from typing import ClassVar, Final
 
 from testkit.failures.stage import GRACE_S, HOUR_S, NODE_GPUS, FailureStage, Member
 from testkit.operators.orders import GROUP, a_pod_group, pod_spec
+from testkit.operators.stage import text_of
 
 from berth.api.json_objects import JsonObject, merge_patch
 
@@ -14,6 +15,7 @@ _NOTICED_S: Final = 20  # the other ranks exit this long after one is lost
 _FIRST_PAUSE_S: Final = 10  # of Kubernetes' Job controller
 _LONGEST_PAUSE_S: Final = 600
 _LOSSES: Final = "batch.kubernetes.io/job-index-failure-count"
+_RESTART_ATTEMPT: Final = "jobset.sigs.k8s.io/restart-attempt"
 
 
 @dataclass(eq=False)
@@ -23,13 +25,15 @@ class Run:
     start_s: float
     end_s: float = math.inf
     has_failed: bool = False
+    is_preempted: bool = False
 
 
 @dataclass(eq=False)
 class Job:
     """An indexed Job, which is submitted at once. It saves its work each hour, and needs *resume_s* after each start.
 
-    Its *annotations* stand on its PodGroup and its pods.
+    Its *annotations* stand on its PodGroup and its pods. With *crashes_after_s*, each run fails after that time.
+    As with the manual's `podFailurePolicy`, `status.failed` does not count evicted pods.
     """
 
     controller: ClassVar[tuple[str, str] | None] = "batch/v1", "Job"
@@ -43,12 +47,15 @@ class Job:
     work_s: float = math.inf
     resume_s: float = 0
     annotations: dict[str, str] = field(default_factory=dict)
+    crashes_after_s: float = math.inf
 
     def __post_init__(self) -> None:
         self.members: list[Member] = []
         self.runs: list[Run] = []
         self._saved_s = 0.0
         self._losses = Counter[int]()
+        self._failed_pods = 0
+        self._labels = {"job": self.name}
         self._owned: list[JsonObject] = []
         if self.controller:
             version, kind = self.controller
@@ -60,7 +67,20 @@ class Job:
             self._owned.append(merge_patch(group, {"metadata": {"annotations": self.annotations}}))
         for obj in self._owned:
             self.stage.create(obj)
+        self.start()
+
+    def start(self) -> None:
+        """Submit or resume the job. Like the Job controller, create the pods first and update the status afterwards."""
         self.create_pods()
+        self._set_status(startTime=text_of(self.stage.now_s), conditions=[])
+
+    def suspend(self) -> None:
+        self.end_pods(has_succeeded=False)
+        self._set_status(conditions=[{"type": "Suspended", "status": "True"}])
+
+    def _set_status(self, **status: object) -> None:
+        if self.controller == Job.controller:
+            self.stage.put({**self._owned[0], "status": status})
 
     def works(self) -> bool:
         return bool(self.runs) and self.runs[-1].end_s == math.inf
@@ -70,8 +90,15 @@ class Job:
 
     def returns_s(self) -> list[float]:
         """Return the time from each failure to the next start, or until now."""
+        return [wait_s for run, wait_s in self._waits_s() if run.has_failed]
+
+    def eviction_waits_s(self) -> list[float]:
+        """Return the time from each preemption to the next start, or until now."""
+        return [wait_s for run, wait_s in self._waits_s() if run.is_preempted]
+
+    def _waits_s(self) -> list[tuple[Run, float]]:
         starts_s = [*(run.start_s for run in self.runs), self.stage.now_s][1:]
-        return [next_s - run.end_s for run, next_s in zip(self.runs, starts_s, strict=True) if run.has_failed]
+        return [(run, next_s - run.end_s) for run, next_s in zip(self.runs, starts_s, strict=True)]
 
     def create_pods(self) -> None:
         self._is_over = False
@@ -94,10 +121,15 @@ class Job:
         if sum(member.is_ready and not member.is_leaving for member in self.members) == self.size:
             self.runs.append(Run(self.stage.now_s))
             self.stage.after(self.resume_s + self.work_s - self._saved_s, self._finish, self.runs[-1])
+            if self.crashes_after_s < math.inf:
+                for member in self.members:
+                    self.stage.after(self.crashes_after_s, self.stage.crash, member)
 
     def member_gone(self, member: Member) -> None:
         self.members.remove(member)
         if not self._is_over:
+            self._failed_pods += not member.is_disrupted
+            self._set_status(failed=self._failed_pods)
             self._replace(member.rank)
 
     def stop(self, *, is_preempted: bool = False) -> None:
@@ -106,6 +138,7 @@ class Job:
         self._saved_s += self._unsaved_s() // HOUR_S * HOUR_S
         self.runs[-1].end_s = self.stage.now_s
         self.runs[-1].has_failed = not is_preempted
+        self.runs[-1].is_preempted = is_preempted
         for member in self.members if self.stops_whole else ():
             member.is_ready = False
             self.stage.after(_NOTICED_S + member.rank % 4, self.stage.crash, member)
@@ -127,7 +160,7 @@ class Job:
         metadata: JsonObject = {
             "name": f"{self.name}-{rank}-{next(self.stage.numbers)}",
             "namespace": self.team,
-            "labels": {"job": self.name},
+            "labels": dict(self._labels),
             "annotations": annotations | {_LOSSES: str(self._losses[rank])},
         }
         if self.controller:
@@ -141,6 +174,10 @@ class Job:
 
 class JobSet(Job):
     """Deletes all pods after a loss, and creates the new ones when the last has gone."""
+
+    def create_pods(self) -> None:
+        self._labels[_RESTART_ATTEMPT] = str(int(self._labels.get(_RESTART_ATTEMPT, -1)) + 1)
+        super().create_pods()
 
     def _replace(self, _rank: int) -> None:
         for member in self.members:

@@ -60,6 +60,7 @@ class Member:
     node: str = ""
     is_ready: bool = False
     is_leaving: bool = False
+    is_disrupted: bool = False
 
 
 class FailureStage(Core):
@@ -125,6 +126,7 @@ class FailureStage(Core):
         member = self._members.get(key_of(pod))
         if member and not member.is_leaving:
             self.victims.append(member.owner)
+            member.is_disrupted = True
             member.owner.stop(is_preempted=True)
             self.evict(member, reason="")
 
@@ -134,6 +136,7 @@ class FailureStage(Core):
             return
         member.is_leaving = True
         if reason:
+            member.is_disrupted = True
             self._set_status(member, {"type": "DisruptionTarget", "reason": reason})
         metadata = {"deletionTimestamp": text_of(self.now_s + GRACE_S), "deletionGracePeriodSeconds": GRACE_S}
         self._store.patch(member.key, {"metadata": metadata})

@@ -108,8 +108,8 @@ rules:
     resources: [daemonsets]
     verbs: [list, watch]
   {{- end }}
-  {{- if or (has "VolcanoGangs" $plugins) (has "NetworkTopology" $plugins) }}
-  # Only with Volcano's PodGroups or racks: a Job may ask for a gang, and says how many pods will come.
+  {{- if or (has "VolcanoGangs" $plugins) (has "NetworkTopology" $plugins) (has "CapacityScheduling" $plugins) }}
+  # Only with Volcano's PodGroups, racks or quotas: a Job may ask for a gang, and gives its size and submission time.
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [list, watch]

@@ -67,6 +67,8 @@ class JobCondition(ApiStruct, frozen=True):
 
 
 class JobStatus(ApiStruct, frozen=True):
+    start_time: str | None = None  # the Job controller resets it when a suspended Job is resumed
+    failed: int = 0
     conditions: tuple[JobCondition, ...] = ()
 
 

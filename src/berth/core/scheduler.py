@@ -46,7 +46,7 @@ from berth.core.scheduling.core_events import (
 from berth.core.scheduling.event_handlers import EventHandlers
 from berth.core.scheduling.evicting.evictions import Evictions
 from berth.core.scheduling.history.journal import Journal
-from berth.core.scheduling.history.lines import KINDS, DecisionLine, HistoryLine
+from berth.core.scheduling.history.lines import KINDS, RULES_OF_0_6, RULES_OF_0_7, DecisionLine, HistoryLine
 from berth.core.scheduling.history.recorder import Recorder
 from berth.core.scheduling.history.repeater import NotRepeatableError, Repeater, Repetition
 from berth.core.scheduling.history.restorer import Restorer
@@ -362,11 +362,14 @@ class Scheduler:
         """
         self._tasks.now_s = now_s
         self._restorer.restore_nominations()
-        self._parts.cluster.groups.repeats_0_6 = self._restorer.is_of_0_6
+        groups = self._parts.cluster.groups
+        groups.repeats_0_6 = self._restorer.rules <= RULES_OF_0_6
+        groups.repeats_0_7 = self._restorer.rules <= RULES_OF_0_7
         try:
             return self._repeater.repeat(line)
         finally:
-            self._parts.cluster.groups.repeats_0_6 = False
+            groups.repeats_0_6 = False
+            groups.repeats_0_7 = False
             self.handle(Answered(0), now_s)  # drops the writes that plugins have started
 
     @cached_property

@@ -108,6 +108,17 @@ def test_endless_jobs_with_lower_keys_delay_a_gang_for_half_an_hour(limits):
 
 
 @SIZES
+@LIMITS
+def test_a_backlog_with_lower_keys_delays_an_equal_job_for_half_an_hour(pods, limits):
+    cluster = Cluster(ByKey, **limits).submit("s0", pods).submit("oldest", pods, labels={"key": "9"}).submit("s1", pods)
+    ends = 0
+    while "oldest" not in cluster.running() and ends < 12:
+        cluster.submit(f"s{ends + 2}", pods, then_s=640).run(20).end(f"s{ends}")
+        ends += 1
+    assert ends == 4  # three jobs bypass the reservation within 30 minutes
+
+
+@SIZES
 def test_a_key_that_follows_outside_data_keeps_no_job_asleep(pods):
     class ByUser(Plugin):
         first = "x"

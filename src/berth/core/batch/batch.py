@@ -106,7 +106,7 @@ class Batch:
         self.eviction_delay = EvictionDelay(parts, self._reasons)
         life_cycle = LifeCycle(parts, self.held_room, budgets)
         self._room_holding = RoomHolding(parts, self.held_room, life_cycle)
-        self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.first_refusals)
+        self._quota_holding = QuotaHolding(parts, self.held_room, life_cycle, self._over_quota.oldest_refusals)
         self._late_rooms = LateRooms(parts)
         self._crowding = parts.cluster.attached(Crowding)
         self._unused_ends = UnusedEnds(parts.cluster.groups)
@@ -392,7 +392,9 @@ class Batch:
         self._late_rooms.failed(entry, is_nominated=decision.nominations is not None, has_hold=has_hold)
         behind = self._add_to_backlog(entry, size_of_gang(self._parts, entry, decision))
         refused = None if decision.nominations else self._refusal(entry, decision.rejecting_plugins)
-        return replace(decision, stated=self.too_large(entry) or behind or refused or of_room)
+        is_looping = self._parts.cluster.groups.is_crash_looping(entry.root, self._parts.tasks.now_s)
+        loop = WaitCause(Wait.CRASH_LOOP) if is_looping else None
+        return replace(decision, stated=self.too_large(entry) or behind or refused or loop or of_room)
 
     def _refusal(self, entry: QueueEntry, rejecting: AbstractSet[str]) -> WaitCause | None:
         if not self._refusals.records:

@@ -1,4 +1,4 @@
-"""The kinds that are watched only if pod groups are in use."""
+"""The kinds that are watched only if pod groups or quotas are in use."""
 
 from typing import Any, Final
 
@@ -25,7 +25,10 @@ VOLCANO_POD_GROUP: Final = Kind(
 PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses")
 # Roles that were written for an earlier release lack these two.
 _UNSEEN_OWNERS: Final = "their pods do not wait for the PodGroup that they ask for"
-_UNSEEN_JOBS: Final = f"{_UNSEEN_OWNERS}, and their first pods may choose a rack that is too small"
+_UNSEEN_JOBS: Final = (
+    f"{_UNSEEN_OWNERS}, their first pods may choose a rack that is too small, "
+    "and an evicted Job loses its position in its queue"
+)
 JOB: Final = Kind("Job", Job, "batch/v1", "jobs", "batch/Job", if_forbidden=_UNSEEN_JOBS)
 DAEMON_SET: Final = Kind("DaemonSet", DaemonSet, "apps/v1", "daemonsets", "apps/DaemonSet", if_forbidden=_UNSEEN_OWNERS)
 # The watch of unfinished pods reports a finished pod as deleted, in its last unfinished version.

@@ -43,6 +43,9 @@ __all__ = ["Form", "Group", "GroupKey", "Groups", "group_key", "is_of_job"]
 class QuotaView(Protocol):
     """The facts of quotas that the searches of gangs read. A *unit* is a result of `unit_of`."""
 
+    @property
+    def is_on(self) -> bool: ...
+
     def sizes_of(self, members: Sequence[PodInfo]) -> list[Sequence[float]]:
         """Return the sizes of the members, with one list for each way in which their quota can compare them."""
 
@@ -78,6 +81,7 @@ class Interruption(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tr
     """The past of a gang that a failure has stopped. Recordings have it.
 
     Attributes:
+        first_start_s: the time of the gang's submission if that is known, and otherwise of its first start.
         urgent_until_s: until then, it goes before other teams too, and may evict later jobs. 0 once it runs again.
     """
 
@@ -256,8 +260,11 @@ class Groups:
         classes_preempt: False if the PriorityClass that a group names only orders the waiting groups.
         has_job_rules: False if the configuration asks for the rules of 0.4, which know no operators.
         repeats_0_6: a cycle is repeated that 0.6 or an earlier release has recorded, and must keep its decision.
+        repeats_0_7: the same for 0.7 or an earlier release.
         follows_owners: True if the configuration lets pods join the PodGroup of their Job or StatefulSet.
         interruptions: by `Group.job_key`. Each change makes a new mapping.
+        crash_loops: the stopped gangs that are in a crash loop, by `Group.job_key`. Each value is the time until which
+            the gang must not preempt. Each change makes a new mapping.
         quotas: None until `use_quotas`.
         changed: the keys of changed groups, and their `Group.job_key`. The queue takes them out.
         lost: bound members that have gone, with their group. The queue takes them out.
@@ -280,6 +287,8 @@ class Groups:
         self.expects_restarts = True
         self.has_job_rules = True
         self.repeats_0_6 = False
+        self.repeats_0_7 = False
+        self.crash_loops: Mapping[GroupKey, float] = {}
         self.interruptions: Mapping[GroupKey, Interruption] = {}
         self.follows_owners = False
         self.replica_requests: ReplicaRequests = {}
@@ -298,6 +307,10 @@ class Groups:
             Form.COMPOSITE: COMPOSITE_POD_GROUP,
             **{form: row.kind for form, row in CUSTOM_FORMS.items()},
         }
+
+    @property
+    def objects(self) -> Objects:
+        return self._cluster.objects
 
     def use_quotas(self, quotas: QuotaView) -> None:
         self.quotas = quotas
@@ -341,6 +354,16 @@ class Groups:
     def set_interruptions(self, interruptions: Mapping[GroupKey, Interruption]) -> None:
         if interruptions != self.interruptions:
             self.interruptions = interruptions
+            self.epoch += 1
+
+    def is_crash_looping(self, group: Group | None, now_s: float) -> bool:
+        """Return True if a gang must neither preempt nor reclaim, because it keeps crashing."""
+        return group is not None and now_s < self.crash_loops.get(group.job_key, now_s)
+
+    def set_crash_loop(self, key: GroupKey, until_s: float | None) -> None:
+        if self.crash_loops.get(key) != until_s:
+            loops = {**self.crash_loops, key: until_s}
+            self.crash_loops = {job: end_s for job, end_s in loops.items() if end_s is not None}
             self.epoch += 1
 
     def switch_job_rules(self, *, is_on: bool) -> None:

@@ -1,6 +1,6 @@
 """Tells whether a pod ends by itself, and when at the latest.
 
-The deadline of a Job is not known here, because the scheduler has no right to read Jobs.
+Only the pod's own deadline counts, because the scheduler may lack the permission to read Jobs.
 """
 
 import math

@@ -6,12 +6,15 @@ priority and the same age, and may order the jobs of a namespace otherwise. `Ove
 
 import math
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Groups
 from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.submission import submitted_at_s
+
+_TIE_BREAK_S: Final = 0.001  # in a simulation, pods arrive exactly at the start of a second
 
 
 class Seniority(NamedTuple):
@@ -20,7 +23,7 @@ class Seniority(NamedTuple):
     Attributes:
         rank: its priority, negated.
         first_start_s: that of an interrupted gang. It is infinite for other jobs.
-        since_s: see `waits_since_s`.
+        since_s: the earlier of `waits_since_s` and `job_queued_at_s`.
     """
 
     rank: int
@@ -37,7 +40,22 @@ def seniority_of(groups: Groups, pod: Pod, since_s: float) -> Seniority:
     of_class = group.spec.order_priority if group else None
     interruption = groups.interruption_of(group)
     first_start_s = interruption.first_start_s if interruption else math.inf
+    since_s = min(since_s, job_queued_at_s(groups, pod))
     return Seniority(-(pod.priority if of_class is None else of_class), first_start_s, since_s)
+
+
+def job_queued_at_s(groups: Groups, pod: Pod) -> float:
+    """Return the queue position that a pod inherits from the submission of its job, or infinity.
+
+    Timestamps have a resolution of one second, and one `kubectl apply` submits many jobs in the same second. A job's
+    original pods get the end of that second, so that their order of arrival breaks the tie. A replacement pod precedes
+    that whole second, because its job was already scheduled ahead of the jobs that still wait.
+    """
+    submitted_s = submitted_at_s(groups, pod)
+    if submitted_s == math.inf:
+        return submitted_s
+    is_replacement = seconds_of(pod.metadata.creation_timestamp, submitted_s) > submitted_s + 1
+    return submitted_s - _TIE_BREAK_S if is_replacement else submitted_s + 1
 
 
 def waits_since_s(pods: Iterable[PodInfo], latest_s: float = math.inf) -> float:

@@ -13,6 +13,7 @@ class Wait(enum.Enum):
     """The kinds of causes with their words. Earlier releases have written the same. Of several, the first counts."""
 
     TOO_LARGE = "the nodes that suit it are too small or too few, even when they are empty"
+    CRASH_LOOP = "its gang is in a crash loop, so it has lost its queue position and may not preempt or reclaim"
     BEHIND = "it waits behind the older {}, which is no larger"
     REFUSED = "the kubelet of {} has refused such pods, so that node is closed to them for a while"
     OWN_ROOM = "room is held for it"

@@ -83,7 +83,7 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """Inside a queue, the `priorityClassName` of a Volcano PodGroup decides on evictions. If false, it only orders the
     waiting groups."""
     interrupted_gangs_preempt: bool = False
-    """After a failure, a gang may evict the jobs of its queue and priority that started after it and are no larger."""
+    """After a failure, a gang may evict later and much smaller jobs of its queue and priority."""
     model_label: str = ""
     """The node label that tells GPU models apart. Quotas can then name one model as `RESOURCE.model.VALUE`."""
 

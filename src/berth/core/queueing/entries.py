@@ -52,6 +52,8 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
         gate_message: the reason of that plugin, if it is a user's.
+        job_since_s: the queue position that the entry inherits from its job; see `job_queued_at_s`. For late members,
+            it is at the latest the creation of a running member, and for an interrupted gang its first start.
     """
 
     is_group: ClassVar[bool] = False
@@ -75,6 +77,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     template_key: bytes = b""
     spec_key: bytes = b""
     gate_message: str = ""
+    job_since_s: float = math.inf
 
     @property
     def info(self) -> PodInfo:
@@ -90,7 +93,7 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
     def since_s(self) -> float:
         """The age of its `Seniority`. A creation is known only to the second, so the time of queueing breaks ties."""
         queued_s = self.initial_attempt_timestamp_s or self.timestamp_s
-        return min(queued_s, waits_since_s((self.info,), queued_s) + 1)
+        return min(queued_s, self.job_since_s, waits_since_s((self.info,), queued_s) + 1)
 
     @property
     def pod(self) -> Pod:

@@ -35,6 +35,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.needed_members import needed_of_tree
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.seniority import job_queued_at_s
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import (
     ASSIGNED_POD_DELETE,
@@ -140,6 +141,7 @@ class SchedulingQueue:
     def add(self, info: PodInfo, label: str = "") -> None:
         """Queue a new pod. It replaces a queued pod of the same name."""
         entry = QueueEntry(info.key, (info,), self._clock())
+        entry.job_since_s = job_queued_at_s(self._cluster_groups, info.pod)
         stale = self.get(info.key)
         if stale is not None:
             self.sub_queues.report_left(stale.uid, Departure.SET_ASIDE)
@@ -224,6 +226,8 @@ class SchedulingQueue:
         if self._freed_room.called:
             self.waking.wake_served()
             return None  # the caller may look at the next entry before it is taken
+        if self.sub_queues.is_order_outdated:
+            self._refresh_submission_times()
         while (entry := self.sub_queues.pop()) is not None:
             if self.waking.sleeps_again(entry):
                 return None
@@ -237,6 +241,17 @@ class SchedulingQueue:
             _LOG.error("the same pod is tracked in multiple places in the scheduler: %s", entry.key)
             self.sub_queues.count_rejected(entry, -1)
         return None
+
+    def _refresh_submission_times(self) -> None:
+        """Recompute `job_since_s` of all entries, because a new process may list pods before Jobs and queues."""
+        for entry in list(self.sub_queues):
+            if isinstance(entry, GroupEntry):
+                entry.job_since_s = self.groups.job_since_s(entry.root, entry.info)
+                continue
+            old_position_s = entry.since_s
+            entry.job_since_s = job_queued_at_s(self._cluster_groups, entry.pod)
+            if entry.gated and entry.since_s != old_position_s:  # the pods at a queue's limit are sorted when gated
+                self.transitions.admit_again(entry, self._update_label)
 
     def _keeps_back(self, entry: QueueEntry) -> str:
         """Return the label of the reason why a popped entry gets no attempt, or an empty text."""

@@ -81,6 +81,11 @@ class SubQueues:
         return self.make_order(self.sort_key) if self.make_order else QueueSortOrder(self.sort_key, lambda: None)
 
     @property
+    def is_order_outdated(self) -> bool:
+        """True if the next `pop` rebuilds the order, as the first one does after quotas are turned on."""
+        return self.make_order is not self._made_by
+
+    @property
     def order_key(self) -> Hashable:
         return self.make_order, self.sort_key
 
@@ -193,7 +198,7 @@ class SubQueues:
 
     def pop(self) -> QueueEntry | None:
         """Remove and return the entry that the order chooses. It may be one that cuts its backoff short."""
-        if self.make_order is not self._made_by:
+        if self.is_order_outdated:
             self._choose_order()
         entry = self.order.pop()
         if entry is None:

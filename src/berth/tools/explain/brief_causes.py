@@ -54,6 +54,8 @@ class BriefCauses:
             yield f"Of the jobs without a message of their scheduler, only {_MOST_TRIED} different ones were tried."
 
     def of(self, pod: Pod) -> str:
+        if self.stated.is_crash_looping(pod):  # the user must fix that, even if the queue is full too
+            return self.stated.brief(pod)
         try:
             of_objects = self._of_objects(pod) or self._of_quotas(pod)
             return of_objects or self.stated.brief(pod) or _in_few_words(self.stated.message_of(pod)) or self._try(pod)

@@ -34,6 +34,7 @@ class Because(Part, frozen=True):
     - claim, volume, storage, devices: a claim is unusable, its volume is elsewhere, or no volume or device is free.
     - gate, no-scheduler, other-scheduler, preemption: the pod is not tried here, or waits for its victims.
     - kept-room, held-room: a placeholder keeps the room, or the leader has set room or quota aside for a job.
+    - crash-loop: the pod's gang keeps crashing, so it may not preempt or reclaim.
     - turn: another job goes first.
     - refused: a node with room is closed, because its kubelet has refused such pods.
     - placeholder: the pod is a placeholder. It needs no node, so its state is ended.

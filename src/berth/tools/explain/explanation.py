@@ -206,7 +206,7 @@ def with_stated_cause(found: Explanation, pod: Pod, stated: StatedCauses) -> Exp
 
 def _is_unseen(because: Because, stated: Wait) -> bool:
     """Say whether a stated cause is about something that a copy cannot see, and that has stopped the pod."""
-    if because.kind in _NOT_JUDGED_HERE:
+    if because.kind in _NOT_JUDGED_HERE or stated is Wait.CRASH_LOOP:
         return True
     if stated is Wait.TOO_LARGE:  # a copy knows the nodes, which may have changed since
         return False

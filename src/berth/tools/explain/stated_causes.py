@@ -27,6 +27,7 @@ from berth.tools.explain.own_mistakes import advice_on_domain
 from berth.tools.explain.words import SEES_ALL, Viewer, domain_noun
 
 MAY_BE_OLD: Final = "this cause is from its scheduler's last message, so it may be old"
+CRASH_LOOP: Final = "crash-loop"
 
 _TURN_AFTER_CHANGE: Final = "room or quota is held for another job, so after a change it may still wait its turn"
 _OF_ATTEMPTS: Final = ("FailedScheduling", "RoomKept", "RoomHeld", "RoomGivenUp")  # reasons of events
@@ -60,6 +61,11 @@ _WORDS: Final = {
         "too-large",
         "too large for its nodes",
         "ask for less, check its node selector and tolerations, or have nodes added; waiting does not help",
+    ),
+    Wait.CRASH_LOOP: _Words(
+        CRASH_LOOP,
+        "crash loop",
+        "read the logs of its failed pods and fix the error; then wait for free nodes, or submit the job again",
     ),
     Wait.BEHIND: _Words(TURN, "behind {}", _WAIT),
     Wait.REFUSED: _Words("refused", "{} refuses such pods", ON_REFUSALS),
@@ -111,6 +117,9 @@ class StatedCauses:
         if _INCOMPLETE.search(last_message(pod)):  # that comes before any room, whatever an event has guessed
             return None
         return cause_in(last_message(pod)) or cause_in(self.message_of(pod)) or self._in_events(pod)
+
+    def is_crash_looping(self, pod: Pod) -> bool:
+        return (cause := self.read(pod)) is not None and cause.kind is Wait.CRASH_LOOP
 
     def is_next(self, pod: Pod) -> bool:
         return (cause := self.read(pod)) is not None and cause.kind is Wait.OWN_ROOM
@@ -193,9 +202,11 @@ class StatedCauses:
     # -- the leader's state ---------------------------------------------------------------------------------------
 
     def present(self, pod: Pod, attempt: Attempt) -> Obstacle | None:
-        """Return the obstacle of a pod whose *attempt* has failed only because something is set aside for others."""
+        """Return the cause of a failed *attempt* that only the leader knows: a reservation, or a crash loop."""
         if attempt.cause and attempt.cause.awaits_turn:  # that rule has its own words
             return None
+        if self._cluster.groups.is_crash_looping(self._cluster.group_of(pod), self._questions.now_s):
+            return self.worded(pod, WaitCause(Wait.CRASH_LOOP))
         said = self._questions.quota_set_aside(pod, attempt)
         namespace = pod.metadata.namespace
         told = self._chain(pod).last
@@ -215,7 +226,7 @@ class StatedCauses:
         words = self._words(pod, cause)
         named = cause._replace(job=self._known_name(cause.job, pod))
         clause = words.clause or _SUBJECTS.get(cause.kind, "") + named.clause
-        is_settled = words.kind in (HELD_ROOM, TURN)
+        is_settled = words.kind in (HELD_ROOM, TURN, CRASH_LOOP)
         return Obstacle(Because(words.kind, subject=named.job), clause, words.advice, is_settled=is_settled)
 
     def _words(self, pod: Pod, cause: WaitCause) -> _Words:

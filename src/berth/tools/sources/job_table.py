@@ -163,6 +163,8 @@ def _manifests(
         annotations[GPU_MODEL] = row["gpu model"].text
     template = {"metadata": {"annotations": annotations}, "spec": spec}
     job = {"parallelism": members, "completions": members, "backoffLimit": 2**31 - 1, "template": template}
+    # As in the manual's Job, an eviction is no failure. Otherwise a one-pod Job would lose its queue position.
+    job["podFailurePolicy"] = {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]}
     yield {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": job}
 
 

@@ -11,7 +11,7 @@ from testkit.live.quotas import quantities
 
 from berth.api.json_objects import merge_patch
 
-STEADY_S = 700  # a run of this length is not short
+STEADY_S = 700  # a gang that runs this long has worked
 SOON_S = 120
 FREE_NODE_S = 900  # after the failure in `full`
 
@@ -144,14 +144,11 @@ def test_the_victim_is_in_the_rack_of_the_gang():
     ("fields", "of_queue", "is_spared"),
     [
         pytest.param({}, {}, False, id="a small job goes"),
-        pytest.param({"size": 2}, {}, False, id="an equal gang goes"),
+        pytest.param({"size": 2}, {}, True, id="an equal gang stays"),
         pytest.param({"size": 3}, {}, True, id="a larger gang stays"),
         pytest.param({"kind": Service}, {}, True, id="a service stays"),
         pytest.param({"kind": Notebook}, {}, True, id="a notebook stays"),
         pytest.param({"annotations": {"volcano.sh/preemptable": "false"}}, {}, True, id="an unpreemptable pod stays"),
-        pytest.param(
-            {"size": 2, "annotations": {"volcano.sh/preemptable": "false"}}, {}, True, id="an unpreemptable gang stays"
-        ),
         pytest.param({}, {"berth.dev/min-run-time": "2h"}, True, id="a job stays for its minimum run time"),
         pytest.param({}, {"berth.dev/min-run-time": "15m"}, False, id="a job goes when that time ends"),
     ],
@@ -164,6 +161,22 @@ def test_which_later_work_is_spared(fields, of_queue, is_spared):
     later = submit(stage, "later", **fields)
     stage.play(STEADY_S)
     return_s(drained(gang))
+    assert (later.works(), gang.works()) == (is_spared, not is_spared)
+
+
+@pytest.mark.parametrize(
+    ("size", "annotations", "is_spared"),
+    [
+        pytest.param(2, {}, False, id="a gang of a quarter of the size is evicted"),
+        pytest.param(3, {}, True, id="a larger gang stays"),
+        pytest.param(2, {"volcano.sh/preemptable": "false"}, True, id="an unpreemptable gang stays"),
+    ],
+)
+def test_which_gangs_a_gang_of_eight_nodes_evicts(size, annotations, is_spared):
+    stage = a_stage(8 + size, a=8 + size)
+    gang = submit(stage, "gang", 8)
+    later = submit(stage, "later", size, annotations=annotations)
+    return_s(drained(gang), SOON_S)
     assert (later.works(), gang.works()) == (is_spared, not is_spared)
 
 
@@ -212,24 +225,21 @@ def test_a_failure_does_not_make_a_gang_the_first_victim_of_reclaim(preempts):
 @either_way
 def test_a_gang_in_a_fast_loop_loses_its_nodes(preempts):
     stage = a_stage(preempts=preempts)
-    gang = full(stage, JobSet)
-    for _ in range(5):
+    gang = full(stage, JobSet, others=0)
+    for _ in range(10):
         assert gang.works()
         stage.crash(gang.members[0])
-        stage.play(SOON_S)
+        stage.play(400)
     assert (gang.works(), stage.victims) == (False, [])
 
 
 @pytest.mark.slow
-def test_a_gang_loses_its_nodes_once_it_pauses_nearly_as_long_as_it_runs():
+def test_a_gang_loses_its_nodes_if_it_always_crashes_after_its_startup():
     stage = a_stage(2, a=2)
-    gang = submit(stage, "gang", 2)
+    gang = submit(stage, "gang", 2, crashes_after_s=2400)
     young = submit(stage, "young")
-    while gang.works() and len(gang.runs) < 12:
-        stage.play(STEADY_S)
-        stage.crash(gang.members[0])
-        return_s(gang)
-    assert (young.works(), stage.victims) == (True, [])
+    stage.play(8 * HOUR_S, young.works)
+    assert (len(gang.runs), young.works(), stage.victims) == (10, True, [])
 
 
 @either_way
@@ -241,8 +251,9 @@ def test_an_old_pod_group_gives_a_new_job_no_place(preempts, past):
     jobs = {name: submit(stage, name, 2, work_s=400) for name in names}
     second = submit(stage, "second", 2)
     jobs["old"].end_pods(has_succeeded=past == "has succeeded")
+    jobs["old"].suspend()
     stage.play(SOON_S)
-    jobs["old"].create_pods()
+    jobs["old"].start()
     stage.play(400)
     assert (second.works(), stage.victims) == (True, [])
 

@@ -172,6 +172,8 @@ class HeldRoom:
         These are its own, and the holds of its priority that it goes before and that no guarantee covers. The teams'
         standings decide that. Where they do not, a group goes before later holds. Otherwise, the small holds of other
         queues would never leave a large gang all the nodes that it needs.
+
+        A requeued job also bypasses the reservation of a job that was submitted after it to the same queue.
         """
         own = self._by_owner.get(entry.key)
         overtaking = own.overtaking if own else None
@@ -188,6 +190,8 @@ class HeldRoom:
             if is_judged and not hold.is_due and hold.entry.info.priority == entry.info.priority:
                 judge = hold.overtaking.goes_first if entry.is_group else hold.overtaking.passes_by_standing
                 passes |= bool(judge(pods, since_s, overtaking, in_question=in_question))
+            if entry.job_since_s < since_s:
+                passes = passes or hold.overtaking.was_submitted_earlier(entry.info.pod)
             if passes or hold.overtaking.passes_by_sort_key(pods, since_s, in_question=in_question):
                 yield hold
 

@@ -295,7 +295,8 @@ class RoomHolding:
     def search(self, job: WaitingJob, place: Hashable, stuck: Collection[PodUid]) -> Plan | None:
         """Find the nodes for a job. Equal single pods share a failed search.
 
-        A single pod gets no hold if the room of one other pod suffices. No smaller pod can starve it then.
+        A single pod needs no reservation if one finishing pod frees enough for it, because the oldest pod is tried
+        first. With a user's `sort_key`, younger pods may always be tried first, so the pod does get a reservation.
         """
         entry = job.entry
         now_s = self._parts.tasks.now_s
@@ -314,7 +315,7 @@ class RoomHolding:
         if now_s < self._searched_in_vain.get(key, 0.0):
             return None
         plan = self._plan(entry, place, stuck)
-        if plan is not None and len(plan.awaited) == 1:
+        if plan is not None and len(plan.awaited) == 1 and not self._queue.users_sort:
             asked, freed = map(quotas_of(self._cluster).demand_of, (plan.members, plan.awaited))
             plan = None if all(amount <= freed.get(name, 0) for name, amount in asked.items()) else plan
         if plan is None:

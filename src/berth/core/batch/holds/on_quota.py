@@ -169,7 +169,8 @@ class QuotaHolding:
         ending = self._ending(at, stuck)
         freed = {name: self._amounts(ending, name) for name in lack}
         has_smaller = any(np.any((amounts > 0) & (amounts < asked[name])) for name, amounts in freed.items())
-        if not (job.is_gang or has_smaller or self._place_of(job.entry)):
+        may_starve = job.is_gang or has_smaller or self._parts.queue.users_sort is not None
+        if not (may_starve or self._place_of(job.entry)):
             return None  # the end of any pod frees enough, so the order of the queue shall decide
         is_awaited = np.zeros(len(ending), dtype=np.bool_)
         for name, amounts in freed.items():

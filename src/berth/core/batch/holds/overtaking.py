@@ -76,6 +76,16 @@ class Overtaking:
             return by_team
         return key < owners_key or (wins_ties and key == owners_key)
 
+    def was_submitted_earlier(self, pod: Pod) -> bool:
+        """Return True if a pod's job precedes the owner in the same queue, and fair sharing does not separate them."""
+        owner = self._owner.pod
+        queue = self._quotas.queue_of(pod)
+        if queue is None or queue is not self._quotas.queue_of(owner) or self._quotas.rivals(pod, owner):
+            return False
+        key = seniority_of(self._groups, pod, math.inf)
+        owners_key = self._key_in_queue(owner, self._since_s)
+        return key.differs_only_in_age(owners_key) and key < owners_key
+
     def _keys(self, pod: Pod, since_s: float) -> tuple[Seniority, Seniority]:
         """Return the keys of a job and of the owner. The class of a PodGroup counts only inside its queue."""
         owner = self._owner.pod

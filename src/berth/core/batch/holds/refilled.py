@@ -10,7 +10,7 @@ from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pod_ends import may_end
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.seniority import waits_since_s
+from berth.core.cluster.seniority import job_queued_at_s, waits_since_s
 from berth.core.framework.preemption.eligibility import NEVER
 
 
@@ -20,7 +20,9 @@ def in_the_way_of_reclaim(cluster: Cluster, pods: Sequence[PodInfo], now_s: floa
     unit = quotas.unit_of(pods)
     if unit is None or pods[0].pod.spec.preemption_policy == NEVER:
         return []
-    since_s = waits_since_s(pods, now_s)
+    if cluster.groups.is_crash_looping(cluster.group_of(pods[0].pod), now_s):
+        return []
+    since_s = min(waits_since_s(pods, now_s), job_queued_at_s(cluster.groups, pods[0].pod))
     priority = quotas.priority_of(pods[0].pod)
     younger = [
         placed

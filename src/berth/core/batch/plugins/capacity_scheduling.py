@@ -24,6 +24,7 @@ from berth.core.batch.quotas.readers import READERS
 from berth.core.batch.reclaim.shortfall import awaits_only_victims, may_preempt
 from berth.core.cluster.columns import Rows
 from berth.core.cluster.device_claims import DeviceQuota
+from berth.core.cluster.group_kinds import JOB
 from berth.core.cluster.groups import Group
 from berth.core.cluster.needed_members import needed_members, needed_of_tree
 from berth.core.cluster.objects import Kind
@@ -70,7 +71,7 @@ class CapacityScheduling:
         self._reclaim = DefaultPreemption(None, handle)
 
     def kinds(self) -> Sequence[Kind[Any]]:
-        return (*filter(None, (self._reader.kind, self._reader.link_kind)), *self._reclaim.kinds())
+        return (*filter(None, (self._reader.kind, self._reader.link_kind)), JOB, *self._reclaim.kinds())
 
     def events_to_register(self) -> Sequence[Registration]:
         claim_changed = ClusterEvent(Resource.RESOURCE_CLAIM, Action.ADD | Action.UPDATE)

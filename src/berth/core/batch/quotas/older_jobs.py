@@ -56,8 +56,12 @@ class OlderJobs:
 
     def _is_ahead(self, job: _Job, pods: Sequence[PodInfo]) -> bool:
         groups = self._cache.groups
+        owner = self._owner_of(job.newest)
+        owners_group = self._cache.group_of(owner)
+        if owners_group and owners_group.job_key in groups.crash_loops:
+            return False  # that gang may not reclaim, so the guarantee would stay with the borrowers
         own = seniority_of(groups, pods[0].pod, waits_since_s(pods))
-        holder = seniority_of(groups, self._owner_of(job.newest), job.since_s)
+        holder = seniority_of(groups, owner, job.since_s)
         if own < holder or (groups.repeats_0_6 and own.since_s < job.since_s):
             return False
         if any(pod.key in job.keys for pod in pods) or self.is_passed(job.newest, pods):

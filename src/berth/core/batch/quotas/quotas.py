@@ -27,7 +27,7 @@ from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.accounts import Accounts
 from berth.core.batch.quotas.demand import Choice, Option, is_device
 from berth.core.batch.quotas.gang_minimum import GangMinimum
-from berth.core.batch.quotas.later_jobs import later_jobs
+from berth.core.batch.quotas.later_jobs import later_jobs, max_victim_size
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.model_options import ModelOptions
 from berth.core.batch.quotas.nominated_by_queue import NominatedByQueue
@@ -42,6 +42,7 @@ from berth.core.cluster.device_claims import DeviceQuota
 from berth.core.cluster.groups import Form
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.submission import submitted_at_s
 from berth.core.cluster.tried_models import ModelsOfPods
 
 __all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "is_device", "quotas_of"]
@@ -448,10 +449,23 @@ class Quotas(Accounts):
         ):
             return []
         priority = self.priority_of(unit.pods[0].pod)
-        equals = [it for it in self.ownership.units(unit.queue) if it.priority == priority]
-        whole = self.demand_of({pod.uid: pod for pod in (*unit.pods, *group.scheduled_members())}.values())
-        size = {name: whole[name] for name in self.contested(whole) or whole}
-        return later_jobs(equals, interruption.first_start_s, size, self.history.now_s)
+        candidates = [
+            running
+            for running in self.ownership.units(unit.queue)
+            if running.priority == priority
+            and submitted_at_s(groups, running.pods[0].pod) >= interruption.first_start_s
+        ]
+        members = {pod.uid: pod for pod in (*unit.pods, *group.scheduled_members())}.values()
+        whole = self.demand_of(members)
+        size: Demand = {name: whole[name] for name in self.contested(whole) or whole}
+        if not groups.repeats_0_7:
+            size = max_victim_size(size, self._member_demands(members))
+        return later_jobs(candidates, interruption.first_start_s, size, self.history.now_s)
+
+    def _member_demands(self, members: Iterable[PodInfo]) -> list[Demand]:
+        """Return the demand of one member of each distinct spec, without the gang's `minResources`."""
+        distinct = {member.spec_template: member for member in members}.values()
+        return [self.requests_of([member]) for member in distinct]
 
     def may_evict(self, unit: Unit) -> bool:
         return any(map(self.due_levels, self._on_each_model(unit))) or bool(self.less_important(unit))

@@ -189,9 +189,9 @@ class OverQuota:
             for queue in list(self._held.by_queue):
                 self._held.release(queue)
 
-    def first_refusals(self) -> list[Refusal]:
-        """Return the first of each set of equal refused units."""
-        return self._refused.firsts()
+    def oldest_refusals(self) -> list[Refusal]:
+        """Return the candidates for a quota reservation: the oldest of each set of equal rejected jobs."""
+        return self._refused.oldest()
 
     def _take_refusals(self) -> None:
         refused = list(self._checks.refused.values())

@@ -32,6 +32,7 @@ class _Batch(msgspec.Struct, eq=False):
 
     Attributes:
         units: by the uid of their first pod, in the order of the QueueSort plugin.
+        by_age: the same units by priority and age. A user's `sort_key` may order *units* differently.
         queue, resource: the limit that has refused the first unit. No queue if only a changed object can help.
         most_booked: that unit does not fit while the queue has booked more of the resource.
         woken: a pod of the unit that was woken last, until its attempt is over.
@@ -39,6 +40,7 @@ class _Batch(msgspec.Struct, eq=False):
 
     key: Hashable
     units: KeyedHeap[PodUid, Refusal]
+    by_age: KeyedHeap[PodUid, Refusal]
     queue: QuotaQueue | None = None
     resource: str = ""
     most_booked: float = math.inf
@@ -94,6 +96,10 @@ class RefusedUnits:
         """Return the first unit of each batch."""
         return [first for batch in self._batches.values() if (first := batch.units.peek())]
 
+    def oldest(self) -> list[Refusal]:
+        """Return the oldest unit of each batch."""
+        return [oldest for batch in self._batches.values() if (oldest := batch.by_age.peek())]
+
     def pods_at(self, queue: QuotaQueue) -> list[PodInfo]:
         """Return the first pod of each unit that the limit of a queue refuses."""
         return [refusal.pods[0] for batch in self._by_queue.get(queue, ()) for refusal in batch.units]
@@ -114,11 +120,12 @@ class RefusedUnits:
         key = first.uid if is_alone or is_special else self._key(refusal)
         batch = self._batches.get(key)
         if batch is None:
-            batch = self._batches[key] = _Batch(key, KeyedHeap())
+            batch = self._batches[key] = _Batch(key, KeyedHeap(), KeyedHeap())
             self._watch(batch, refusal)
         of_gang = self._transitions.group_of(first.pod) if len(refusal.pods) > 1 else None
         job = of_gang if of_gang and of_gang.first else entry
         batch.units.put(first.uid, refusal, self._sub_queues.sort_key(job.sort_info, job.since_s))
+        batch.by_age.put(first.uid, refusal, (-job.sort_info.priority, job.since_s))
         self._batch_of[first.uid] = batch
         if batch.units.peek() is refusal and not is_alone:  # the use may have changed, and it may pass held quota
             self._recheck((batch,))
@@ -131,6 +138,7 @@ class RefusedUnits:
             batch.most_booked = math.inf
             self._with_woken[batch] = None
         batch.units.remove(uid)
+        batch.by_age.remove(uid)
         if not batch.units:
             del self._batches[batch.key]
             self._with_woken.pop(batch, None)

@@ -77,6 +77,8 @@ class GroupEvaluator:
         if NEVER in policies:
             return "not eligible due to preemptionPolicy=Never."
         now_s = self._clock()
+        if self._cluster.groups.is_crash_looping(group.root, now_s):
+            return "not eligible due to a crash loop."
         if any(self._cluster.preemption_backoff.must_wait(member.pod, now_s) for member in group.members):
             return "not eligible for now, because the API server refused to bind a member."
         return ""

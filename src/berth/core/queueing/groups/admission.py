@@ -22,7 +22,7 @@ from berth.core.cluster.dead_ends import dead_end_of
 from berth.core.cluster.groups import Form, Group, GroupKey, GroupWait, WaitReason
 from berth.core.cluster.min_resources import has_late_members
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.seniority import waits_since_s
+from berth.core.cluster.seniority import job_queued_at_s, waits_since_s
 from berth.core.framework.group_interface import GangPlugin
 from berth.core.framework.profile import Profile
 from berth.core.queueing.changes import is_edited
@@ -324,7 +324,7 @@ class GroupAdmission:
         if first is not None and entry.is_admitted:
             if entry.first is None:
                 entry.complete_s = waits_since_s((each.info for each in self.members.in_order(tree)), self._clock())
-            entry.job_since_s = self._job_since_s(entry.root, first.info)
+            entry.job_since_s = self.job_since_s(entry.root, first.info)
             entry.first = first.info
             entry.incumbent_age = min((group.age for group in tree if self._has_idle_room(group)), default=None)
             entry.has_changed = entry.tried != self._facts(quorum)
@@ -332,12 +332,15 @@ class GroupAdmission:
     def _has_idle_room(self, group: Group) -> bool:
         return group.is_incumbent or self._groups.interruption_of(group, urgent_at_s=self._clock()) is not None
 
-    def _job_since_s(self, group: Group, waiting: PodInfo) -> float:
+    def job_since_s(self, group: Group, waiting: PodInfo) -> float:
+        """Compute `QueueEntry.job_since_s` for a group and its first *waiting* member."""
         if interruption := self._groups.interruption_of(group):
             return interruption.first_start_s
+        queued_s = job_queued_at_s(self._groups, waiting.pod)
         if not (self._groups.has_job_rules and has_late_members(group, [waiting])):
-            return math.inf
-        return waits_since_s(islice(group.scheduled_members(), 1)) - 1  # before the drivers of the same second
+            return queued_s
+        driver_s = waits_since_s(islice(group.scheduled_members(), 1)) - 1  # before the drivers of the same second
+        return min(queued_s, driver_s)
 
     def size_of(self, entry: GroupEntry) -> int:
         """Return the number of members that wait with an entry now."""

@@ -45,7 +45,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
         planned: the nodes that members had found when the attempt was interrupted. They take no room.
         first: a member with the highest priority. It gives the entry its position.
         complete_s: the creation of the newest member with which it was admitted.
-        job_since_s: for late members, the creation of a running one. For an interrupted gang, its first start.
         size: the number of waiting members at the last count.
         incumbent_age: the `Group.age` of the oldest group in the tree that has too few bound members, or has just been
             interrupted.
@@ -72,7 +71,6 @@ class GroupEntry(QueueEntry, eq=False, kw_only=True):
     planned: dict[PodUid, str] = msgspec.field(default_factory=dict)
     first: PodInfo | None = None
     complete_s: float = -math.inf
-    job_since_s: float = math.inf
     size: int = 0
     incumbent_age: tuple[float, int] | None = None
     is_admitted: bool = False

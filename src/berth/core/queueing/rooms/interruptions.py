@@ -1,7 +1,7 @@
 """`Interruptions`: lets a gang keep its place in its queue after a failure.
 
 For example, a gang has run since Monday, and one of its nodes is drained. Its new pods are younger than all jobs that
-wait, but go before them. The age of its PodGroup would not do, because that may be created early or be used again.
+wait, but go before them. This also covers gangs without a submission time, such as bare pods.
 
 A gang is interrupted if a member fails or is evicted, and it then lacks its minimum. It loses its place if a member
 succeeds or is preempted, if it crashes in a loop, or if its new pods are late or ask for more.
@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from berth.api.pod import Pod
 from berth.core.cluster.groups import Group, GroupKey, Groups, Interruption
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.submission import submitted_at_s
 from berth.core.queueing.heap import KeyedHeap
 from berth.core.queueing.rooms.restarts import Run, is_disrupted, is_preempted, old_pods
 
@@ -66,14 +67,15 @@ class Interruptions:
     def _follow_start(self, key: GroupKey, group: Group, now_s: float) -> None:
         if key not in self._starts:
             members = list(group.scheduled_members())
-            at_s = min(now_s, *(member.scheduled_at_s for member in members))
+            submitted_s = submitted_at_s(self._groups, members[0].pod)  # a new leader has not seen the earlier runs
+            at_s = min(now_s, submitted_s, *(member.scheduled_at_s for member in members))
             self._starts[key] = _Start(at_s, len(members), _largest(members))
         elif key in self._groups.interruptions:
             self._groups.set_interruption(key, Interruption(self._starts[key].at_s))
         self._without_pods.remove(key)
 
     def _follow_loss(self, key: GroupKey, groups: Sequence[Group], run: Run, now_s: float) -> None:
-        if run.is_in_a_loop:
+        if run.crashes.is_loop and run.has_stopped:
             self._forget(key)
         elif any(group.placed or group.pending for group in groups):
             self._without_pods.remove(key)

@@ -20,7 +20,9 @@ from berth.core.cluster.group_kinds import JOB, owner_of
 from berth.core.cluster.groups import Group, GroupKey, is_of_job
 from berth.core.cluster.kueue_gangs import has_ended
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.submission import is_of_restarted_job_set
 from berth.core.queueing.heap import KeyedHeap
+from berth.core.queueing.rooms.crash_loops import NO_PREEMPTION_S, CrashHistory
 
 _CREATED_WITHIN_S: Final = 10.0  # after the last old pod; controllers create the new ones at once
 REPLACED_BY_JOB_WITHIN_S: Final = 25.0  # a Job waits 10 s after one lost pod, and 20 s after two
@@ -32,9 +34,6 @@ _WITHOUT_OBJECT_S: Final = 2.0  # the pods of a deleted job mostly take longer t
 _LOSSES: Final = "batch.kubernetes.io/job-index-failure-count", "batch.kubernetes.io/job-index-ignored-failure-count"
 _FIRST_PAUSE_S: Final = 10.0  # of the Job controller; it doubles with each loss of an index
 _LONGEST_PAUSE_S: Final = 600.0
-_STEADY_PAUSES: Final = 3  # a run is also short unless it lasts this many times as long as the pause after it
-_STEADY_S: Final = 600.0  # beside a run of this length, a restart wastes little
-_MOST_SHORT_RUNS: Final = 3  # in a row; a job that fails more often is broken, and must queue again
 
 
 class Run(msgspec.Struct):
@@ -42,9 +41,11 @@ class Run(msgspec.Struct):
 
     Attributes:
         size: the gang's minimum, or the size of a replica.
-        short_runs: how many runs in a row have stopped early.
+        crashes: the history of the earlier runs, and of this one once it has stopped.
+        owners: the uids of the members' controllers.
+        has_crashed: a member has exited by itself, or its controller reports failures only by deleting pods.
         stopped_s: the first time at which no member was running.
-        is_drained: a member has left a cordoned node, so the run is not short by its own fault.
+        is_evicted: a member was preempted or drained, so the failures of its peers are not the job's fault.
         is_empty: since its stop, all old pods have gone.
         is_final: no restart is expected.
         created_within_s: the new pods must exist so soon after the last old one.
@@ -55,9 +56,11 @@ class Run(msgspec.Struct):
     size: int
     started_s: float
     is_replica: bool
-    short_runs: int = 0
+    crashes: CrashHistory = CrashHistory()
+    owners: frozenset[str | None] = frozenset()
+    has_crashed: bool = False
     stopped_s: float = math.inf
-    is_drained: bool = False
+    is_evicted: bool = False
     is_empty: bool = False
     is_final: bool = False
     created_within_s: float = _CREATED_WITHIN_S
@@ -71,10 +74,6 @@ class Run(msgspec.Struct):
     @property
     def until_s(self) -> float:
         return self.awaits_until_s + _TRIED_WITHIN_S
-
-    @property
-    def is_in_a_loop(self) -> bool:
-        return self.short_runs > _MOST_SHORT_RUNS
 
 
 class Restarts:
@@ -109,16 +108,18 @@ class Restarts:
             return
         self._note_cause(run, pod)
         run.is_final |= not self._groups.expects_restarts
-        has_failed = is_disrupted(pod) or pod.metadata.deletion_timestamp is None
-        if has_failed and is_of_job(pod) and self._groups.has_job_rules:
+        if is_of_job(pod) and self._groups.has_job_rules:  # the Job controller backs off after a deleted pod too
             run.created_within_s = max(run.created_within_s, after_pause_s(pod))
             run.paused_after = pod.metadata
 
     def _note_cause(self, run: Run, old: Pod) -> None:
+        restarts_by_deletion = run.is_replica or is_of_restarted_job_set(old)
+        run.has_crashed |= restarts_by_deletion or old.metadata.deletion_timestamp is None
         if is_disrupted(old) or is_preempted(old):
             run.is_final |= is_preempted(old) or not self._groups.has_job_rules
             node = self._cluster.node(old.spec.node_name)
-            run.is_drained |= node is not None and node.spec.unschedulable
+            run.is_evicted |= node is not None and node.spec.unschedulable
+            run.is_evicted |= is_preempted(old) and self._groups.has_job_rules
 
     def last_run(self, key: GroupKey) -> Run | None:
         return self._runs.get(key)
@@ -141,6 +142,15 @@ class Restarts:
             run.is_final |= bool(newest.succeeded) or has_ended(newest.object)
             if not newest.bound or (run.is_replica and not _has_object(newest)):
                 self._follow_stop(run, newest, old_pods(groups), now_s)
+            if self._groups.has_job_rules and run.has_stopped and (newest.succeeded or _has_new_job(run, newest)):
+                run.crashes = CrashHistory()
+        self._publish_crash_loop(key, run)
+
+    def _publish_crash_loop(self, key: GroupKey, run: Run | None) -> None:
+        if run and run.has_stopped and run.crashes.is_loop and self._groups.has_job_rules:
+            self._groups.set_crash_loop(key, run.stopped_s + NO_PREEMPTION_S)
+        else:
+            self._groups.set_crash_loop(key, None)
 
     def _follow_start(self, key: GroupKey, group: Group, now_s: float) -> Run | None:
         run = self._runs.get(key)
@@ -150,8 +160,11 @@ class Restarts:
         if not group.spec.is_elastic or (size == 1 and not is_replica):
             self._runs.pop(key, None)
         elif group.bound >= size > 1:
-            started_s = run.started_s if run and not run.has_stopped else now_s
-            self._runs[key] = Run(size, started_s, is_replica, run.short_runs if run else 0)
+            new = Run(size, now_s, is_replica, run.crashes if run else CrashHistory(), frozenset(group.owners))
+            if run and not run.has_stopped:  # the same run continues
+                new.started_s = run.started_s
+                new.has_crashed = run.has_crashed
+            self._runs[key] = new
         return self._runs.get(key)
 
     def _follow_stop(self, run: Run, group: Group, old: Sequence[PodInfo], now_s: float) -> None:
@@ -159,9 +172,13 @@ class Restarts:
             run.stopped_s = now_s
             for member in old:
                 self._note_cause(run, member.pod)
-            is_short = now_s - run.started_s < max(_STEADY_S, _STEADY_PAUSES * run.created_within_s)
-            run.short_runs = run.short_runs + (not run.is_drained) if is_short else 0
-            run.is_final |= run.is_in_a_loop
+            duration_s = now_s - run.started_s
+            if self._groups.has_job_rules:
+                has_crashed = run.has_crashed and not run.is_evicted
+                run.crashes = run.crashes.after_run(duration_s, now_s, has_crashed=has_crashed)
+            else:
+                run.crashes = run.crashes.after_run_by_0_4(duration_s, is_drained=run.is_evicted)
+            run.is_final |= run.crashes.is_loop
         if run.paused_after and self._cluster.objects.version(JOB):  # an old role may not let Berth read Jobs
             job = owner_of(self._cluster.objects, run.paused_after)
             if job is None or not job.replaces_pods:
@@ -197,6 +214,14 @@ def old_pods(groups: Sequence[Group]) -> list[PodInfo]:
         if placed.info.pod.metadata.deletion_timestamp
         or (group.job_key != group.key and not (group is groups[-1] and _has_object(group)))
     ]
+
+
+def _has_new_job(run: Run, group: Group) -> bool:
+    """Return True if a newly submitted Job or JobSet reuses the PodGroup of a stopped run."""
+    pod = next(group.waiting(), None)
+    if pod is None or not is_of_job(pod) or is_of_restarted_job_set(pod):
+        return False
+    return run.owners.isdisjoint(group.owners)
 
 
 def _has_object(group: Group) -> bool:

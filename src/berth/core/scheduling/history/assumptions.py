@@ -46,6 +46,7 @@ def stuck_line(cluster: Cluster, now_s: float = 0.0) -> StuckLine:
         stuck=tuple(cluster.preemptions.stuck),
         leaving=tuple(cluster.preemptions.leaving),
         interrupted=cluster.groups.interruptions,
+        crash_loops=cluster.groups.crash_loops,
     )
 
 
@@ -85,6 +86,7 @@ class Assumptions:
         self._usage_at_step = self._usage.at_step
         self._last_victims: tuple[PodUid | None, tuple[PodUid, ...]] = None, ()  # the last stuck one, all leaving ones
         self._interruptions = cluster.groups.interruptions
+        self._crash_loops = cluster.groups.crash_loops
         feeds = {name: cache.feed for name, cache in self._caches.items()} | {ALLOCATION: cluster.device_claims.feed}
         self._followers = [(feed, partial(self._touch, name)) for name, feed in feeds.items()]
         for feed, follower in self._followers:
@@ -109,8 +111,13 @@ class Assumptions:
             self._usage_at_step = self._usage.at_step
             write(usage_line(self._usage, now_s))
         victims = next(reversed(cluster.preemptions.stuck), None), tuple(cluster.preemptions.leaving)
-        if victims != self._last_victims or self._interruptions is not cluster.groups.interruptions:
-            self._interruptions = cluster.groups.interruptions
+        groups = cluster.groups
+        have_gangs_changed = (
+            self._interruptions is not groups.interruptions or self._crash_loops is not groups.crash_loops
+        )
+        if victims != self._last_victims or have_gangs_changed:
+            self._interruptions = groups.interruptions
+            self._crash_loops = groups.crash_loops
             self._last_victims = victims
             write(stuck_line(cluster, now_s))
 

@@ -27,6 +27,11 @@ T = TypeVar("T")
 Time = Annotated[float, msgspec.Meta(ge=0, le=1e11)]
 Out = Literal["bind", "preempt", "wait", "error"]
 
+# The editions of the rules for jobs. A replay applies the edition that made the recorded decisions.
+RULES_OF_0_6: Final = 0  # and of all earlier releases
+RULES_OF_0_7: Final = 1
+CURRENT_RULES: Final = 2
+
 ALLOCATION: Final = "allocation"
 _OF_TABLES: Final = (ELASTIC_QUOTA, VOLCANO_QUEUE, *(each.kind for each in CUSTOM_FORMS.values()))
 KINDS: Final[dict[str, Kind[Any]]] = {
@@ -71,7 +76,7 @@ class StateEnd(LineFields, frozen=True):
         images: the size of each image, as the first node reported it.
         reached: `Group.reached_count`.
         replicas: `Groups.replica_requests`.
-        rules: the edition of the rules for jobs that has decided; 0 up to the release 0.6.
+        rules: the edition of the rules for jobs that has decided; see `CURRENT_RULES`.
     """
 
     images: dict[str, int]
@@ -132,13 +137,14 @@ class NominatedLine(LineFields, frozen=True, kw_only=True):
 class StuckLine(LineFields, frozen=True, kw_only=True):
     """The victims of preemptions that have overstayed their grace period, and those that are about to terminate.
 
-    It also has the gangs that a failure has interrupted.
+    It also has the gangs that a failure has interrupted, and those in a crash loop.
     """
 
     t: Time = 0.0
     stuck: tuple[PodUid, ...]
     leaving: tuple[PodUid, ...] = ()
     interrupted: Mapping[GroupKey, Interruption] = {}
+    crash_loops: Mapping[GroupKey, float] = {}
 
 
 class UsageLine(LineFields, frozen=True, kw_only=True):

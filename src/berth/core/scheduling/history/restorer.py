@@ -20,7 +20,7 @@ class Restorer:
 
     def __init__(self, cluster: Cluster, usage: RecordedUsage, handle: Callable[[CoreEvent], object]) -> None:
         self._cluster = cluster
-        self.is_of_0_6 = False
+        self.rules = lines.CURRENT_RULES
         self._handle = handle
         self._usage = usage
         self._usage.is_frozen = True  # so a recording without such lines, as of an older release, has no past use
@@ -28,6 +28,7 @@ class Restorer:
         self._renominated: set[NodeName] = set()  # the nodes with a new line since `restore_nominations`
         self._nominations_version = 0
         self._interruptions: Mapping[GroupKey, Interruption] = {}  # as recorded
+        self._crash_loops: Mapping[GroupKey, float] = {}  # as recorded
 
     def restore(self, line: HistoryLine) -> None:
         match line:
@@ -44,6 +45,7 @@ class Restorer:
                 self._cluster.preemptions.stuck = dict.fromkeys(line.stuck)
                 self._cluster.preemptions.leaving = dict.fromkeys(line.leaving)
                 self._interruptions = line.interrupted
+                self._crash_loops = line.crash_loops
             case lines.UsageLine():
                 self._usage.restore(line.pasts, line.pasts.teams if line.at_step is None else line.at_step)
             case _:
@@ -63,7 +65,7 @@ class Restorer:
                     if image := self._cluster.table.images.get(name):
                         image.size_bytes = size_bytes
                 self._cluster.groups.restore(line.reached, line.replicas)
-                self.is_of_0_6 = not line.rules
+                self.rules = line.rules
 
     def _place(self, line: lines.PlacedLine) -> None:
         cluster = self._cluster
@@ -85,8 +87,9 @@ class Restorer:
             cache.restore(assumed)
 
     def restore_nominations(self) -> None:
-        """Replace the nominations and interruptions that the scheduler has derived with the recorded ones."""
+        """Replace the derived nominations, interruptions and crash loops with the recorded ones."""
         self._cluster.groups.set_interruptions(self._interruptions)
+        self._cluster.groups.crash_loops = self._crash_loops
         nominations = self._cluster.nominations
         touched = nominations.touched_since(self._nominations_version)
         names = self._renominated | (nominations.nodes() | self._nominated.keys() if touched is None else touched)

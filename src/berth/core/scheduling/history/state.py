@@ -24,7 +24,9 @@ def state_lines(parts: Parts, usage: RecordedUsage, kinds: Mapping[str, Kind[Any
     cluster = parts.cluster
     table = cluster.table
     reached = {group.key: group.reached_count for group in cluster.groups}
-    end = lines.StateEnd(table.images.sizes_bytes(), reached, dict(cluster.groups.replica_requests), rules=1)
+    end = lines.StateEnd(
+        table.images.sizes_bytes(), reached, dict(cluster.groups.replica_requests), rules=lines.CURRENT_RULES
+    )
     past_use = usage_line(usage)
     return chain(
         [lines.RowsLine(*table.row_use())],
