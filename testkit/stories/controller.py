@@ -38,6 +38,8 @@ class JobController:
         self._end_s = math.inf
         self._done_at_s: dict[str, float] = {}  # of the running pods of a stream
         self._replace_at_s = math.inf  # no pod is created while it is finite
+        self._submitted_s = api.now_s
+        self._failed_pods = 0
         self._allowed = 0  # by the status of the budget
         self._late_at_s = math.inf  # finite while the minimum runs
         self._group = group_name_of(job) if self._plan.min_member and job.scheduler == "first" else ""
@@ -47,6 +49,8 @@ class JobController:
         groups = [api.manifests.group(job, self._group, self._plan)] if self._group else []
         claims = api.manifests.claims(job, self._plan.roles[0], job.name)
         owners = api.manifests.owners(job, self._plan)
+        if api.manifests.has_batch_job(job):
+            owners.append(api.manifests.batch_job(job, self._submitted_s))
         api.put(*(each for each in api.manifests.volume(job) if not api.exists(each)))
         self._create("", *owners, *groups, *claims, *([api.manifests.budget(job)] if job.has_budget else []))
         self._add_pods()
@@ -132,11 +136,19 @@ class JobController:
         if self._remove(name).ends_job:
             self.end()
             return
+        self._count_failure(pod)
         for other in list(self._roles) if self.job.restarts else ():
             self._remove(other)
         if self.job.replaces_after_s:
             self._replace_at_s = self._api.now_s + self.job.replaces_after_s
         self.update_budget()
+
+    def _count_failure(self, pod: JsonObject) -> None:
+        manifests = self._api.manifests
+        is_ignored = "deletionTimestamp" in pod["metadata"] and not self.job.counts_evictions
+        if manifests.has_batch_job(self.job) and not is_ignored:
+            self._failed_pods += 1
+            self._api.put(manifests.batch_job(self.job, self._submitted_s, self._failed_pods))
 
     def end(self) -> None:
         if self._group:

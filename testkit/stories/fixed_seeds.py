@@ -16,12 +16,14 @@ from testkit.stories.tellings import (
     MODEL_PERIOD,
     OPERATOR_PERIOD,
     POLICY_PERIOD,
+    REQUEUE_PERIOD,
     STREAM_PERIOD,
     failure_story,
     has_services,
     in_parts,
     operator_story,
     policy_story,
+    requeue_story,
     service_story,
     with_launchers,
 )
@@ -34,6 +36,7 @@ MODEL_SEEDS: Final = FIXED_SEEDS[::MODEL_PERIOD]
 OPERATOR_SEEDS: Final = [seed * OPERATOR_PERIOD for seed in FIXED_SEEDS]
 POLICY_SEEDS: Final = FIXED_SEEDS[:: 2 * POLICY_PERIOD]
 FAILURE_SEEDS: Final = FIXED_SEEDS[1 :: 3 * FAILURE_PERIOD]
+REQUEUE_SEEDS: Final = [seed for seed in FIXED_SEEDS if seed % REQUEUE_PERIOD == 0]
 STREAM_SEEDS: Final = [seed * STREAM_PERIOD for seed in FIXED_SEEDS]
 FOUND: Final = sorted((Path(__file__).parents[2] / "tests/core/scheduling/stories/found").glob("*.yaml"))
 
@@ -55,6 +58,7 @@ def tested_stories() -> Iterator[tuple[str, Story]]:
     yield from ((f"seed {seed} with models", with_models(a_story(seed), seed)) for seed in MODEL_SEEDS)
     yield from ((f"seed {seed} with policies", policy_story(seed)) for seed in POLICY_SEEDS)
     yield from ((f"seed {seed} with failures", failure_story(seed)) for seed in FAILURE_SEEDS)
+    yield from ((f"seed {seed} with requeues", requeue_story(seed)) for seed in REQUEUE_SEEDS)
     for seed in PART_SEEDS:
         yield f"seed {seed} in parts", story_of(seed, has_parts=True)
         yield f"seed {seed} on racks, in parts", story_of(seed, has_racks=True, has_parts=True)

@@ -25,6 +25,7 @@ RUN_ANNOTATION: Final = "example.com/run-s"  # tells the judge that a pod of a s
 MODEL_LABEL: Final = "nvidia.com/gpu.product"
 PLACEHOLDERS: Final = "berth-placeholders"
 
+_ARRAY_COMPLETIONS: Final = 1000
 _LWS: Final = "leaderworkerset.sigs.k8s.io/"
 _FORMS: Final = {"built-in": BuiltInGroups(), "custom": CustomGroups(), "volcano": VolcanoGroups()}
 _GANG_PLUGINS: Final = {"built-in": [], "custom": ["Coscheduling"], "volcano": ["VolcanoGangs"]}
@@ -163,14 +164,20 @@ class Manifests:
         labels = {"job": job.name} | ({PICKY_LABEL: "true"} if job.is_picky and self._features.plugin else {})
         pod = a_team_pod(job.team, name, self._requests(role.asked), labels=labels, **spec)
         pod["metadata"] |= {"creationTimestamp": timestamp(now_s), "annotations": annotations}
-        if role.owner:
-            pod = _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-set")
-        elif self._features.job_owners and job.shape in ("batch", "plain"):
-            pod = _owned(pod, "PyTorchJob", job.name)
+        pod = self._with_owner(pod, job, role)
         if self._has_claim(role):
             pod = merge_patch(pod, self._use_of_claim(job, name))
         pod = self._with_policies(pod, job)
         return self._form.join(pod, group) if group and group != owners_group_of(job) else pod
+
+    def _with_owner(self, pod: JsonObject, job: Job, role: Role) -> JsonObject:
+        if role.owner:
+            return _owned(pod, role.owner, f"{job.name}-driver-0" if role.owner == "Pod" else f"{job.name}-set")
+        if self.has_batch_job(job):
+            return _owned(pod, "Job", f"{job.name}-job")
+        if self._features.job_owners and job.shape in ("batch", "plain"):
+            return _owned(pod, "PyTorchJob", job.name)
+        return pod
 
     def _with_policies(self, pod: JsonObject, job: Job) -> JsonObject:
         if job.is_fragile:
@@ -212,6 +219,18 @@ class Manifests:
         kinds = {role.owner for role in plan.roles} - {"", "Pod"}
         return [{"apiVersion": "apps/v1", "kind": kind, "metadata": meta, "spec": spec} for kind in kinds]
 
+    def has_batch_job(self, job: Job) -> bool:
+        return self._features.batch_jobs and job.shape in ("batch", "plain")
+
+    def batch_job(self, job: Job, submitted_s: float, failed: int = 0) -> JsonObject:
+        return {
+            "apiVersion": "batch/v1",
+            "kind": "Job",
+            "metadata": {"name": f"{job.name}-job", "namespace": job.team},
+            "spec": {"parallelism": job.size, "completions": job.size if job.shape == "batch" else _ARRAY_COMPLETIONS},
+            "status": {"startTime": timestamp(submitted_s), "failed": failed},
+        }
+
     def budget(self, job: Job, allowed: int = 0) -> JsonObject:
         return {
             "apiVersion": "policy/v1",
@@ -237,7 +256,7 @@ class Manifests:
 
 def _owned(obj: JsonObject, kind: str, name: str) -> JsonObject:
     uid = f"uid-of-{obj['metadata']['namespace']}-{name}"
-    version = {"Pod": "v1", "PyTorchJob": "kubeflow.org/v1"}.get(kind, "apps/v1")
+    version = {"Pod": "v1", "Job": "batch/v1", "PyTorchJob": "kubeflow.org/v1"}.get(kind, "apps/v1")
     owner = {"apiVersion": version, "kind": kind, "name": name, "uid": uid, "controller": True}
     return merge_patch(obj, {"metadata": {"ownerReferences": [owner]}})
 

@@ -30,6 +30,7 @@ _HELD_QUOTA: Final = "batch/holds/held_quota.py"
 _FAIR_ORDER: Final = "batch/order/fair_order.py"
 _READERS: Final = "batch/quotas/readers.py"
 _REST: Final = "scheduling/groups/search/rest.py"
+_SUBMISSION: Final = "cluster/submission.py"
 _PICK_NODE: Final = "framework/preemption/pick_node.py"
 
 FAULTS: Final = (
@@ -243,5 +244,51 @@ FAULTS: Final = (
         "purpose, lent_s) for member in hold.members]",
         "purpose, lent_s) for member in hold.members"
         " if member.pod.spec.node_name in sorted({it.pod.spec.node_name for it in hold.members})[:3]]",
+    ),
+    Fault(
+        "requeue: an evicted Job loses its position",
+        _SUBMISSION,
+        "return seconds_of(job.status.start_time, math.inf)",
+        "return math.inf",
+    ),
+    Fault(
+        "requeue: a failed one-pod Job keeps its position", _SUBMISSION, " or job.status.failed >= failure_limit", ""
+    ),
+    Fault("requeue: an array keeps its position", _SUBMISSION, "if is_array or ", "if "),
+    Fault(
+        "requeue: a Job waits for the reservation of a later Job",
+        "batch/holds/held_room.py",
+        "if entry.job_since_s < since_s:",
+        "if False:",
+    ),
+    Fault(
+        "requeue: a gang in a crash loop preempts",
+        "cluster/groups.py",
+        "now_s < self.crash_loops.get(group.job_key, now_s)",
+        "False",
+    ),
+    Fault(
+        "requeue: a gang in a crash loop keeps its position",
+        _SUBMISSION,
+        "if group and group.job_key in groups.crash_loops:",
+        "if False:",
+    ),
+    Fault(
+        "requeue: three crashes are a crash loop",
+        "queueing/rooms/crash_loops.py",
+        "_LOOP_AT_STARTUP: Final = 4",
+        "_LOOP_AT_STARTUP: Final = 3",
+    ),
+    Fault(
+        "requeue: an interrupted gang evicts a job of its own size",
+        "batch/quotas/later_jobs.py",
+        "total // _GANG_TO_VICTIM_RATIO",
+        "total",
+    ),
+    Fault(
+        "requeue: an interrupted gang evicts an earlier Job",
+        "batch/quotas/quotas.py",
+        "running.pods[0].pod) >= interruption.first_start_s",
+        "running.pods[0].pod) >= 0",
     ),
 )

@@ -17,6 +17,7 @@ from testkit.stories.missed_turns import REVIEWED_S, Turns
 from testkit.stories.numa import Kubelets
 from testkit.stories.other_scheduler import schedule_foreign_pod
 from testkit.stories.story import (
+    Crash,
     EditGroups,
     EditPods,
     End,
@@ -91,7 +92,7 @@ class Player(Leader):
                 self.replace(self.manifests.queue(step, is_leaf=step.name.startswith("team")))
             case Job():
                 self.jobs[step.name] = JobController(step, self)
-            case End() | PodFails() | EditGroups() | EditPods() if step.job in self.jobs:
+            case End() | PodFails() | Crash() | EditGroups() | EditPods() if step.job in self.jobs:
                 self._happen_to(self.jobs[step.job], step)
             case Reload() if self.back_at_s is None:
                 self._packs = not self._packs
@@ -106,6 +107,9 @@ class Player(Leader):
                 job.end()
             case PodFails() if job.running():
                 job.lose(job.running()[0])
+            case Crash():
+                for pod in job.running():
+                    job.lose(pod)
             case EditGroups():
                 job.edit_groups(step)
             case EditPods():

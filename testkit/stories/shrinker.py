@@ -7,6 +7,7 @@ import msgspec
 from msgspec.structs import fields, replace
 from testkit.stories.player import played
 from testkit.stories.story import (
+    Crash,
     EditGroups,
     EditPods,
     End,
@@ -56,7 +57,7 @@ def _without_bulk(story: Story, fails: Callable[[Story], bool]) -> Story:
     steps = story.steps
     length = bisect_left(range(len(steps)), True, key=lambda count: fails(replace(story, steps=steps[:count])))
     story = replace(story, steps=steps[:length])
-    for kinds in (EditGroups | EditPods, KillLeader, Reload, PodFails, NodeGoes, End, Wait):
+    for kinds in (EditGroups | EditPods, KillLeader, Reload, PodFails, Crash, NodeGoes, End, Wait):
         if fails(shorter := replace(story, steps=tuple(each for each in story.steps if not isinstance(each, kinds)))):
             story = shorter
     return _with_fewer_features(story, fails)

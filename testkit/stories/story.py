@@ -51,6 +51,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
         protects: True if a user's plugin preempts, whose `protect` spares nothing.
         job_owners: True if a PyTorchJob controls the pods of the shapes "batch" and "plain".
         interrupted_preempt: the setting `interruptedGangsPreempt`.
+        batch_jobs: True if a batch/v1 Job controls the pods of the shapes "batch" and "plain". The latter is an array.
     """
 
     quotas: Literal["ElasticQuota", "Volcano", "none"] = "ElasticQuota"
@@ -80,6 +81,7 @@ class Features(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_f
     protects: bool = False
     job_owners: bool = False
     interrupted_preempt: bool = False
+    batch_jobs: bool = False
 
 
 class _Step(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, tag_field="do", tag=True):
@@ -156,6 +158,7 @@ class Job(_Step, frozen=True):
         volume: the bound claim that its pods mount: that of their namespace, or its own, which may be in one *zone*.
         is_fragile: True if the user's filter keeps the pods off degraded nodes.
         sort_key: the lowest goes first, in a story that sorts.
+        counts_evictions: True if evicted pods count in `status.failed`, as for a Job without a `podFailurePolicy`.
     """
 
     name: str
@@ -188,6 +191,7 @@ class Job(_Step, frozen=True):
     zone: str = ""
     is_fragile: bool = False
     sort_key: int = 0
+    counts_evictions: bool = False
 
 
 class End(_Step, frozen=True):
@@ -198,6 +202,12 @@ class End(_Step, frozen=True):
 
 class PodFails(_Step, frozen=True):
     """A job loses its oldest running pod."""
+
+    job: str
+
+
+class Crash(_Step, frozen=True):
+    """All running pods of a job fail."""
 
     job: str
 
@@ -247,6 +257,7 @@ Step = (
     | Job
     | End
     | PodFails
+    | Crash
     | EditGroups
     | EditPods
     | Reload

@@ -11,6 +11,7 @@ from testkit.stories.numa import with_zones
 from testkit.stories.operators import with_operators
 from testkit.stories.policies import with_policies
 from testkit.stories.racks import on_racks
+from testkit.stories.requeues import with_requeues
 from testkit.stories.services import with_services
 from testkit.stories.story import Job, Step, Story
 from testkit.stories.streams import a_stream_story
@@ -21,6 +22,7 @@ OPERATOR_PERIOD: Final = 2
 OWNER_PERIOD: Final = 5
 POLICY_PERIOD: Final = 2  # the odd seeds, which have no story with operators
 FAILURE_PERIOD: Final = 2
+REQUEUE_PERIOD: Final = 3
 _WITHOUT_LAUNCHER: Final = ("batch", "deployment", "master")
 
 
@@ -59,6 +61,10 @@ def policy_story(seed: int) -> Story:
 
 def failure_story(seed: int) -> Story:
     return with_failures(a_story(seed), seed)
+
+
+def requeue_story(seed: int) -> Story:
+    return with_requeues(a_story(seed), seed)
 
 
 def has_services(seed: int) -> bool:
@@ -102,5 +108,7 @@ def _with_own_draws(seed: int) -> Iterator[tuple[str, Story]]:
         yield f"{seed}-policies", policy_story(seed)
     if seed % FAILURE_PERIOD == 0:
         yield f"{seed}-failures", failure_story(seed)
+    if seed % REQUEUE_PERIOD == 0:
+        yield f"{seed}-requeues", requeue_story(seed)
     if seed % STREAM_PERIOD == 0:
         yield f"{seed}-stream", a_stream_story(seed)

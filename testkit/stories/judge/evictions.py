@@ -43,6 +43,8 @@ class Preemption:
 def judge_preemption(it: Preemption, all_victims: Sequence[Pod]) -> Iterator[Violation]:
     """Judge one of the preemptions that have begun together, and that take *all_victims* between them."""
     taker = it.takers[0]
+    if taker.is_crash_looping:
+        yield Violation("Q5 crash loop", f"{it}, although the gang is in a crash loop")
     by_priority_alone = not taker.queue and taker.priority >= CRITICAL
     for queue in dict.fromkeys(victim.queue for victim in it.victims):
         if queue == taker.queue or by_priority_alone:

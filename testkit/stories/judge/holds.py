@@ -58,6 +58,8 @@ def judge_size(hold: Hold) -> Iterator[Violation]:
 
 def _may_reclaim(snapshot: Snapshot, pod: Pod, older: Amounts) -> bool:
     """Say whether the unit of a pod may be due after an *older* job, while another queue runs pods that it may lose."""
+    if pod.is_crash_looping:
+        return False
     staying = [other for other in snapshot.running if other.queue != pod.queue or other.priority >= pod.priority]
     members = [other for other in pod.group.members if not other.node] if pod.group else [pod]
     for giver in {other.queue for other in staying} - {pod.queue, ""}:
@@ -77,8 +79,10 @@ def _may_reclaim(snapshot: Snapshot, pod: Pod, older: Amounts) -> bool:
 
 def _surely_older(hold: Hold, pod: Pod) -> Amounts:
     """Return the demand of the holder, if that is known and gets the guarantee before a pod of its queue."""
+    if hold.unit.first.is_crash_looping:
+        return Amounts()
     is_awaited = pod.group and pod.group.running and pod.group.min_resources
-    is_younger = pod.created > max(member.created for member in hold.members)
+    is_younger = pod.position > max(member.position for member in hold.members)
     is_known = hold.demand == hold.unit.demand
     return hold.unit.demand if is_younger and is_known and not is_awaited else Amounts()
 
@@ -111,8 +115,10 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
         asked = Amounts({name: pod.demand[name] for name in group.min_resources})
         if +asked and asked <= group.min_resources - total(group.running):
             created = min(member.created for member in group.running)
-    is_older = created <= max(each.created for each in hold.members) and not holder.returns_before(pod)
-    if pod.priority == holder.priority and is_older:
+    is_older = created <= max(each.created for each in hold.members)
+    if pod.queue == holder.queue:  # submission times count only within a queue
+        is_older = min(created, pod.position) <= max(each.position for each in hold.members)
+    if pod.priority == holder.priority and is_older and not holder.returns_before(pod):
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
         return bool(pod.queue) and not hold.at and _may_reclaim(snapshot, pod, _surely_older(hold, pod))

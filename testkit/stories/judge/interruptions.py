@@ -1,15 +1,16 @@
 """`Interruptions`: knows which gangs a failure has taken below their minimum, and what they may do until they are back.
 
 Such a gang goes first in its queue and priority. For an hour, it also goes before other teams, and with the setting it
-may evict later jobs. A preemption, a new leader or a fourth short run in a row ends all that.
+may evict later jobs. A preemption, a new leader or a crash loop ends all that.
 """
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
 
+from testkit.stories.judge.crash_loops import CrashLoops
 from testkit.stories.judge.snapshot import GPU, Group, Pod, Snapshot, total
 from testkit.stories.judge.units import ORDERS, minimum_of
 
@@ -17,36 +18,33 @@ from berth.api.json_objects import rfc3339
 
 # These are the manual's.
 _URGENT_S: Final = 3600.0
-_STEADY_S: Final = 600.0
-_MOST_SHORT_RUNS: Final = 3
+_GANG_TO_VICTIM_RATIO: Final = 4
 
 
 @dataclass
 class _Past:
     first_start: str
-    run_start_s: float | None  # None while no member runs
     lost_s: float = -math.inf
     is_interrupted: bool = False
-    is_drained: bool = False
-    short_runs: int = 0
 
 
 class Interruptions:
     def __init__(self, clock: Callable[[], float], *, preempts: bool) -> None:
         self._clock = clock
         self._preempts = preempts
+        self._crash_loops = CrashLoops(clock)
         self._pasts: dict[str, _Past] = {}  # by the key of the group
 
     def gang_is_whole(self, group: Group) -> None:
         if group.minimum > 1:
             now_s = self._clock()
             start = min([rfc3339(datetime.fromtimestamp(now_s, UTC)), *(pod.scheduled for pod in group.running)])
-            past = self._pasts.setdefault(group.key, _Past(start, now_s))
-            past.run_start_s = past.run_start_s or now_s
+            past = self._pasts.setdefault(group.key, _Past(min(start, group.members[0].submitted)))
             past.is_interrupted = False
-            past.is_drained = False
+            self._crash_loops.gang_is_whole(group)
 
-    def forget(self, group: Group) -> None:
+    def member_preempted(self, group: Group) -> None:
+        self._crash_loops.member_preempted(group)
         self._pasts.pop(group.key, None)
 
     def leader_began(self, snapshot: Snapshot) -> None:
@@ -56,9 +54,13 @@ class Interruptions:
 
     def leader_died(self) -> None:
         self._pasts.clear()
+        self._crash_loops.leader_died()
 
-    def changed(self, after: Snapshot, lost: Iterable[Pod]) -> None:
-        self._pasts = {key: past for key, past in self._pasts.items() if key in after.groups}
+    def changed(self, after: Snapshot, lost: Sequence[Pod]) -> None:
+        self._crash_loops.changed(after, lost)
+        self._crash_loops.describe(after)
+        healthy = {key for key, group in after.groups.items() if not group.is_crash_looping}
+        self._pasts = {key: past for key, past in self._pasts.items() if key in healthy}
         for pod in lost:
             past = self._pasts.get(pod.group.key)
             group = after.groups.get(pod.group.key)
@@ -67,17 +69,13 @@ class Interruptions:
                 continue
             past.is_interrupted = True
             past.lost_s = self._clock()
-            past.is_drained |= pod.node in after.nodes and after.nodes[pod.node].is_cordoned
-            if not group.running and past.run_start_s:
-                is_short = past.lost_s < past.run_start_s + _STEADY_S
-                past.short_runs = past.short_runs + (not past.is_drained) if is_short else 0
-                past.run_start_s = None
 
     def describe(self, snapshot: Snapshot) -> None:
         """Add what the objects do not show. A gang that has returned is as old as its first start."""
+        self._crash_loops.describe(snapshot)
         for key, past in self._pasts.items():
             group = snapshot.groups.get(key)
-            if group is None or past.lost_s == -math.inf or past.short_runs > _MOST_SHORT_RUNS:
+            if group is None or past.lost_s == -math.inf:
                 continue
             if group.running:
                 min(group.running, key=ORDERS[0]).scheduled = past.first_start
@@ -96,13 +94,20 @@ def may_displace(snapshot: Snapshot, taker: Pod, victim: Pod) -> bool:
     return (
         (victim.queue, victim.priority) == (taker.queue, taker.priority)
         and all(pod.controller.endswith("Job") and pod.is_preemptable for pod in job)
-        and all(pod.scheduled > gang.kept_place for pod in job)
-        and _is_no_larger(snapshot, job, gang)
+        and all(pod.scheduled > gang.kept_place and pod.submitted >= gang.kept_place for pod in job)
+        and _is_small_enough(snapshot, job, gang)
     )
 
 
-def _is_no_larger(snapshot: Snapshot, job: Sequence[Pod], gang: Group) -> bool:
-    """Only guaranteed resources count, and of these only GPUs, as far as the gang asks for any."""
-    size = total(minimum_of(gang, (pod for pod in gang.members if not pod.is_leaving), ORDERS[0]))
+def _is_small_enough(snapshot: Snapshot, job: Sequence[Pod], gang: Group) -> bool:
+    """Return True if a job is no larger than a quarter of the gang, or than the gang's largest member.
+
+    Only guaranteed resources count, and of these only GPUs, as far as the gang asks for any.
+    """
+    members = minimum_of(gang, (pod for pod in gang.members if not pod.is_leaving), ORDERS[0])
+    size = {
+        name: max(amount // _GANG_TO_VICTIM_RATIO, *(pod.demand[name] for pod in members))
+        for name, amount in total(members).items()
+    }
     named = [name for name in size if any(name in queue.guarantee for queue in snapshot.queues.values())]
     return all(total(job)[name] <= size[name] for name in ([GPU] if GPU in named else named or size))

@@ -7,6 +7,7 @@ Q2  No owned unit is evicted for another queue, and only a due unit reclaims.
 Q3  At rest, no due unit waits for room that borrowed units hold.
 Q4  At rest, no unit within its limits waits while nodes without promises fit it.
 Q5  Evictions end. Inside a queue, only a more important unit evicts, or a gang with the right of `interruptions.py`.
+    A gang in a crash loop evicts no pod, so Q3 does not apply to it.
 Q8  At rest, the use in a queue's status is the sum of its pods.
 
 Besides, no node is overfilled, and gangs and segments start and go whole. On racks, no hard limit is broken, and "fits"
@@ -19,7 +20,8 @@ The rules of *quality* say that no better order or plan exists. They may fail at
 
 Q6  A unit that fits is tried after at most one turn of each other queue. With equal units, that is one attempt.
 
-Besides, the gangs of one queue start by priority, key and age. No pod borrows the free room that a due pod waits for.
+Besides, the gangs and Jobs of one queue start by priority, key and position; see `submission.py`.
+No pod borrows the free room that a due pod waits for.
 A hold keeps out no pod that fits beside it. Less important pods go first, and no other placement would spare a victim.
 A due gang finds the owned pods that may go in place of borrowed ones. A gang ends alike, whole or in parts.
 
@@ -250,7 +252,7 @@ class Judge:
         self._failures.clear()
         if group := snapshot.pods[uid].group:
             self._short_gangs.eviction(group)
-            self._interruptions.forget(group)
+            self._interruptions.member_preempted(group)
             if len(group.running) >= group.minimum:
                 self._interruptions.gang_is_whole(group)
         self._kept_rooms.end(snapshot.pods[uid])

@@ -1,7 +1,7 @@
 """`KeptRooms`: the rule that a gang keeps the room of lost members, also if it restarts whole.
 
 It applies to the first loss of a gang that had just its minimum, and against the pods of the same queue. The manual's
-exceptions are a higher priority, a gang that lacks members too, reclaim, a lost node, and a new leader.
+exceptions are a higher priority, a gang that lacks members too, reclaim, a lost node, a crash loop, and a new leader.
 """
 
 from collections.abc import Iterator, Sequence
@@ -37,7 +37,8 @@ class KeptRooms:
             return
         for key, (lost_s, lost) in self._lost.items():
             kept = [it for it in lost if (it.node, it.queue) == (node, pod.queue) and it.priority >= pod.priority]
-            if kept and key in snapshot.groups and now_s < lost_s + _SURELY_KEPT_S:
+            group = snapshot.groups.get(key)
+            if kept and group and not group.is_crash_looping and now_s < lost_s + _SURELY_KEPT_S:
                 used = total(other for other in (*snapshot.bound, *kept) if other.node == node)
                 if not fits(pod.demand, used, snapshot.nodes[node].offered):
                     yield Violation("kept room", f"{pod.name} takes the room of the lost {names(kept)}")

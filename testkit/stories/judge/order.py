@@ -73,7 +73,7 @@ def _taken_by(snapshot: Snapshot, pod: Pod, node: str) -> Promise:
 
 
 class GangStarts:
-    """No gang takes the place of one in its queue that goes first by priority, kept place, key and age."""
+    """No gang or Job overtakes one in its queue that goes first by priority, interruption, key and position."""
 
     def __init__(self, promises: Promises) -> None:
         self._promises = promises
@@ -81,27 +81,33 @@ class GangStarts:
 
     def binding(self, snapshot: Snapshot, pod: Pod, node: str) -> Iterator[Violation]:
         group = pod.group
-        if not (group and pod.queue):
+        if not (_is_ordered(pod) and pod.queue):
             return
-        if not group.running:
+        if not pod.runs_with_others:
             others = () if pod.was_promised else waiting_units(snapshot)
             ahead = (it for it in others if _goes_first(snapshot, it, pod, self._promises))
             fitting = (it for it in ahead if could_start(snapshot, it, promised=self._promises.against(snapshot, it)))
-            self._passed[group.uid] = {each.first.owner for each in fitting}
-        if len(group.running) + 1 == group.minimum and (passed := self._passed.pop(group.uid, None)):
+            self._passed[pod.owner] = {each.first.owner for each in fitting}
+        is_last_member = group is None or len(group.running) + 1 == group.minimum
+        if is_last_member and (passed := self._passed.pop(pod.owner, None)):
             taken = _taken_by(snapshot, pod, node)
             for unit in waiting_units(snapshot):
                 if unit.first.owner in passed and not could_start(snapshot, unit, promised=[taken]):
-                    yield Violation("age", f"{group.key} takes the place of {names(unit.pods)}, which goes first")
+                    name = group.key if group else pod.name
+                    yield Violation("age", f"{name} takes the place of {names(unit.pods)}, which goes first")
 
     def writes_ended(self) -> None:
         self._passed.clear()
 
 
+def _is_ordered(pod: Pod) -> bool:
+    return pod.group is not None or pod.controller == "Job"
+
+
 def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod, promises: Promises) -> bool:
-    """A gang is surely older if its PodGroup and all its members are."""
+    """A Job is ordered by its position. Any other gang is surely older if its PodGroup and all its members are."""
     first = unit.first
-    if first.queue != pod.queue or first.group in (None, pod.group) or first.runs_with_others:
+    if first.queue != pod.queue or not _is_ordered(first) or first.owner == pod.owner or first.runs_with_others:
         return False
     if first.priority != pod.priority:
         return first.priority > pod.priority
@@ -112,5 +118,7 @@ def _goes_first(snapshot: Snapshot, unit: Waiting, pod: Pod, promises: Promises)
     if promises.passes_by_key(first, Waiting([pod], pod.demand, Amounts())):
         return True
     groups = list(snapshot.groups.values())
-    has_older_members = max(it.created for it in first.group.members) < min(it.created for it in pod.group.members)
-    return has_older_members and groups.index(first.group) < groups.index(pod.group)
+    waiting, starting = (each.group.members if each.group else [each] for each in (first, pod))
+    has_older_members = max(it.position for it in waiting) < min(it.position for it in starting)
+    has_batch_job = "Job" in (first.controller, pod.controller)
+    return has_older_members and (has_batch_job or groups.index(first.group) < groups.index(pod.group))

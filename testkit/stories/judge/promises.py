@@ -10,6 +10,7 @@ from testkit.stories.judge.snapshot import CRITICAL, GPU, Amounts, Pod, Snapshot
 from testkit.stories.judge.units import fits
 
 _CREATED_S: Final = 10.0  # the manual's time for the new pods of a gang that restarts whole
+_CREATED_BY_JOB_S: Final = 25.0  # the same for a batch/v1 Job, whose controller backs off
 _TRIED_S: Final = 10.0  # the longest backoff of these pods
 _WITHOUT_GROUP_S: Final = 2.0  # the manual's time for a new PodGroup
 _KEPT_S: Final = 300.0  # the manual's limit for the room of a lost member
@@ -123,11 +124,11 @@ class Promises:
         first = unit.first
         for hold in self.holds(snapshot):
             is_own_room = not hold.at and hold.unit.first.queue == first.queue
-            is_younger = max(pod.created for pod in unit.pods) >= min(pod.created for pod in hold.members)
+            is_younger = max(pod.position for pod in unit.pods) >= min(pod.position for pod in hold.members)
             is_behind = is_younger or hold.unit.first.sorts_before(first)
             if first.kept_place != hold.unit.first.kept_place and first.priority == hold.unit.first.priority:
                 is_behind = hold.unit.first.returns_before(first)
-            if is_own_room and is_behind and _keeps_out(snapshot, hold, unit):
+            if is_own_room and is_behind and not hold.unit.first.is_crash_looping and _keeps_out(snapshot, hold, unit):
                 return replace(unit, older=total(hold.unit.pods) | hold.unit.min_resources)
         return unit
 
@@ -171,6 +172,9 @@ class Promises:
             if pod.group.minimum == 1 and not pod.replica_size:
                 continue
             group = snapshot.groups.get(pod.group.key)
+            if group and group.is_crash_looping:
+                continue
+            created_s = _CREATED_BY_JOB_S if pod.controller == "Job" else _CREATED_S
             age_s = self._clock() - last_s[pod.owner]
             is_replaced = group is not None and any(not member.node for member in group.members)
             room = {pod.node: pod.demand}
@@ -178,7 +182,7 @@ class Promises:
                 if group.is_short and age_s < _KEPT_S:
                     quota = {} if is_replaced else _in_path(snapshot, pod)
                     yield pod.owner, Promise("room kept for a lost member", room, quota)
-            elif age_s < (_CREATED_S + _TRIED_S * is_replaced if group or pod.replica_size else _WITHOUT_GROUP_S):
+            elif age_s < (created_s + _TRIED_S * is_replaced if group or pod.replica_size else _WITHOUT_GROUP_S):
                 yield pod.owner, Promise("room kept for a restart", room, _in_path(snapshot, pod))
 
 
@@ -194,11 +198,19 @@ def _in_path(snapshot: Snapshot, pod: Pod) -> dict[str, Amounts]:
     return dict.fromkeys(("", *(queue.name for queue in snapshot.path(pod.queue))), pod.demand)
 
 
+def _is_requeued_ahead(pod: Pod, hold: Hold) -> bool:
+    """Return True if a requeued pod bypasses the reservation of a later job of its queue."""
+    holder = hold.unit.first
+    is_peer = (pod.queue, pod.priority, pod.kept_place) == (holder.queue, holder.priority, holder.kept_place)
+    is_earlier = pod.position < min(pod.created, *(member.position for member in hold.members))
+    return bool(pod.queue) and is_peer and is_earlier
+
+
 def _keeps_out(snapshot: Snapshot, hold: Hold, unit: Waiting) -> bool:
     """A hold yields to a higher priority, and to the guarantee of another queue, unless it is room for a due unit."""
     holder = hold.unit.first
     first = unit.first
-    if first.owner == holder.owner or first.priority > holder.priority:
+    if first.owner == holder.owner or first.priority > holder.priority or _is_requeued_ahead(first, hold):
         return False
     if not (first.queue and holder.queue) or first.queue == holder.queue:
         return True

@@ -59,6 +59,8 @@ def _lacks_held_quota(snapshot: Snapshot, unit: Waiting, promised: Sequence[Prom
 def _objection(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promise]) -> Violation | None:
     if could_start(snapshot, unit, promised=promised):
         return Violation("Q4", f"{names(unit.pods)} waits, and fits")
+    if unit.first.is_crash_looping:
+        return None
     if unit.first.queue and (rule := _unused_reclaim(snapshot, unit, promised)):
         return Violation(rule, f"{names(unit.pods)} is due, and waits for room that others borrow")
     if all(could_start(snapshot, unit, _below_it(snapshot, unit, order), promised) for order in ORDERS):

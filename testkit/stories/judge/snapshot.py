@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Final
 
 from testkit.stories.judge.limits import Limits, Place, limits_of, place_of
+from testkit.stories.judge.submission import submission_time
 
 from berth.api.json_objects import JsonObject, items, section
 
@@ -82,7 +83,8 @@ class Group:
     """A PodGroup. *keeps_room* is True if its `minResources` count while it runs, as Volcano's do.
 
     The *minimum* and the *tasks* include what the manual says about the jobs of the *operator* "ray" or "lws".
-    While it is interrupted, its *kept_place* is its first start. `interruptions.py` sets that and its rights.
+    While it is interrupted, its *kept_place* is its submission or first start. `interruptions.py` sets that and its
+    rights, and `crash_loops.py` sets *is_crash_looping*.
     """
 
     key: str
@@ -98,6 +100,7 @@ class Group:
     kept_place: str = _NOT_YET
     is_urgent: bool = False
     evicts_later_jobs: bool = False
+    is_crash_looping: bool = False
 
     @property
     def running(self) -> list["Pod"]:
@@ -132,6 +135,7 @@ class Pod:
         replica_size: the size of its replica of a LeaderWorkerSet, or 0.
         zone: the only one that reaches its volume, if there is such a limit.
         overdue_s: from then on, a terminating pod counts in no queue, as for a ResourceQuota.
+        submitted: the submission time of its job. If the job has none, the value sorts after all times.
     """
 
     uid: str
@@ -170,6 +174,17 @@ class Pod:
     is_fragile: bool = False
     sort_key: int = 0
     overdue_s: float = math.inf
+    submitted: str = _NOT_YET
+
+    @property
+    def is_crash_looping(self) -> bool:
+        return self.group is not None and self.group.is_crash_looping
+
+    @property
+    def position(self) -> str:
+        """The time by which the pod is ordered in its queue: its job's submission, or else its own creation."""
+        is_scale_up = self.controller != "Job" and not self.node and self.runs_with_others and not self.group.is_short
+        return self.created if self.is_crash_looping or is_scale_up else min(self.created, self.submitted)
 
     def sorts_before(self, other: "Pod") -> bool:
         """A user's key decides only within one queue, namespace and priority."""
@@ -258,6 +273,7 @@ class Snapshot:
             _key(budget, budget["spec"]["selector"]["matchLabels"]["job"]): budget["status"]["disruptionsAllowed"]
             for budget in kinds.get("PodDisruptionBudget", ())
         }
+        self._jobs = {job["metadata"]["uid"]: job for job in kinds.get("Job", ())}
         real = (each for each in kinds.get("Pod", ()) if not each["spec"].get("schedulingGates"))  # no placeholders
         self.pods = {each["metadata"]["uid"]: self._pod(each, admitted) for each in real}
         for pod in self.pods.values():
@@ -357,6 +373,8 @@ class Snapshot:
             sort_key=int(annotations.get("example.com/sort-key", 0)),
             overdue_s=_overdue_s(obj),
         )
+        if self.queues:
+            pod.submitted = submission_time(obj, group.manifest if group else {}, self._jobs) or _NOT_YET
         if pod.node and pod.queue == REFUSED:  # another scheduler has bound it
             pod.queue = ""
         if group:
