@@ -25,24 +25,25 @@ class _History:
     has_failed_member: bool = False
     is_evicted: bool = False
     has_worked: bool = False
+    has_just_crashed: bool = False
     crashes: int = 0
     counted_s: float = -math.inf
 
     @property
     def is_looping(self) -> bool:
         threshold = _CRASHES_AFTER_WORK if self.has_worked else _CRASHES_AT_STARTUP
-        return self.started_s is None and self.crashes >= threshold
+        return self.started_s is None and self.has_just_crashed and self.crashes >= threshold
 
     def stop(self, now_s: float) -> None:
         if self.started_s is not None:
             duration_s = now_s - self.started_s
-            has_crashed = self.has_failed_member and not self.is_evicted
+            self.has_just_crashed = self.has_failed_member and not self.is_evicted
             self.has_worked |= duration_s >= _STARTUP_S
             self.started_s = None
             is_same_incident = self.has_worked and now_s < self.counted_s + _SAME_INCIDENT_S
             if duration_s >= _STABLE_S:
                 self.crashes = 0
-            elif has_crashed and not is_same_incident:
+            elif self.has_just_crashed and not is_same_incident:
                 self.crashes += 1
                 self.counted_s = now_s
 

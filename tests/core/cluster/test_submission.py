@@ -127,10 +127,12 @@ def test_a_resumed_job_queues_behind_the_jobs_that_have_waited(size):
     assert running_after(250, *jobs) == ["third"]
 
 
-@pytest.mark.parametrize(("failed", "has_position"), [(19, True), (20, False)])
-def test_a_parallel_job_loses_its_position_after_ten_failures_per_pod(failed, has_position):
-    first, _ = reclaimed(2)
-    patching({"status": {"failed": failed}})(first)
+@pytest.mark.parametrize(
+    ("size", "failed", "has_position"), [(2, 19, True), (2, 20, False), (1, 1, True), (1, 2, False)]
+)
+def test_a_parallel_job_may_have_ten_failures_per_pod_only_if_it_is_a_gang(size, failed, has_position):
+    first, _ = reclaimed(size)
+    patching({"spec": {"parallelism": 2}, "status": {"failed": failed}})(first)
     first.stage.play(1)
     cluster = first.stage.cluster
     pod = next(pod for pod in cluster.unscheduled.values() if pod.metadata.name.startswith("first"))

@@ -14,7 +14,7 @@ from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.submission import submitted_at_s
 
-_TIE_BREAK_S: Final = 0.001  # in a simulation, pods arrive exactly at the start of a second
+_TIE_BREAK_S: Final = 0.001  # puts a replacement before the pods that arrived exactly at the start of a second
 
 
 class Seniority(NamedTuple):

@@ -18,7 +18,7 @@ from berth.core.cluster.groups import Group, Groups, is_of_job
 from berth.core.cluster.pod_ends import may_end, seconds_of
 
 _RESTART_ATTEMPT_LABEL: Final = "jobset.sigs.k8s.io/restart-attempt"
-# When one worker is evicted, its peers usually fail. A parallel Job therefore needs an allowance, which matches the ten
+# When one worker is evicted, its peers usually fail. A gang therefore needs an allowance, which matches the ten
 # crashes that make a crash loop.
 _FAILURES_PER_WORKER: Final = 10
 
@@ -37,7 +37,8 @@ def submitted_at_s(groups: Groups, pod: Pod) -> float:
         return _group_created_at_s(group, pod)
     if is_of_job(pod) and not _is_of_volcano_job(pod):
         job = owner_of(groups.objects, pod.metadata)
-        return _job_started_at_s(job) if job else math.inf
+        is_gang = group is not None and group.spec.min_count > 1
+        return _job_started_at_s(job, is_gang=is_gang) if job else math.inf
     # A PodGroup without a controller may have been created early, or may be reused by several jobs.
     if group and group.object and group.object.metadata.controller_uid and may_end(pod):
         return _group_created_at_s(group, pod)
@@ -53,11 +54,11 @@ def _is_of_volcano_job(pod: Pod) -> bool:
     return any(owner.controller and owner.api_version.startswith("batch.volcano.sh/") for owner in owners)
 
 
-def _job_started_at_s(job: Job) -> float:
+def _job_started_at_s(job: Job, *, is_gang: bool) -> float:
     """Return `status.startTime`, unless the Job is an array, has failed too often, or is still being resumed."""
     workers = job.spec.pods_at_once
     is_array = (job.spec.completions or 0) > workers
-    failure_limit = _FAILURES_PER_WORKER * workers if workers > 1 else 1
+    failure_limit = _FAILURES_PER_WORKER * workers if is_gang else workers
     # The Job controller creates the pods of a resumed Job first, and then updates this condition and the start time.
     is_resuming = any(each.type == "Suspended" and each.status == "True" for each in job.status.conditions)
     if is_array or is_resuming or job.status.failed >= failure_limit:

@@ -52,8 +52,8 @@ class QueueEntry(msgspec.Struct, eq=False, weakref=True):
             of a hint. Empty until `compute_hint_keys`.
         spec_key: the same for equal specs.
         gate_message: the reason of that plugin, if it is a user's.
-        job_since_s: the queue position that the entry inherits from its job; see `job_queued_at_s`. For late members,
-            it is at the latest the creation of a running member, and for an interrupted gang its first start.
+        job_since_s: the queue position that the entry inherits from its job; see `job_queued_at_s`. Late members such
+            as executors inherit the age of their driver, and an interrupted gang has `Interruption.first_start_s`.
     """
 
     is_group: ClassVar[bool] = False

@@ -5,10 +5,12 @@ from itertools import accumulate
 
 import pytest
 from testkit.drivers.recordings import Tape
-from testkit.failures.jobs import Job, JobSet
+from testkit.failures.jobs import Job, JobSet, PyTorchJob
 from testkit.failures.stage import HOUR_S, FailureStage, failure_config
 from testkit.gpu_teams import end, job, played, queue, running
 from testkit.live.quotas import a_gpu_node
+from testkit.operators.orders import Order
+from testkit.operators.virtual_stage import VirtualStage
 from testkit.views import Views
 
 from berth.api.json_objects import merge_patch
@@ -90,8 +92,46 @@ def test_a_colleague_reclaims_the_guarantee_that_a_looping_gang_cannot_use():
     assert colleague.works()
 
 
-def test_a_new_job_in_the_same_pod_group_may_reclaim(monkeypatch):
-    stage, gang = looping()
+def test_a_gang_keeps_its_nodes_through_evictions():
+    stage, gang = beside_borrowers(JobSet)
+    for _ in range(11):
+        stage.evict(gang.members[0])  # its node is not cordoned, and its peer then fails
+        stage.play(400)
+        assert (gang.works(), len(stage.victims)) == (True, 2)
+
+
+def test_updates_of_a_leader_worker_set_are_no_loop():
+    stage = VirtualStage()
+    stage.add_nodes()
+    order = Order("LeaderWorkerSet", "service")
+    service = stage.submit(order)
+    loops = set()
+    stage.core.after_event = lambda: loops.update(stage.core.cluster.groups.crash_loops)
+    for revision in range(5):
+        stage.until(service.works, "the replica runs")
+        service.change(order._replace(grace_s=3 + revision))
+        stage.until(lambda: not service.works(), "the replica restarts")
+    assert not loops
+
+
+def test_only_a_crash_continues_a_loop():
+    history = CrashHistory(count=20, has_worked=True, has_just_crashed=True)
+    assert [history.after_run(5400, 0, has_crashed=each).is_loop for each in (True, False)] == [True, False]
+
+
+def test_a_new_leader_knows_that_a_running_gang_has_worked():
+    stage, gang = beside_borrowers(JobSet)
+    stage.play(700)
+    stage.restart()
+    gang.crashes_after_s = 60
+    stage.crash(gang.members[0])
+    stage.play(600)
+    assert len(gang.runs) > 6
+
+
+@pytest.mark.parametrize("kind", [Job, PyTorchJob])
+def test_a_new_job_in_the_same_pod_group_may_reclaim(monkeypatch, kind):
+    stage, gang = looping(kind)
     gang.end_pods(has_succeeded=False)
     stage.play(5)
     add_member = stage.add_member

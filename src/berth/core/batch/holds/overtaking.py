@@ -77,7 +77,10 @@ class Overtaking:
         return key < owners_key or (wins_ties and key == owners_key)
 
     def was_submitted_earlier(self, pod: Pod) -> bool:
-        """Return True if a pod's job precedes the owner in the same queue, and fair sharing does not separate them."""
+        """Return True if a pod's job was submitted to the owner's queue before the owner, with the same priority.
+
+        The result is False for another namespace if fair sharing orders the namespaces of that queue.
+        """
         owner = self._owner.pod
         queue = self._quotas.queue_of(pod)
         if queue is None or queue is not self._quotas.queue_of(owner) or self._quotas.rivals(pod, owner):

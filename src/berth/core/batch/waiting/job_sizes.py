@@ -52,8 +52,8 @@ def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> Job
         return None
     if parts.cluster.groups.interruption_of(group):  # it has room and rights of its own
         return None
-    if group.job_key in parts.cluster.groups.crash_loops:  # a larger job may reclaim where this gang must not
-        return None
+    if group.job_key in parts.cluster.groups.crash_loops:
+        return None  # no job may be parked behind this gang, because other jobs can still start by reclaiming
     needed = parts.queue.needed_pods(entry)
     if len(needed) < len(entry.members) and len(by_spec(entry.members)) > 1:
         return None

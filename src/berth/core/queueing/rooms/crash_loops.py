@@ -30,15 +30,17 @@ class CrashHistory(msgspec.Struct, frozen=True):
         count: the number of crashes since the last stable run.
         has_worked: at least one run has lasted beyond the startup.
         counted_at_s: the time of the last counted crash.
+        has_just_crashed: the last run ended with a crash. A repaired gang that is drained is in no loop.
     """
 
     count: int = 0
     has_worked: bool = False
     counted_at_s: float = -math.inf
+    has_just_crashed: bool = False
 
     @property
     def is_loop(self) -> bool:
-        return self.count >= (_LOOP_AFTER_WORK if self.has_worked else _LOOP_AT_STARTUP)
+        return self.has_just_crashed and self.count >= (_LOOP_AFTER_WORK if self.has_worked else _LOOP_AT_STARTUP)
 
     def after_run(self, duration_s: float, now_s: float, *, has_crashed: bool) -> "CrashHistory":
         if duration_s >= _STABLE_S:
@@ -46,9 +48,9 @@ class CrashHistory(msgspec.Struct, frozen=True):
         has_worked = self.has_worked or duration_s >= _STARTUP_S
         is_same_incident = has_worked and now_s < self.counted_at_s + _SAME_INCIDENT_S
         if has_crashed and not is_same_incident:
-            return CrashHistory(self.count + 1, has_worked, now_s)
-        return CrashHistory(self.count, has_worked, self.counted_at_s)
+            return CrashHistory(self.count + 1, has_worked, now_s, has_crashed)
+        return CrashHistory(self.count, has_worked, self.counted_at_s, has_crashed)
 
     def after_run_by_0_4(self, duration_s: float, *, is_drained: bool) -> "CrashHistory":
         """Apply `jobRules: v0.4`, where any four consecutive runs of under ten minutes are a loop."""
-        return CrashHistory(0 if duration_s >= _STARTUP_S else self.count + (not is_drained))
+        return CrashHistory(0 if duration_s >= _STARTUP_S else self.count + (not is_drained), has_just_crashed=True)

@@ -42,8 +42,9 @@ class Run(msgspec.Struct):
     Attributes:
         size: the gang's minimum, or the size of a replica.
         crashes: the history of the earlier runs, and of this one once it has stopped.
+        group_key: the key of its PodGroup. Each revision of a LeaderWorkerSet has another.
         owners: the uids of the members' controllers.
-        has_crashed: a member has exited by itself, or its controller reports failures only by deleting pods.
+        has_crashed: a member has exited by itself. For a LeaderWorkerSet, a deleted member counts too.
         stopped_s: the first time at which no member was running.
         is_evicted: a member was preempted or drained, so the failures of its peers are not the job's fault.
         is_empty: since its stop, all old pods have gone.
@@ -57,6 +58,7 @@ class Run(msgspec.Struct):
     started_s: float
     is_replica: bool
     crashes: CrashHistory = CrashHistory()
+    group_key: GroupKey | None = None
     owners: frozenset[str | None] = frozenset()
     has_crashed: bool = False
     stopped_s: float = math.inf
@@ -113,13 +115,13 @@ class Restarts:
             run.paused_after = pod.metadata
 
     def _note_cause(self, run: Run, old: Pod) -> None:
-        restarts_by_deletion = run.is_replica or is_of_restarted_job_set(old)
-        run.has_crashed |= restarts_by_deletion or old.metadata.deletion_timestamp is None
+        is_deleted = old.metadata.deletion_timestamp is not None
+        run.has_crashed |= run.is_replica or not is_deleted  # a LeaderWorkerSet deletes a pod whose container crashes
         if is_disrupted(old) or is_preempted(old):
             run.is_final |= is_preempted(old) or not self._groups.has_job_rules
             node = self._cluster.node(old.spec.node_name)
             run.is_evicted |= node is not None and node.spec.unschedulable
-            run.is_evicted |= is_preempted(old) and self._groups.has_job_rules
+            run.is_evicted |= is_deleted and self._groups.has_job_rules  # Karpenter drains without a cordon
 
     def last_run(self, key: GroupKey) -> Run | None:
         return self._runs.get(key)
@@ -160,10 +162,14 @@ class Restarts:
         if not group.spec.is_elastic or (size == 1 and not is_replica):
             self._runs.pop(key, None)
         elif group.bound >= size > 1:
-            new = Run(size, now_s, is_replica, run.crashes if run else CrashHistory(), frozenset(group.owners))
+            new = Run(
+                size, now_s, is_replica, run.crashes if run else CrashHistory(), group.key, frozenset(group.owners)
+            )
             if run and not run.has_stopped:  # the same run continues
                 new.started_s = run.started_s
                 new.has_crashed = run.has_crashed
+            elif run is None and self._groups.has_job_rules:  # a new leader finds a gang that has run for hours
+                new.started_s = min(now_s, max(member.scheduled_at_s for member in group.scheduled_members()))
             self._runs[key] = new
         return self._runs.get(key)
 
@@ -182,7 +188,8 @@ class Restarts:
         if run.paused_after and self._cluster.objects.version(JOB):  # an old role may not let Berth read Jobs
             job = owner_of(self._cluster.objects, run.paused_after)
             if job is None or not job.replaces_pods:
-                run.created_within_s = REPLACED_BY_JOB_WITHIN_S
+                has_failed = run.has_crashed or run.is_evicted
+                run.created_within_s = REPLACED_BY_JOB_WITHIN_S if has_failed else _CREATED_WITHIN_S
         if not (old or run.is_empty):
             run.is_empty = True
             if now_s < run.awaits_until_s and run.created_within_s > REPLACED_BY_JOB_WITHIN_S:
@@ -217,9 +224,11 @@ def old_pods(groups: Sequence[Group]) -> list[PodInfo]:
 
 
 def _has_new_job(run: Run, group: Group) -> bool:
-    """Return True if a newly submitted Job or JobSet reuses the PodGroup of a stopped run."""
+    """Return True if the pods that follow a stopped run belong to a resubmitted job, or to a new revision."""
+    if run.is_replica:
+        return group.key != run.group_key
     pod = next(group.waiting(), None)
-    if pod is None or not is_of_job(pod) or is_of_restarted_job_set(pod):
+    if pod is None or is_of_restarted_job_set(pod):
         return False
     return run.owners.isdisjoint(group.owners)
 
