@@ -20,6 +20,7 @@ from e2e.volcano.manager import install_definitions
 from hack.suites.operators.real_jobs import REAL, serving_dashboards
 from hack.suites.operators.real_stage import RealStage
 from hack.suites.operators.recipes import RECIPES
+from hack.suites.operators.requeueing import REQUEUEING
 from testkit.operators.orders import GPU, Order
 from testkit.operators.played_jobs import LWS, TASK
 from testkit.operators.scenes import ORDERS, SCENES
@@ -75,7 +76,7 @@ def same_objects(real: Stage) -> None:
         assert of_real == of_played, f"{order}:\n    the operator wrote {of_real}\n    the played one {of_played}"
 
 
-ALL_SCENES: Final = {"same-objects": same_objects, **SCENES, **RECIPES}
+ALL_SCENES: Final = {"same-objects": same_objects, **SCENES, **RECIPES, **REQUEUEING}
 
 
 def _passes(name: str, stage: RealStage) -> bool:

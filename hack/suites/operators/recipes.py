@@ -13,11 +13,11 @@ from testkit.operators.stage import gpus_of, has_ended, is_bound, is_ready
 
 from berth.api.json_objects import JsonObject, merge_patch
 
-_EXAMPLES: Final = Path(__file__).parents[3] / "examples"
+EXAMPLES: Final = Path(__file__).parents[3] / "examples"
 _OUTAGE_S: Final = 60.0
 _RETURN_S: Final = 60.0  # once its room is free
 _LARGE: Final = 8  # workers; Kubernetes' default allows a Job six failed pods
-_DRIVERS_QUEUE: Final = "spark.kubernetes.driver.annotation.scheduling.volcano.sh/queue-name"
+DRIVERS_QUEUE: Final = "spark.kubernetes.driver.annotation.scheduling.volcano.sh/queue-name"
 
 
 class Recipe(NamedTuple):
@@ -49,7 +49,7 @@ def _with_workers(part: object, sizes: tuple[str, ...], count: int) -> object:
 
 def _apply(stage: RealStage, recipe: Recipe, workers: int = 2, changes: JsonObject | None = None) -> str:
     """Returns the name of the job."""
-    documents = list(yaml.safe_load_all((_EXAMPLES / recipe.file).read_text(encoding="utf-8")))
+    documents = list(yaml.safe_load_all((EXAMPLES / recipe.file).read_text(encoding="utf-8")))
     *others, job = _with_workers(documents, recipe.sizes, workers)
     for obj in (*others, merge_patch(job, changes or {})):
         stage.create(merge_patch(obj, {"metadata": {"namespace": "vision"}}))
@@ -115,8 +115,8 @@ def spark_survives(settings: Mapping[str, str], stage: RealStage) -> None:
         metadata = {"name": team, "annotations": {"berth.dev/namespaces": team}}
         spec = {"deserved": {"cpu": "1" if team == "speech" else "0"}}
         stage.create({"apiVersion": VOLCANO, "kind": "Queue", "metadata": metadata, "spec": spec})
-    stage.create(yaml.safe_load((_EXAMPLES / "jobs/spark-drivers.yaml").read_text(encoding="utf-8")))
-    job = SparkSubmit(stage, Order("Spark", "etl", workers=7), _EXAMPLES / "jobs/spark-submit.conf", settings)
+    stage.create(yaml.safe_load((EXAMPLES / "jobs/spark-drivers.yaml").read_text(encoding="utf-8")))
+    job = SparkSubmit(stage, Order("Spark", "etl", workers=7), EXAMPLES / "jobs/spark-submit.conf", settings)
     stage.jobs.append(job)
     try:
         stage.until(job.works, "the job works")
@@ -169,7 +169,7 @@ RECIPES: Final = {
     **{f"recipe-{name}": partial(starts_whole, recipe) for name, recipe in _RECIPES.items()},
     **{f"survives-{name}": partial(survives, recipe) for name, recipe in _RECIPES.items()},
     "survives-spark": partial(spark_survives, {}),
-    "survives-spark-in-one-queue": partial(spark_survives, {_DRIVERS_QUEUE: "vision"}),
+    "survives-spark-in-one-queue": partial(spark_survives, {DRIVERS_QUEUE: "vision"}),
     "operator-is-down": operator_is_down,
     "rest-after-a-failed-index": rest_after_a_failed_index,
 }
