@@ -55,6 +55,7 @@ class Job:
         self._saved_s = 0.0
         self._losses = Counter[int]()
         self._failed_pods = 0
+        self._was_suspended = False
         self._labels = {"job": self.name}
         self._owned: list[JsonObject] = []
         if self.controller:
@@ -72,9 +73,11 @@ class Job:
     def start(self) -> None:
         """Submit or resume the job. Like the Job controller, create the pods first and update the status afterwards."""
         self.create_pods()
-        self._set_status(startTime=text_of(self.stage.now_s), conditions=[])
+        conditions = [{"type": "Suspended", "status": "False"}] if self._was_suspended else []
+        self._set_status(startTime=text_of(self.stage.now_s), conditions=conditions)
 
     def suspend(self) -> None:
+        self._was_suspended = True
         self.end_pods(has_succeeded=False)
         self._set_status(conditions=[{"type": "Suspended", "status": "True"}])
 

@@ -67,6 +67,21 @@ def test_which_job_starts_after_a_reclaim(size, kind, prepare, expected):
     assert running_after(600, *reclaimed(size, kind, prepare)) == [expected]
 
 
+@pytest.mark.parametrize("gap_s", [0.3, 20])
+def test_a_reclaimed_gang_collects_nodes_that_become_free_one_by_one(gap_s):
+    stage = a_stage(8, a=4, b=4)
+    for number in range(4):
+        submit(stage, f"earlier{number}")
+    stage.play(600)
+    jobs = [submit(stage, "first", 4), *(submit(stage, f"later{number}") for number in range(3))]
+    lender = submit(stage, "lender", 4, team="b")
+    stage.play(300)
+    lender._is_over = True
+    for member in lender.members:
+        stage.after(gap_s * member.rank, stage.end, member, "Succeeded")
+    assert running_after(100, *jobs) == ["first"]
+
+
 def test_the_rules_of_0_4_order_by_the_age_of_pods():
     assert running_after(600, *reclaimed(2, config={"jobRules": "v0.4"})) == ["later"]
 
@@ -117,10 +132,10 @@ def test_a_job_of_one_pod_loses_its_position_only_by_its_own_failure(stop, expec
     assert running_after(200, *jobs) == [expected]
 
 
-@pytest.mark.parametrize("size", [1, 2])
-def test_a_resumed_job_queues_behind_the_jobs_that_have_waited(size):
+@pytest.mark.parametrize(("size", "kind"), [(1, Job), (2, Job), (2, JobSet)])
+def test_a_resumed_job_queues_behind_the_jobs_that_have_waited(size, kind):
     stage = a_stage(size)
-    jobs = [submit(stage, "first", size), submit(stage, "second", size, work_s=200), submit(stage, "third", size)]
+    jobs = [submit(stage, "first", size, kind), submit(stage, "second", size, work_s=200), submit(stage, "third", size)]
     jobs[0].suspend()
     stage.play(100)
     jobs[0].start()

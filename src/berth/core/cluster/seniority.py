@@ -52,10 +52,16 @@ def job_queued_at_s(groups: Groups, pod: Pod) -> float:
     that whole second, because its job was already scheduled ahead of the jobs that still wait.
     """
     submitted_s = submitted_at_s(groups, pod)
-    if submitted_s == math.inf:
-        return submitted_s
-    is_replacement = seconds_of(pod.metadata.creation_timestamp, submitted_s) > submitted_s + 1
-    return submitted_s - _TIE_BREAK_S if is_replacement else submitted_s + 1
+    return submitted_s - _TIE_BREAK_S if _is_created_after(pod, submitted_s) else submitted_s + 1
+
+
+def is_replacement(groups: Groups, pod: Pod) -> bool:
+    """Return True if a pod inherits a queue position that is older than the pod itself."""
+    return _is_created_after(pod, submitted_at_s(groups, pod))
+
+
+def _is_created_after(pod: Pod, submitted_s: float) -> bool:
+    return submitted_s < math.inf and seconds_of(pod.metadata.creation_timestamp, submitted_s) > submitted_s + 1
 
 
 def waits_since_s(pods: Iterable[PodInfo], latest_s: float = math.inf) -> float:

@@ -33,10 +33,11 @@ def submitted_at_s(groups: Groups, pod: Pod) -> float:
     group = groups.of(pod) if groups.is_on else None
     if group and group.job_key in groups.crash_loops:
         return math.inf
-    if group and is_of_restarted_job_set(pod):  # a JobSet recreates its Jobs, so only the PodGroup is old enough
-        return _group_created_at_s(group, pod)
+    job = owner_of(groups.objects, pod.metadata) if is_of_job(pod) else None
+    was_suspended = job is not None and any(each.type == "Suspended" for each in job.status.conditions)
+    if group and is_of_restarted_job_set(pod) and not was_suspended:
+        return _group_created_at_s(group, pod)  # a JobSet recreates its Jobs, so only the PodGroup is old enough
     if is_of_job(pod) and not _is_of_volcano_job(pod):
-        job = owner_of(groups.objects, pod.metadata)
         is_gang = group is not None and group.spec.min_count > 1
         return _job_started_at_s(job, is_gang=is_gang) if job else math.inf
     # A PodGroup without a controller may have been created early, or may be reused by several jobs.

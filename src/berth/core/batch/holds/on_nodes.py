@@ -31,7 +31,7 @@ from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.columns import distinct
 from berth.core.cluster.min_resources import requests_of
 from berth.core.cluster.pods import PodInfo
-from berth.core.cluster.seniority import waits_since_s
+from berth.core.cluster.seniority import is_replacement, waits_since_s
 from berth.core.cluster.slots import slots_on_nodes
 from berth.core.cluster.wait_causes import WaitCause
 from berth.core.framework.interface import EXTENDER
@@ -258,8 +258,12 @@ class RoomHolding:
         """Say whether a gang should search at once, before small pods take room that has come free outside its hold.
 
         Such room may be useless, as in another rack. So each early search must be followed by progress.
+
+        Early searches are rate-limited, except for a requeued gang. The members of the job that evicted it finish
+        seconds apart, and later small jobs would otherwise take all but the first of their nodes.
         """
-        is_too_soon = self._parts.tasks.now_s < hold.hurried_s + SHORTEST_PERIOD_S
+        is_requeued = is_replacement(self._cluster.groups, hold.entry.pod)
+        is_too_soon = not is_requeued and self._parts.tasks.now_s < hold.hurried_s + SHORTEST_PERIOD_S
         if len(hold.members) <= 1 or is_too_soon or hold.fewest_awaited >= hold.hurried_awaited:
             return False
         table = self._cluster.table
