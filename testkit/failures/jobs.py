@@ -15,6 +15,7 @@ _NOTICED_S: Final = 20  # the other ranks exit this long after one is lost
 _FIRST_PAUSE_S: Final = 10  # of Kubernetes' Job controller
 _LONGEST_PAUSE_S: Final = 600
 _LOSSES: Final = "batch.kubernetes.io/job-index-failure-count"
+_IGNORED_LOSSES: Final = "batch.kubernetes.io/job-index-ignored-failure-count"
 _RESTART_ATTEMPT: Final = "jobset.sigs.k8s.io/restart-attempt"
 
 
@@ -54,6 +55,7 @@ class Job:
         self.runs: list[Run] = []
         self._saved_s = 0.0
         self._losses = Counter[int]()
+        self._evictions = Counter[int]()
         self._failed_pods = 0
         self._was_suspended = False
         self._labels = {"job": self.name}
@@ -132,7 +134,7 @@ class Job:
         self.members.remove(member)
         if not self._is_over:
             self._failed_pods += not member.is_disrupted
-            self._set_status(failed=self._failed_pods)
+            self._evictions[member.rank] += member.is_disrupted
             self._replace(member.rank)
 
     def stop(self, *, is_preempted: bool = False) -> None:
@@ -160,11 +162,12 @@ class Job:
 
     def _create_pod(self, rank: int) -> None:
         annotations = self.annotations | ({GROUP: self.name} if self.size > 1 else {})
+        ignored = min(self._evictions[rank], self._losses[rank])
         metadata: JsonObject = {
             "name": f"{self.name}-{rank}-{next(self.stage.numbers)}",
             "namespace": self.team,
             "labels": dict(self._labels),
-            "annotations": annotations | {_LOSSES: str(self._losses[rank])},
+            "annotations": annotations | {_LOSSES: str(self._losses[rank] - ignored), _IGNORED_LOSSES: str(ignored)},
         }
         if self.controller:
             version, kind = self.controller
@@ -173,6 +176,8 @@ class Job:
         spec = pod_spec(4 * self.gpus, self.gpus, GRACE_S, requests_gpus=True)
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
         self.members.append(self.stage.add_member(self, rank, pod))
+        if self._failed_pods:  # the Job controller counts a failed pod once it has created the replacement
+            self._set_status(failed=self._failed_pods)
 
 
 class JobSet(Job):

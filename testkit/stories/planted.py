@@ -251,15 +251,13 @@ FAULTS: Final = (
         "return seconds_of(job.status.start_time, math.inf)",
         "return math.inf",
     ),
-    Fault(
-        "requeue: a failed one-pod Job keeps its position", _SUBMISSION, " or job.status.failed >= failure_limit", ""
-    ),
+    Fault("requeue: a failed one-pod Job keeps its position", _SUBMISSION, " or failures >= failure_limit", ""),
     Fault("requeue: an array keeps its position", _SUBMISSION, "if is_array or ", "if "),
     Fault(
         "requeue: a Job waits for the reservation of a later Job",
         "batch/holds/held_room.py",
-        "if entry.job_since_s < since_s:",
-        "if False:",
+        " or hold.overtaking.is_ahead_in_queue(entry, since_s)",
+        "",
     ),
     Fault(
         "requeue: a gang in a crash loop preempts",

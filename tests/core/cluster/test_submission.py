@@ -124,6 +124,15 @@ def test_a_requeued_pod_bypasses_the_reservation_of_a_later_gang(later_is_guaran
     assert running_after(60, first, later) == ["first"]
 
 
+@pytest.mark.parametrize("kind", [Job, Service])
+@pytest.mark.parametrize("guarantee", [0, 1])
+def test_the_reservations_of_younger_gangs_do_not_starve_a_single_pod(kind, guarantee):
+    stage = a_stage(1, a=guarantee)
+    submit(stage, "running", work_s=400)
+    jobs = [submit(stage, "first", kind=kind), submit(stage, "later", 2, gpus=4)]
+    assert running_after(450, *jobs) == ["first"]
+
+
 @pytest.mark.parametrize(("stop", "expected"), [(FailureStage.evict, "first"), (FailureStage.crash, "third")])
 def test_a_job_of_one_pod_loses_its_position_only_by_its_own_failure(stop, expected):
     stage = a_stage(1)

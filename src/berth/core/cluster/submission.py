@@ -18,6 +18,7 @@ from berth.core.cluster.groups import Group, Groups, is_of_job
 from berth.core.cluster.pod_ends import may_end, seconds_of
 
 _RESTART_ATTEMPT_LABEL: Final = "jobset.sigs.k8s.io/restart-attempt"
+_FAILURE_COUNT_ANNOTATION: Final = "batch.kubernetes.io/job-index-failure-count"
 # When one worker is evicted, its peers usually fail. A gang therefore needs an allowance, which matches the ten
 # crashes that make a crash loop.
 _FAILURES_PER_WORKER: Final = 10
@@ -39,7 +40,7 @@ def submitted_at_s(groups: Groups, pod: Pod) -> float:
         return _group_created_at_s(group, pod)  # a JobSet recreates its Jobs, so only the PodGroup is old enough
     if is_of_job(pod) and not _is_of_volcano_job(pod):
         is_gang = group is not None and group.spec.min_count > 1
-        return _job_started_at_s(job, is_gang=is_gang) if job else math.inf
+        return _job_started_at_s(job, pod, is_gang=is_gang) if job else math.inf
     # A PodGroup without a controller may have been created early, or may be reused by several jobs.
     if group and group.object and group.object.metadata.controller_uid and may_end(pod):
         return _group_created_at_s(group, pod)
@@ -55,14 +56,17 @@ def _is_of_volcano_job(pod: Pod) -> bool:
     return any(owner.controller and owner.api_version.startswith("batch.volcano.sh/") for owner in owners)
 
 
-def _job_started_at_s(job: Job, *, is_gang: bool) -> float:
+def _job_started_at_s(job: Job, pod: Pod, *, is_gang: bool) -> float:
     """Return `status.startTime`, unless the Job is an array, has failed too often, or is still being resumed."""
     workers = job.spec.pods_at_once
     is_array = (job.spec.completions or 0) > workers
+    # With `backoffLimitPerIndex`, the status counts a failed pod only after its replacement has been created.
+    replaces_failed_pod = pod.metadata.annotations.get(_FAILURE_COUNT_ANNOTATION, "0") != "0"
+    failures = max(job.status.failed, int(replaces_failed_pod))
     failure_limit = _FAILURES_PER_WORKER * workers if is_gang else workers
     # The Job controller creates the pods of a resumed Job first, and then updates this condition and the start time.
     is_resuming = any(each.type == "Suspended" and each.status == "True" for each in job.status.conditions)
-    if is_array or is_resuming or job.status.failed >= failure_limit:
+    if is_array or is_resuming or failures >= failure_limit:
         return math.inf
     return seconds_of(job.status.start_time, math.inf)
 

@@ -173,7 +173,8 @@ class HeldRoom:
         standings decide that. Where they do not, a group goes before later holds. Otherwise, the small holds of other
         queues would never leave a large gang all the nodes that it needs.
 
-        A requeued job also bypasses the reservation of a job that was submitted after it to the same queue.
+        A job also bypasses the reservation of a later job of its own queue. A single pod often has no reservation, and
+        would otherwise starve while the queue's reservation passes from one younger gang to the next.
         """
         own = self._by_owner.get(entry.key)
         overtaking = own.overtaking if own else None
@@ -190,8 +191,7 @@ class HeldRoom:
             if is_judged and not hold.is_due and hold.entry.info.priority == entry.info.priority:
                 judge = hold.overtaking.goes_first if entry.is_group else hold.overtaking.passes_by_standing
                 passes |= bool(judge(pods, since_s, overtaking, in_question=in_question))
-            if entry.job_since_s < since_s:
-                passes = passes or hold.overtaking.was_submitted_earlier(entry.info.pod)
+            passes = passes or hold.overtaking.is_ahead_in_queue(entry, since_s)
             if passes or hold.overtaking.passes_by_sort_key(pods, since_s, in_question=in_question):
                 yield hold
 

@@ -20,6 +20,7 @@ from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.batch.quotas.usage_history import Team
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.seniority import Seniority, seniority_of
+from berth.core.queueing.entries import QueueEntry
 from berth.core.scheduling.assembly import Parts
 
 _BY_SORT_KEY_S: Final = 1800.0  # from the first gathered room; as long as a hold waits without progress by default
@@ -76,16 +77,19 @@ class Overtaking:
             return by_team
         return key < owners_key or (wins_ties and key == owners_key)
 
-    def was_submitted_earlier(self, pod: Pod) -> bool:
-        """Return True if a pod's job was submitted to the owner's queue before the owner, with the same priority.
+    def is_ahead_in_queue(self, entry: QueueEntry, since_s: float) -> bool:
+        """Return True if a job was submitted to the owner's queue before the owner, with the same priority.
 
         The result is False for another namespace if fair sharing orders the namespaces of that queue.
         """
+        if min(since_s, entry.job_since_s) >= self._since_s or not self._groups.has_job_rules:
+            return False
+        pod = entry.info.pod
         owner = self._owner.pod
         queue = self._quotas.queue_of(pod)
         if queue is None or queue is not self._quotas.queue_of(owner) or self._quotas.rivals(pod, owner):
             return False
-        key = seniority_of(self._groups, pod, math.inf)
+        key = seniority_of(self._groups, pod, since_s)
         owners_key = self._key_in_queue(owner, self._since_s)
         return key.differs_only_in_age(owners_key) and key < owners_key
 
