@@ -1,11 +1,12 @@
 """The work that a busy GPU cluster does with quotas and without: useful GPUs, destroyed work and waits.
 
-python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 40] [--models]
+python -m hack.bench quotas [--seeds 1 2 3] [--nodes 50] [--gangs 100] [--hours 40] [--models | --hierarchy]
 
 Ten teams with equal guarantees submit gangs of 2 to 256 GPUs, which ask for all GPU time of the cluster. An evicted
 gang starts again from zero, as one without checkpoints does. So its wait lasts until the start of its last run.
 With --models, half of the nodes have H100 and half L4, every second gang names one, and none is larger than one model.
 Guarantees for each model are then compared with plain ones. The configuration is that of the guide for GPUs.
+With --hierarchy, the teams form three departments, each of which is guaranteed the sum of its teams' guarantees.
 """
 
 import argparse
@@ -15,6 +16,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import cycle
 from pathlib import Path
@@ -28,6 +30,7 @@ from testkit.operators.stage import guide_config
 from berth.api.json_objects import JsonObject
 
 TEAMS: Final = 10
+DEPARTMENTS: Final = 3
 GPUS_PER_NODE: Final = 8
 MEMBERS: Final = {2: 35, 4: 30, 8: 20, 16: 10, 32: 5}  # with their percentages
 GPUS_PER_MEMBER: Final = (1, 2, 4, 8)
@@ -97,7 +100,27 @@ def configuration(*, has_quotas: bool, has_models: bool) -> JsonObject:
     return config
 
 
-def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool, by_model: bool = False) -> JsonObject:
+def queues(guarantee: dict[str, int], limit: int, *, has_departments: bool) -> Iterator[JsonObject]:
+    """Yield the Queues of the teams, each with this *guarantee*, and those of their departments."""
+    parents = [f"department-{number % DEPARTMENTS}" for number in range(TEAMS)]
+    if has_departments:
+        for parent, teams in Counter(parents).items():
+            deserved = {name: teams * amount for name, amount in guarantee.items()}
+            yield VolcanoGroups().queue(parent, deserved=quantities(deserved))
+    for number, parent in enumerate(parents):
+        spec = {"deserved": quantities(guarantee), "capability": quantities(limit)}
+        yield VolcanoGroups().queue(f"team-{number}", **spec, **({"parent": parent} if has_departments else {}))
+
+
+def played(
+    gangs: dict[str, Gang],
+    nodes: int,
+    until_s: int,
+    *,
+    has_quotas: bool,
+    by_model: bool = False,
+    has_departments: bool = False,
+) -> JsonObject:
     """Return the run of `berth simulate`."""
     total = nodes * GPUS_PER_NODE
     objects = [a_node(f"n{number}", cpu="96", memory="1Ti") for number in range(nodes)]
@@ -107,8 +130,8 @@ def played(gangs: dict[str, Gang], nodes: int, until_s: int, *, has_quotas: bool
         node["status"]["allocatable"][GPU] = str(GPUS_PER_NODE)
     names = [f"{GPU}.model.{model}" for model in MODELS] if by_model else [GPU]
     guarantee = dict.fromkeys(names, total // TEAMS // len(names))
-    spec = {"deserved": quantities(guarantee), "capability": quantities(total)}
-    objects += (VolcanoGroups().queue(f"team-{number}", **spec) for number in range(TEAMS * has_quotas))
+    if has_quotas:
+        objects += queues(guarantee, total, has_departments=has_departments)
     rows = (
         f"{name},{it.team},{it.arrival_s}s,{it.run_s}s,{it.members},{8 * it.gpus},64Gi,{it.gpus},{it.model}\n"
         for name, it in gangs.items()
@@ -152,7 +175,14 @@ def lines(options: argparse.Namespace) -> Iterator[str]:
         for seed in options.seeds:
             gangs = drawn_gangs(seed, options.nodes, options.gangs)
             gangs = naming_models(gangs, seed, options.nodes) if options.models else gangs
-            run = played(gangs, options.nodes, options.hours * 3600, has_quotas=has_quotas, by_model=by_model)
+            run = played(
+                gangs,
+                options.nodes,
+                options.hours * 3600,
+                has_quotas=has_quotas,
+                by_model=by_model,
+                has_departments=options.hierarchy,
+            )
             outcomes.append(outcome(gangs, options.nodes, run))
         mean = Outcome(*map(statistics.fmean, zip(*outcomes, strict=True)))
         yield f"{title:16}{mean.useful:>12.1%}{mean.destroyed_h:>22.0f}{mean.large_wait_h:>24.1f} h"
@@ -165,6 +195,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--gangs", type=int, default=100, help="that arrive one after the other")
     parser.add_argument("--hours", type=int, default=40, help="that are played")
     parser.add_argument("--models", action="store_true", help="compare quotas by GPU model with plain ones")
+    parser.add_argument("--hierarchy", action="store_true", help="group the teams into departments")
     for line in lines(parser.parse_args(words)):
         print(line, flush=True)
     return 0

@@ -289,4 +289,10 @@ FAULTS: Final = (
         "running.pods[0].pod) >= interruption.first_start_s",
         "running.pods[0].pod) >= 0",
     ),
+    Fault(
+        "hierarchy: a sibling's borrowed pods count against the parent's guarantee",
+        "batch/quotas/quotas.py",
+        "if not reclaimed:",
+        "if True:",
+    ),
 )

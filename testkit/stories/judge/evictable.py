@@ -24,6 +24,14 @@ def reclaimable(snapshot: Snapshot, unit: Waiting, units: list[Unit], ended: Seq
     return borrowed
 
 
+def reclaimable_at_all_levels(snapshot: Snapshot, unit: Waiting, units: list[Unit]) -> list[Unit]:
+    """Return the borrowed *units* that a unit may evict together. Victims inside a parent free its guarantee."""
+    victims: list[Unit] = []
+    for _ in snapshot.path(unit.first.queue):
+        victims = reclaimable(snapshot, unit, units, pods_of(victims))
+    return victims
+
+
 def less_important(snapshot: Snapshot, unit: Waiting, units: list[Unit]) -> list[Unit]:
     """Return the *units* of its own queue that a unit may evict. Owned ones must ask for all in which it borrows."""
     first = unit.first

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from testkit.stories.judge.evictable import less_important, reclaimable, running_units, victim_sets
+from testkit.stories.judge.evictable import less_important, reclaimable_at_all_levels, running_units, victim_sets
 from testkit.stories.judge.excuses import Excuses
 from testkit.stories.judge.promises import Promises
 from testkit.stories.judge.room import Promise, Waiting, could_start, waiting_units
@@ -83,7 +83,7 @@ def _unused_reclaim(snapshot: Snapshot, unit: Waiting, promised: Sequence[Promis
         if swaps:
             choices = victim_sets(snapshot, unit, order, keeps_budgets=False, swaps=True)
         else:
-            choices = [pods_of(reclaimable(snapshot, unit, running_units(snapshot, order)))]
+            choices = [pods_of(reclaimable_at_all_levels(snapshot, unit, running_units(snapshot, order)))]
         return any(victims and could_start(snapshot, unit, victims, promised) for victims in choices)
 
     if all(could_reclaim(order, swaps=False) for order in ORDERS):

@@ -151,6 +151,16 @@ def test_all_faults_of_a_file_are_reported_by_line_without_follow_up_faults(tmp_
     assert str(caught.value).splitlines() == [f"{path}:{line}" for line in TOLD]
 
 
+@pytest.mark.parametrize(
+    "name", ["CrossNodePreemption", "NetworkOverhead", "NodeMetadata", "Peaks", "SySched", "TopologicalSort"]
+)
+def test_an_unsupported_plugin_of_scheduler_plugins_is_named_as_such(tmp_path: Path, name: str) -> None:
+    path = a_file(tmp_path, f"profiles:\n- plugins:\n    multiPoint:\n      enabled:\n      - name: {name}\n")
+    expected = f'"{name}" does not exist; it is a plugin of scheduler-plugins that Berth does not implement$'
+    with pytest.raises(ConfigError, match=expected):
+        effective_config(parse_flags([f"--config={path}"]))
+
+
 def test_a_configuration_may_come_through_a_pipe(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

@@ -33,6 +33,11 @@ from berth.core.config.versions import VersionRow
 
 _ARGS_KINDS = frozenset(cls.__name__ for cls in ARGS_BY_PLUGIN.values())
 
+# Plugins of kubernetes-sigs/scheduler-plugins. A hint at a typo or at --plugin-dir would mislead their users.
+_UNSUPPORTED_PLUGINS = frozenset(
+    {"CrossNodePreemption", "NetworkOverhead", "NodeMetadata", "Peaks", "SySched", "TopologicalSort"}
+)
+
 
 def default_config(row: VersionRow, gates: FeatureGates) -> KubeSchedulerConfiguration:
     """The configuration in use when none is given."""
@@ -171,7 +176,11 @@ def _unknown_plugins(profile: KubeSchedulerProfile, path: str, known: Collection
             if plugin.name not in known:
                 said = no_such_plugin(first, plugin.name)
                 fault = other(f"{path}.plugins.{point}.enabled[{index}].name", f"{creating}: {said}")
-                faults.append(replace(fault, meant=closest(plugin.name, known)))
+                if plugin.name in _UNSUPPORTED_PLUGINS:
+                    detail = f"{fault.detail}; it is a plugin of scheduler-plugins that Berth does not implement"
+                    faults.append(replace(fault, detail=detail))
+                else:
+                    faults.append(replace(fault, meant=closest(plugin.name, known)))
     return faults
 
 

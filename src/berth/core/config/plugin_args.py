@@ -74,8 +74,8 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     queues_from: str = "ElasticQuota"
     """`ElasticQuota` reads the objects of kubernetes-sigs/scheduler-plugins, `Volcano` the Queues of Volcano."""
     strict: bool = False
-    """Count as scheduler-plugins does: cpu, memory and ephemeral storage that a list leaves out are 0, and all queues
-    together get no more than the sum of their guarantees."""
+    """Count as scheduler-plugins does: cpu, memory and ephemeral storage that a list leaves out are 0, and a queue
+    borrows only while the total usage stays within the sum of all guarantees."""
     half_life: Duration = Duration.of_seconds(4 * 3600)
     """Time after which past use counts half in the turn of queues and namespaces. 0s: only the queues' present use
     counts, and namespaces take no turns."""

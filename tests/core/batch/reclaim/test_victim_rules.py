@@ -1,9 +1,10 @@
 """Which victims go together: owned pods in place of borrowed ones, and the parts of gangs."""
 
 import pytest
+from testkit import gpu_teams
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.live.pod_groups import VolcanoGroups
-from testkit.live.quotas import GPU, a_team_pod, in_namespace, team_pods
+from testkit.live.quotas import GPU, a_gpu_node, a_team_pod, in_namespace, team_pods
 
 from berth.api.json_objects import merge_patch
 from berth.core.scheduling.instructions import DeletePod
@@ -119,3 +120,16 @@ def test_a_gang_that_idles_below_its_minimum_goes_before_a_younger_job(team, pri
     group, *members = teams.gang("a", "idle", 3, 3)
     teams.arrive(group, *on("n0", members[:2])).settle(5).arrive(a_team_pod("a", "working"))
     assert jobs_of(teams.arrive(a_team_pod(team, "due", priority=priority)).evicted) == ["idle", "idle"]
+
+
+@pytest.mark.parametrize("has_pod_group", [False, True])
+def test_a_single_preemptor_takes_the_spare_members_of_two_jobs_before_it_ends_one(has_pod_group):
+    urgent = gpu_teams.job("a", "urgent", gpus=4, priorityClassName="system-cluster-critical")
+    if has_pod_group:
+        group = merge_patch(VolcanoGroups().group("urgent", 1), {"metadata": {"namespace": "a"}})
+        urgent["spec"]["template"]["metadata"]["annotations"]["scheduling.k8s.io/group-name"] = "urgent"
+    del urgent["metadata"]["annotations"]
+    elastic = [gpu_teams.job("a", name, 4, minimum=2) for name in ("first", "second")]
+    cluster = a_gpu_node("n", 8), gpu_teams.queue("a", deserved=8)
+    world = gpu_teams.played(*cluster, *elastic, *([group] if has_pod_group else []), urgent)
+    assert [len(gpu_teams.running(world, name)) for name in ("first", "second", "urgent")] == [2, 2, 1]

@@ -29,7 +29,7 @@ def in_the_way_of_reclaim(cluster: Cluster, pods: Sequence[PodInfo], now_s: floa
         for placed in quotas.placed_units(unit.queue)
         if placed.priority <= priority and may_end(placed.pods[0].pod) and waits_since_s(placed.pods, now_s) > since_s
     ]
-    levels = quotas.due_levels(unit, [load for placed in younger for load in placed.loads])
+    levels = quotas.reclaim_levels_without(unit, [load for placed in younger for load in placed.loads])
     if unit.queue not in levels:
         return []
     loans = [loan for _, units in quotas.reclaimable(unit, levels) for loan in units if loan.protected_until_s <= now_s]

@@ -354,16 +354,41 @@ class Quotas(Accounts):
 
     def over_total(self, unit: Unit, without: Iterable[PodUid] = ()) -> Excess | None:
         """With `strict`, return a resource of which all queues would together use more than they are guaranteed."""
-        if not self.strict:
+        if not self.strict or self._replaces_victims(unit):
             return None
         used, added = self._booked_with(unit, self.root, self._placed_among(without))
-        for name, asked in added.items():
+        for name, total in self.total_guarantees(added):
+            if used.get(name, 0) + added[name] > total:
+                return Excess(self.root, name, used.get(name, 0), added[name], total, Rule.TOTAL)
+        return None
+
+    def _replaces_victims(self, unit: Unit) -> bool:
+        """Return True if a unit is choosing victims, or is nominated and its own queue's victims have terminated.
+
+        Such a unit is exempt from `strict`, because the total usage may have exceeded the bound before it preempted.
+        """
+        if self._cache.groups.repeats_0_7:
+            return False
+        if not self.has_limits:
+            return True
+        nominated_members = self.gang.promised if self.gang else ()
+        if not all(pod.uid in nominated_members or self._cache.nominations.node_of(pod.uid) for pod in unit.pods):
+            return False
+        preemptions = self._cache.preemptions
+        return not any(
+            charge.info.uid in preemptions.leaving
+            or (charge.stage is Stage.TERMINATING and charge.info.uid not in preemptions.stuck)
+            for charge in self._ledger.charges_in(unit.queue)
+            if self.priority_of(charge.info.pod) < self.priority_of(unit.pods[0].pod)
+        )
+
+    def total_guarantees(self, names: Iterable[str]) -> Iterator[tuple[str, int]]:
+        """Yield the sum of all queues' guarantees for each of these resources that `strict` limits."""
+        for name in names:
             is_unknown_upstream = name == PODS or name.endswith(CLASS_RESOURCE_SUFFIX)
             is_unknown_upstream |= bool(self.models and model_in(name)) or name in self.models.divided
-            total = self.root.guarantee.get(name, None if is_unknown_upstream else 0)
-            if total is not None and used.get(name, 0) + asked > total:
-                return Excess(self.root, name, used.get(name, 0), asked, total, Rule.TOTAL)
-        return None
+            if name in self.root.guarantee or not is_unknown_upstream:
+                yield name, self.root.guarantee.get(name, 0)
 
     def is_due(
         self, unit: Unit, at: QuotaQueue | None = None, without: Sequence[Load] = (), older: Sequence[Load] = ()
@@ -425,10 +450,39 @@ class Quotas(Accounts):
                         yield charge.load
 
     def reclaim_levels(self, unit: Unit | None) -> tuple[QuotaQueue, ...]:
-        """Return the levels at which a unit is due, or would be once it has evicted the less important pods."""
-        if unit is None:
-            return ()
-        return self.due_levels(unit, [load for placed in self.less_important(unit) for load in placed.loads])
+        """Return the levels of the tree at which a unit may reclaim, if it also preempts within its own queue."""
+        return () if unit is None else self.reclaim_levels_without(unit, self.preemptible_loads(unit))
+
+    def preemptible_loads(self, unit: Unit) -> list[Load]:
+        return [load for placed in self.less_important(unit) for load in placed.loads]
+
+    def reclaim_levels_without(self, unit: Unit, own_victims: Sequence[Load]) -> tuple[QuotaQueue, ...]:
+        """Return the levels whose guarantee covers a unit once it has evicted all that it may evict inside them.
+
+        For example, a department uses 12 of its 16 GPUs, and its idle team requests 8. If the team may reclaim 4 from a
+        sibling, the department's guarantee covers the job, so the job may reclaim from other departments too.
+        `QuotaRules.shortfall` ensures that a plan with such outside victims really evicts the sibling's pods.
+        """
+        covered = self.due_levels(unit, own_victims)
+        if len(covered) in (0, len(unit.queue.path)) or self._cache.groups.repeats_0_7:
+            return covered
+        levels: list[QuotaQueue] = []
+        for level in unit.queue.path:
+            if level in covered or self._fits_after_reclaim(unit, level, levels, own_victims):
+                levels.append(level)
+        return tuple(levels)
+
+    def _fits_after_reclaim(
+        self, unit: Unit, ancestor: QuotaQueue, lower_levels: Sequence[QuotaQueue], own_victims: Sequence[Load]
+    ) -> bool:
+        candidates = (placed for _, units in self.reclaimable(unit, lower_levels) for placed in units)
+        reclaimed = [load for placed in candidates for load in placed.loads]
+        if not reclaimed:
+            return False
+        use = ancestor.use.without([*own_victims, *reclaimed])
+        loads = self._uncounted(unit)
+        added = Counter(use.growth(loads)) + Counter(unit.rest if loads else {})
+        return fits(added, ancestor.guarantee_for(lower_levels[0]), use.amounts, added)
 
     def less_important(self, unit: Unit) -> list[PlacedUnit]:
         """Return the running units of a waiting unit's queue that have a lower priority, or are `displaced`."""

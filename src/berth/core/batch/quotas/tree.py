@@ -48,6 +48,15 @@ class QuotaQueue:
     def __repr__(self) -> str:
         return f"QuotaQueue({self.name!r})"
 
+    def guarantee_for(self, descendant: "QuotaQueue") -> Demand:
+        """Return the guarantee that caps what a descendant may reclaim from outside this queue.
+
+        An amount that is inherited from the children counts only if the descendant is guaranteed that resource too.
+        Otherwise a sibling's guarantee of 4 CPUs would cap a team that is guaranteed only GPUs.
+        """
+        named = self.spec.guarantee.keys() | descendant.guarantee.keys()
+        return {name: amount for name, amount in self.guarantee.items() if name in named}
+
     def count(self, load: Load, stage: Stage, sign: int) -> None:
         """Add a load or take it out. While all pods are running, the three tallies are one, and cost a third."""
         booked = self.booked

@@ -10,10 +10,11 @@ These criteria rank a unit. Each decides only if the earlier ones tie.
 
 1. Its branch borrows what the preemptor is guaranteed, and not only something else.
 2. It is a gang that idles below its minimum.
-3. Its queue keeps its guarantee without it.
-4. The least work: size times run time.
-5. It is borrowed. An owned unit can go in its place within the `Allowance`.
-6. The highest standing of its queue.
+3. In a hierarchy, its replacement would not reclaim in turn; see `cascades`.
+4. Its queue keeps its guarantee without it.
+5. The least work: size times run time.
+6. It is borrowed. An owned unit can go in its place within the `Allowance`.
+7. The highest standing of its queue.
 
 But no unit goes before a less important one of its own queue.
 """
@@ -29,6 +30,7 @@ from berth.api.meta import PodUid
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim.allowance import exceeded
+from berth.core.batch.reclaim.cascades import cascade_tiers
 from berth.core.batch.reclaim.loans import Loans
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Amounts, Mask
@@ -38,6 +40,7 @@ _START_S: Final = 60.0  # each start costs about this much, so the size decides 
 _STEPS_PER_DOUBLING: Final = 8  # work within 9 % counts as equal, so that the number of victims and gangs decides
 _STEPS_WORTH_A_RACK: Final = 5  # work within 54 % counts as equal for a gang that is placed close, so that racks decide
 _NO_PRIORITY: Final = -(2**32)  # below all others
+_CASCADE: Final = 2  # the row before which that criterion is inserted
 _WORK: Final = 3  # the row of the criteria
 
 
@@ -123,17 +126,25 @@ class Lenders:
         criteria = np.concatenate([self._criteria(unit, lender, preemptor.now_s) for lender in lenders], axis=1)
         if preemptor.is_placed_close:
             criteria[_WORK] = (criteria[_WORK] - criteria[_WORK].min()) // _STEPS_WORTH_A_RACK
-        queues = np.concatenate([lender.loans.queue_numbers for lender in lenders])
-        priorities = np.concatenate([lender.loans.priorities for lender in lenders])
-        positions = _positions(criteria) * np.concatenate([lender.is_offered for lender in lenders])
-        # In its queue, a unit takes the highest position among the less important ones, if that is above its own.
-        order = np.lexsort((positions, priorities, queues))
-        offsets = queues[order] * (len(order) + 1)
-        positions[order] = np.maximum.accumulate(positions[order] + offsets) - offsets
-        positions = _positions(np.array([positions, priorities]))
+        positions = _positions_by_priority(criteria, lenders)
+        spans_levels = len({lender.branch.parent for lender in lenders}) > 1
+        if spans_levels and not self._cluster.groups.repeats_0_7:
+            tiers = self._cascade_tiers(unit, lenders, positions, preemptor.now_s)
+            positions = _positions_by_priority(np.insert(criteria, _CASCADE, tiers, axis=0), lenders)
         ends = np.cumsum([len(lender.loans.units) for lender in lenders])
         ranks = np.split(positions - positions.max() - 1, ends[:-1])
         return [lender._replace(ranks=own) for lender, own in zip(lenders, ranks, strict=True)]
+
+    def _cascade_tiers(self, unit: Unit, lenders: Sequence[Lender], positions: Amounts, now_s: float) -> Amounts:
+        heights = [len(unit.queue.path) - len(lender.branch.path) for lender in lenders]
+        counts = [len(lender.loans.units) for lender in lenders]
+        sizes = np.zeros(len(positions))
+        for name in self._quotas.contested(unit.demand):
+            amounts = np.concatenate([lender.loans.amounts(name) for lender in lenders])
+            sizes = np.maximum(sizes, amounts / unit.demand[name])
+        is_evictable = np.concatenate([lender.is_borrowed & lender.loans.old_enough(now_s) for lender in lenders])
+        is_evictable &= sizes > 0
+        return cascade_tiers(self._quotas, unit, np.repeat(heights, counts), sizes, is_evictable, positions)
 
     def _criteria(self, unit: Unit, lender: Lender, now_s: float) -> np.ndarray:
         quotas = self._quotas
@@ -176,6 +187,18 @@ def _has_unused_guarantee(queue: QuotaQueue) -> bool:
 
 def _none_of(loans: Loans) -> Mask:
     return np.zeros(len(loans.units), dtype=np.bool_)
+
+
+def _positions_by_priority(criteria: np.ndarray, lenders: Sequence[Lender]) -> Amounts:
+    """Number the candidates by their criteria, but never put one before a lower priority of its own queue."""
+    queues = np.concatenate([lender.loans.queue_numbers for lender in lenders])
+    priorities = np.concatenate([lender.loans.priorities for lender in lenders])
+    positions = _positions(criteria) * np.concatenate([lender.is_offered for lender in lenders])
+    # In its queue, a unit takes the highest position among the less important ones, if that is above its own.
+    order = np.lexsort((positions, priorities, queues))
+    offsets = queues[order] * (len(order) + 1)
+    positions[order] = np.maximum.accumulate(positions[order] + offsets) - offsets
+    return _positions(np.array([positions, priorities]))
 
 
 def _positions(criteria: np.ndarray) -> Amounts:

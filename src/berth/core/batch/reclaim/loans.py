@@ -107,7 +107,8 @@ def priority_as_victim(unit: PlacedUnit) -> int:
 def reclaimable_now(quotas: Quotas, table: NodeTable, unit: Unit, now_s: float) -> Counter[str]:
     """Add up the requests of the pods that a unit may reclaim. Those that a what-if has taken off are left out."""
     total = Counter[str]()
-    units = (placed for _, borrowed in quotas.reclaimable(unit, quotas.due_levels(unit)) for placed in borrowed)
+    levels = quotas.reclaim_levels_without(unit, ())
+    units = (placed for _, borrowed in quotas.reclaimable(unit, levels) for placed in borrowed)
     for pod in (pod for unit in units if unit.protected_until_s <= now_s for pod in unit.pods):
         if (row := table.row_of(pod.pod.spec.node_name)) is not None and pod.uid in table.pods(row):
             total.update(pod.taken)

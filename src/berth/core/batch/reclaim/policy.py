@@ -147,7 +147,7 @@ class QuotaPolicy(PriorityPolicy):
     ) -> None:
         self._follow_changes()
         lenders = self._lenders.of(unit, rules.levels, preemptor)
-        lacks = self._lacks(unit) if lenders else {}
+        lacks = self._lacks(unit, on_all_nodes=rules.needs_victims_inside_ancestor) if lenders else {}
         for lender in lenders:
             loans = lender.loans
             cells = pods.cells.cells_of(loans.uids)
@@ -312,15 +312,15 @@ class QuotaPolicy(PriorityPolicy):
             return _TERMINATING
         return _OWN if is_own else _OTHER
 
-    def _lacks(self, unit: Unit) -> dict[str, Mask]:
+    def _lacks(self, unit: Unit, *, on_all_nodes: bool = False) -> dict[str, Mask]:
         """Return for each resource of a unit the rows that may have too little of it. Held room counts as free."""
         table = self._cluster.table
         nominations = self._cluster.nominations
         promised = (
             at for at in nominations.nodes() if not all(is_held(nominated.pod) for nominated in nominations.pods_on(at))
         )
-        is_over_limit = bool(shortfall_of(self._cluster, unit))
-        is_unsure = np.full(len(table.live), is_over_limit or self._quotas.strict)  # both bound a sum over all nodes
+        lacks_quota = on_all_nodes or self._quotas.strict or bool(shortfall_of(self._cluster, unit))
+        is_unsure = np.full(len(table.live), lacks_quota)  # a victim on any node frees quota
         is_unsure[[row for row in map(table.row_of, promised) if row is not None]] = True
         rows = np.arange(len(table.live))
         demand = Counter(unit.demand) + Counter(unit.rest)

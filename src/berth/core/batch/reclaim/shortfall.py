@@ -1,18 +1,19 @@
 """Says how much a unit that is over a limit must free by evictions, and whether it may try.
 
 It may evict less important pods of its own queue. Under the limit of a parent, a due unit may also reclaim.
-The room that idle reserves leave counts as a limit too.
+The room that idle reserves leave counts as a limit too, and so does the sum of all guarantees with `strict`.
 
 Example: a queue may use 16 GPUs. Its pods have 16, of which 1 is terminating, and 1 more is promised. A pod that asks
 for 2 must free 2. The terminating pod counts as gone, or each further preemptor would evict another pod for it.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Self
 
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.limits import Refusal
 from berth.core.batch.quotas.quotas import QuotaQueue, Rule, Unit, quotas_of
-from berth.core.batch.quotas.tally import Tally, demand_of
+from berth.core.batch.quotas.tally import Demand, Tally, demand_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.preemption_policy import Pods
@@ -53,6 +54,11 @@ class QuotaShortfall:
         other.move(pods, -1)
         return other
 
+    def merged(self, other: Self) -> "QuotaShortfall":
+        """Return a shortfall with the tighter of each bound. It shares its tallies with both arguments."""
+        tighter = {key: min(most, self._most.get(key, most)) for key, most in other._most.items()}
+        return QuotaShortfall(self._cluster, {**self._uses, **other._uses}, {**self._most, **tighter})
+
     def _charges(self, pods: Pods) -> Iterator[Charge]:
         """The room of a chosen victim is spoken for, so it frees nothing."""
         uids = (pod.uid for pod in pods if pod.uid not in self._cluster.preemptions.leaving)
@@ -63,7 +69,7 @@ def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
     """Say whether evictions may get a refused unit below its limits. If not, it can only wait."""
     pod = refusal.pods[0]
     excess = refusal.excess
-    if excess is None or not _is_over_limit(refusal) or pod.pod.spec.preemption_policy == "Never":
+    if excess is None or not _is_over_limit(cluster, refusal) or pod.pod.spec.preemption_policy == "Never":
         return False
     quotas = quotas_of(cluster)
     if (unit := quotas.unit_of(refusal.pods)) is None:
@@ -76,20 +82,22 @@ def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
 
 def awaits_only_victims(cluster: Cluster, refusal: Refusal) -> bool:
     """Say whether a unit will be within its limits once the leaving and the terminating pods are gone."""
-    unit = quotas_of(cluster).unit_of(refusal.pods) if _is_over_limit(refusal) else None
+    unit = quotas_of(cluster).unit_of(refusal.pods) if _is_over_limit(cluster, refusal) else None
     return unit is not None and not shortfall_of(cluster, unit)
 
 
-def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()) -> QuotaShortfall:
+def shortfall_of(cluster: Cluster, unit: Unit, guarantees: Sequence[tuple[QuotaQueue, Demand]] = ()) -> QuotaShortfall:
     """Return the amounts by which a unit exceeds its limits, without the pods that leave anyway.
 
-    The guarantees of the levels *due_at* count as limits too. Above the lowest, only their own numbers do.
+    The *guarantees* of the levels at which the unit reclaims count as limits too.
     """
     quotas = quotas_of(cluster)
     bounds = [(at, name, limit, 0) for at in unit.queue.path for name, limit in at.spec.limit.items()]
     bounds += quotas.reserved_bounds(unit)
-    for at in due_at:
-        guarantee = at.guarantee if at is due_at[0] else at.spec.guarantee
+    if quotas.strict and not quotas.is_due(unit) and not cluster.groups.repeats_0_7:
+        bounds += [(quotas.root, name, bound, 0) for name, bound in _strict_bounds(cluster, unit)]
+    due_at = [at for at, _ in guarantees]
+    for at, guarantee in guarantees:
         bounds += [(at, name, amount, unit.rest.get(name, 0)) for name, amount in guarantee.items()]
     loads = [
         load for pod, load in zip(unit.pods, unit.loads, strict=True) if cluster.nominations.info_of(pod.uid) is None
@@ -106,9 +114,26 @@ def shortfall_of(cluster: Cluster, unit: Unit, due_at: Sequence[QuotaQueue] = ()
     return QuotaShortfall(cluster, uses, most)
 
 
-def _is_over_limit(refusal: Refusal) -> bool:
+def _strict_bounds(cluster: Cluster, unit: Unit) -> Iterator[tuple[str, int]]:
+    """Yield the total usage of each resource that `strict` allows after a preemption.
+
+    The usage can exceed the sum of all guarantees, because a guaranteed pod starts on a free node without reclaiming.
+    A preemptor need not clear that excess. It frees at most the part of its request that exceeds its own guarantee.
+    """
+    quotas = quotas_of(cluster)
+    queue = unit.queue
+    leaving = filter(None, map(quotas.charge_of, cluster.preemptions.leaving))
+    used = quotas.root.use.without([charge.load for charge in leaving]).amounts
+    for name, total in quotas.total_guarantees(unit.demand):
+        unused_guarantee = max(0, queue.guarantee.get(name, 0) - queue.use.amounts.get(name, 0))
+        yield name, max(total, used.get(name, 0) + unused_guarantee)
+
+
+def _is_over_limit(cluster: Cluster, refusal: Refusal) -> bool:
     excess = refusal.excess
-    return excess is not None and excess.rule is not Rule.TOTAL and excess.asked <= excess.limit and not refusal.held
+    if excess is None or (excess.rule is Rule.TOTAL and cluster.groups.repeats_0_7):
+        return False
+    return excess.asked <= excess.limit and not refusal.held
 
 
 def _counts_at(level: QuotaQueue, charge: Charge) -> bool:

@@ -2,9 +2,10 @@
 
 from collections.abc import Collection
 from contextlib import AbstractContextManager
+from functools import reduce
 
 from berth.core.batch.quotas.ledger import Charge
-from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
+from berth.core.batch.quotas.quotas import Demand, QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim.allowance import Allowance
 from berth.core.batch.reclaim.running_gang import RunningGang
 from berth.core.batch.reclaim.shortfall import QuotaShortfall, shortfall_of
@@ -21,7 +22,7 @@ class QuotaRules:
 
     Attributes:
         due_levels: the levels of the tree at which it is due.
-        levels: the same once the less important pods of its queue are gone.
+        levels: the levels at which it may reclaim, which can require victims inside those levels.
     """
 
     def __init__(self, cluster: Cluster, unit: Unit, is_conditional: Mask, now_s: float) -> None:
@@ -32,18 +33,35 @@ class QuotaRules:
         self.is_conditional = is_conditional
         self.due_levels = self._quotas.due_levels(unit)
         self._for_limits = shortfall_of(cluster, unit)
-        self.levels = self._quotas.reclaim_levels(unit)
+        own_victims = self._quotas.preemptible_loads(unit)
+        self._levels_after_preemption = self._quotas.due_levels(unit, own_victims) if own_victims else self.due_levels
+        self.levels = self._quotas.reclaim_levels_without(unit, own_victims)
         if self.levels != self.due_levels and self._quotas.over_limit(unit) and not self._for_limits:
             self.levels = self.due_levels  # it awaits the victims for its limits
+        # A search places members on trial, which changes the usage, so all shortfalls are computed in advance.
         self._to_become_due = {
-            level: shortfall_of(cluster, unit, self.levels[:number])
-            for number, level in enumerate(self.levels, 1)
+            level: shortfall_of(cluster, unit, self._guarantees_to_respect(level))
+            for level in self.levels
             if level not in self.due_levels
         }
         self._leaving = list(filter(None, map(self._quotas.charge_of, cluster.preemptions.leaving)))
         self._gangs: dict[tuple[Group, QuotaQueue | None], RunningGang] = {}
         self._broken: dict[tuple[Group, QuotaQueue | None], BrokenGang] = {}
         self._allowances: dict[QuotaQueue, Allowance] = {}
+
+    def _guarantees_to_respect(self, level: QuotaQueue) -> list[tuple[QuotaQueue, Demand]]:
+        """Return the guarantees within which the preemptor must end if it evicts pods of the siblings of *level*."""
+        lowest, *higher = self.levels[: self.levels.index(level) + 1]
+        guarantees = [(lowest, lowest.guarantee)]
+        guarantees += [(each, each.spec.guarantee) for each in higher if each in self._levels_after_preemption]
+        if level not in self._levels_after_preemption:
+            guarantees.append((level, level.guarantee_for(lowest)))
+        return guarantees
+
+    @property
+    def needs_victims_inside_ancestor(self) -> bool:
+        """True if some level covers the preemptor only after it has reclaimed inside that level, on whatever nodes."""
+        return any(level not in self._levels_after_preemption for level in self.levels)
 
     def lends_freely(self, branch: QuotaQueue) -> bool:
         """Say whether all borrowed units of a branch may go, whatever the other victims."""
@@ -124,8 +142,8 @@ class QuotaRules:
         if self._to_become_due:
             givers = {charge.queue for charge in self._new(victims)} - {self._queue}
             levels = {self._quotas.branches(self._queue, giver)[0] for giver in givers}
-            if highest := next(filter(levels.__contains__, reversed(self._to_become_due)), None):
-                return self._to_become_due[highest].without(victims)
+            if shortfalls := [shortfall for level, shortfall in self._to_become_due.items() if level in levels]:
+                return reduce(QuotaShortfall.merged, shortfalls).without(victims)
         return self._for_limits.without(victims)
 
     def without_limits(self) -> AbstractContextManager[None]:

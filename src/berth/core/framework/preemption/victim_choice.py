@@ -34,6 +34,7 @@ from berth.core.framework.preemption.victim_plans import (
     VictimPlan,
     VictimUnit,
     best_of,
+    breaking,
     loss_of,
     pods_of,
     violations_of,
@@ -174,6 +175,16 @@ class VictimChoice:
         return sum(violations_of((unit for unit in units if unit.budgets), self.allowed).values())
 
     # -- plans ----------------------------------------------------------------------------------------------------
+
+    def matches_dry_run(self, plan: VictimPlan, expected_pods: int) -> bool:
+        """Return True if a plan is as cheap as its dry run predicted, so that no exact search is needed.
+
+        A dry run treats every member of an elastic gang as a spare one. It may therefore end one job although the spare
+        members of two jobs would suffice.
+        """
+        if len(pods_of(plan.units)) > expected_pods:
+            return False
+        return self._cluster.groups.repeats_0_7 or not any(unit.membership.spare for unit in breaking(plan.units))
 
     def settle(
         self, order: list[VictimUnit], propose: Propose, place: Placement, must_stop: Callable[[], bool] = bool
