@@ -34,6 +34,7 @@ class _PodCondition(ApiStruct, frozen=True):
 class _PodStatus(ApiStruct, frozen=True):
     phase: str = ""
     conditions: tuple[_PodCondition, ...] = ()
+    nominated_node_name: str = ""
 
 
 class SmallPod(ApiStruct, frozen=True):
@@ -175,12 +176,18 @@ def group_status(group: ObservedGroup, pods: Sequence[SmallPod], *, is_closed: b
         phase = "Completed"
     elif sum(bool(pod.spec.node_name) for pod in pods) >= minimum:
         phase = "Running"
-    elif before in ("Running", "Unknown") and counts["Running"] and any(map(_is_unschedulable, members)):
-        phase = "Unknown"  # a Job's policy may restart it for this, so a group that is just starting must not get it
+    elif before in ("Running", "Unknown") and counts["Running"]:
+        # The gang has lost a member. A Job's policy may restart the Job in the phase Unknown, so the gang keeps its
+        # phase until the scheduler has rejected a replacement. Inqueue would make it look like a gang that is starting.
+        phase = "Unknown" if _is_replacement_rejected(members) else before
     else:
         phase = "Pending" if is_closed and before in ("", "Pending") else "Inqueue"
     return GroupStatus(phase, counts["Running"], counts["Succeeded"], counts["Failed"])
 
 
-def _is_unschedulable(pod: SmallPod) -> bool:
-    return not pod.spec.node_name and any(each.reason == "Unschedulable" for each in pod.status.conditions)
+def _is_replacement_rejected(members: Sequence[SmallPod]) -> bool:
+    """Return whether a member is unschedulable, and the gang is not waiting for the victims of a preemption."""
+    unbound = [pod.status for pod in members if not pod.spec.node_name]
+    if any(status.nominated_node_name for status in unbound):
+        return False  # the scheduler writes the nominations of a gang one by one
+    return any(condition.reason == "Unschedulable" for status in unbound for condition in status.conditions)
