@@ -22,7 +22,7 @@ from numpy.typing import NDArray
 
 from berth.api.meta import PodUid
 from berth.core.cluster.columns import ABSENT, Amounts, Rows, distinct
-from berth.core.cluster.groups import Group
+from berth.core.cluster.groups import Form, Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.slots import free_amounts
 from berth.core.cluster.topology.growth import resources_to_come
@@ -38,6 +38,7 @@ from berth.core.scheduling.nodes.find_nodes import Found
 _ROUNDING: Final = 1e-6  # shares of a node are floats
 _LARGE: Final = 16  # nodes; a gang of that size loses one every few weeks, and then idles until the next is free
 _HIGH_WEIGHT: Final = 100  # that of DevicePacking in the manual, which a score needs to win for single pods too
+_LEFTOVERS_PER_SLOT: Final = 1000  # resolves 100 millicores on a node for members of up to 100 CPUs
 _MOST_SLOTS: Final = 2**16  # on one node; without requests, the bounds know no limit
 
 
@@ -49,6 +50,7 @@ class _Size(msgspec.Struct, eq=False):
     slots: Amounts
     scores: Amounts
     wishes: Amounts
+    leftovers: Amounts | None
 
     def add(self, members: Sequence[PodInfo]) -> None:
         self.specs.add(members[0].spec_template)
@@ -92,7 +94,7 @@ class Closeness:
         count = round(sum(it.count * total / max(1, int(it.slots[rows].sum())) for it in self._sizes))
         choose = partial(self._choose, rows, first, Near(self._levels, self._anchors).distances, min(count, most))
         area = choose(first.slots)
-        size = next((len(each.pending) for each in segments if each.rule and not each.scheduled), 1)
+        size = next((len(each.pending) for each in segments if each.rule and each.pending and not each.scheduled), 1)
         if size == 1 or self._is_mixed:
             return area
         racks = self._levels[-1].paths
@@ -212,13 +214,29 @@ class Closeness:
         shapes = [each for each in bounds.shapes if has_devices(each.members[0])] or bounds.shapes
         for shape in shapes:
             slots, scores, wishes = self._filtered(shape, bounds.rows)
-            size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores, wishes))
+            size = found.setdefault(slots.tobytes(), _Size(set(), 0, slots, scores, wishes, self._leftovers(shape)))
             by_requests.setdefault(frozenset(shape.members[0].asked.items()), size)
             size.add(shape.members)
         for members in bounds.specs[len(bounds.shapes) :]:  # each member may name its own claim or port
             if like := by_requests.get(frozenset(members[0].asked.items())):
                 like.add(members)
         return sorted(found.values(), key=lambda each: each.slots.sum())
+
+    def _leftovers(self, shape: Shape) -> Amounts | None:
+        """Return the fraction of a further member that would fit on each node, or None if only whole slots count.
+
+        Nodes with 7.9 and 6.9 free CPUs both have three slots of 2 CPUs. A Volcano gang that requests a topology and no
+        devices prefers the domain of the fuller node, as it does with Volcano's plugin `network-topology-aware`.
+        """
+        group = self._leaf.group
+        member = shape.members[0]
+        topology = group.spec.topology
+        asks_for_topology = group.form is Form.VOLCANO and (topology.wants_closeness or topology.segment_rules)
+        if not asks_for_topology or has_devices(member) or self._search.cluster.groups.repeats_0_7:
+            return None
+        rows = np.arange(len(self._table.live))
+        fitting = [free_amounts(self._table, name, rows) / amount for name, amount in member.asked.items() if amount]
+        return (np.min(fitting, axis=0) % 1 * _LEFTOVERS_PER_SLOT).astype(np.int64) if fitting else None
 
     def _filtered(self, shape: Shape, rows: Rows) -> tuple[Amounts, Amounts, Amounts]:
         """Return the slots where the first member passes all filters, its scores, and users' scores of high weight.
@@ -258,8 +276,17 @@ class Closeness:
     def _choose(
         self, rows: Rows, size: _Size, distances_of: Callable[[Rows], Amounts], count: int, slots: Amounts
     ) -> Rows:
+        free = None if size.leftovers is None else slots * _LEFTOVERS_PER_SLOT + size.leftovers
         return closest_slots(
-            self._levels, rows, slots, size.scores, count, distances_of, roomiest=self._may_grow, wishes=size.wishes
+            self._levels,
+            rows,
+            slots,
+            size.scores,
+            count,
+            distances_of,
+            roomiest=self._may_grow,
+            wishes=size.wishes,
+            free=free,
         )
 
     def _closest(self, distances_of: Callable[[Rows], Amounts], member: PodInfo, found: Found) -> int:

@@ -17,7 +17,7 @@ from berth.core.cluster.topology.tree import Level
 _MOST_CHOICES: Final = 64  # sets of wider domains that one search compares; it is exact for up to 7 blocks
 
 _Choice = tuple[tuple[int, ...], Indices]
-"""The number of domains on each level, then the slots of the racks, and then those of wider domains; and the racks."""
+"""The number of domains on each level, then the costs of the racks, and then those of wider domains; and the racks."""
 
 
 class Near:
@@ -57,6 +57,7 @@ def closest_slots(
     *,
     roomiest: bool = False,
     wishes: Amounts | None = None,
+    free: Amounts | None = None,
 ) -> Rows:
     """Return the rows of up to *count* slots. Closer nodes are used up before any farther one.
 
@@ -69,7 +70,14 @@ def closest_slots(
         if len(chosen) < count:
             ring = rows[distances == distance]
             more = choose_slots(
-                levels, ring, slots[ring], scores[ring], count - len(chosen), roomiest=roomiest, wishes=wishes
+                levels,
+                ring,
+                slots[ring],
+                scores[ring],
+                count - len(chosen),
+                roomiest=roomiest,
+                wishes=wishes,
+                free=free,
             )
             chosen = np.append(chosen, more)
     return chosen
@@ -84,19 +92,21 @@ def choose_slots(
     *,
     roomiest: bool = False,
     wishes: Amounts | None = None,
+    free: Amounts | None = None,
 ) -> Rows:
     """Return the row of each of *count* slots, rack by rack. If the rows have fewer slots, return them all.
 
     *slots* and *scores* have the shape of *rows*, and no row has 0 slots. The scores decide between equal nodes.
     Inside the chosen racks, only the nodes with the highest *wishes* are used. These have the shape (capacity,).
+    So does *free*, a finer measure of each node's free resources. If given, it decides which domain is the tightest.
     """
     racks = levels[-1].paths[rows]
     kept = np.arange(len(rows))
     if slots.sum() > count:
         codes, firsts, rack_of = np.unique(racks, return_index=True, return_inverse=True)
-        search = _Search(
-            [each.paths[rows[firsts]] for each in levels], _sums(rack_of, slots), count, -1 if roomiest else 1
-        )
+        free_by_rack = _sums(rack_of, slots if free is None else free[rows])
+        paths = [each.paths[rows[firsts]] for each in levels]
+        search = _Search(paths, _sums(rack_of, slots), count, -free_by_rack if roomiest else free_by_rack)
         is_chosen = np.zeros(len(codes), dtype=np.bool_)
         is_chosen[search.best()] = True
         kept = kept[is_chosen[rack_of]]
@@ -118,11 +128,11 @@ def choose_slots(
 class _Search:
     """Chooses racks. *paths* has, for each level, the domain of each rack. The last level is that of the racks.
 
-    Each slot of a chosen domain has the cost *sign*. So with -1, the roomiest domains win.
+    Among choices with equally few domains, the one with the lowest sum of its racks' *costs* wins.
     """
 
-    def __init__(self, paths: Sequence[Indices], slots: Amounts, count: int, sign: int) -> None:
-        self._sign = sign
+    def __init__(self, paths: Sequence[Indices], slots: Amounts, count: int, costs: Amounts) -> None:
+        self._costs = costs
         self._paths = paths
         self._slots = slots
         self._count = count
@@ -132,7 +142,7 @@ class _Search:
         holding = np.flatnonzero(self._slots >= self._count)
         if not len(holding):
             return self._best_among(np.arange(len(self._slots)), 0)[1]
-        around = [self._sign * _sums(each, self._slots)[each[holding]] for each in self._paths]
+        around = [_sums(each, self._costs)[each[holding]] for each in self._paths]
         return holding[np.lexsort(around)[:1]]
 
     def _best_among(self, racks: Indices, depth: int) -> _Choice:
@@ -142,14 +152,14 @@ class _Search:
             full = np.searchsorted(sums, self._count).item()
             rest = self._count - (sums.item(full - 1) if full else 0)
             enough = order[full:][self._slots[order[full:]] >= rest]
-            chosen = np.append(order[:full], enough[(self._sign * self._slots[enough]).argmin()])
-            return (len(chosen), self._sign * self._slots[chosen].sum().item()), chosen
+            chosen = np.append(order[:full], enough[self._costs[enough].argmin()])
+            return (len(chosen), self._costs[chosen].sum().item()), chosen
         domains = self._paths[depth][racks]
         choices = []
         for codes in self._sets_of_domains(racks, domains):
             within = racks[(domains[:, None] == codes).any(axis=1)]
             cost, chosen = self._best_among(within, depth + 1)
-            choices.append(((len(codes), *cost, self._sign * self._slots[within].sum().item()), chosen))
+            choices.append(((len(codes), *cost, self._costs[within].sum().item()), chosen))
             self._choices_left -= 1
             if self._choices_left <= 0:
                 break
@@ -163,7 +173,8 @@ class _Search:
         size = np.searchsorted(sums[codes].cumsum(), self._count).item() + 1
         if size == 1:
             holding = codes[sums[codes] >= self._count]
-            order = np.lexsort((self._sign * sums[holding], self._racks_needed(racks, domains)[holding]))
+            costs = _sums(domains, self._costs[racks])
+            order = np.lexsort((costs[holding], self._racks_needed(racks, domains)[holding]))
             yield from holding[order][:, None]
             return
         for each in islice(combinations(codes.tolist(), size), _MOST_CHOICES):
