@@ -17,6 +17,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from berth.api import volcano
 from berth.api.groups import PodGroup
 from berth.api.json_objects import rfc3339
 from berth.api.meta import Condition, ObjectMeta, PodUid
@@ -364,6 +365,10 @@ class GroupReports:
             report.said_at_s = now_s
             log_lines.waits(name_of(group), cause.kind, cause.sentence)
             record_event(self._tasks, group, report.profile, "Warning", "FailedScheduling", cause.sentence)
+            if (
+                group.form is Form.VOLCANO and report.profile == volcano.SCHEDULER_NAME
+            ):  # Volcano's clients watch for it
+                record_event(self._tasks, group, report.profile, "Warning", "Unschedulable", cause.sentence)
 
     def _unwritten(self, report: _Report) -> Condition | None:
         """Return the condition to write, or None if the group already shows it.

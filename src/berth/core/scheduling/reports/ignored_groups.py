@@ -18,6 +18,9 @@ from berth.core.scheduling.groups.group_reports import record_event
 from berth.core.scheduling.instructions import RecordEvent
 
 _ADVICE: Final = f"use the label {GROUP_LABEL} (in the chart: podGroups.coscheduling)"
+_VGPU_RESOURCES: Final = frozenset(
+    f"volcano.sh/vgpu-{name}" for name in ("number", "memory", "memory-percentage", "cores")
+)
 
 
 def warn_of_ignored_groups(parts: Parts, entry: QueueEntry) -> None:
@@ -29,6 +32,7 @@ def warn_of_ignored_groups(parts: Parts, entry: QueueEntry) -> None:
         record_event(parts.tasks, entry.root, entry.profile, "Warning", "FieldsIgnored", note)
     if entry.is_group or ((profile := parts.profiles.by_name.get(entry.profile)) and profile.topology_plugin):
         _warn_of_limits(parts, entry.members)
+    _warn_of_vgpus(parts, entry.members)
     for member in entry.members:
         pod = member.pod
         names_group = pod.spec.scheduling_group or pod.spec.workload_ref or custom_names(pod.metadata)
@@ -44,6 +48,20 @@ def _warn_of_limits(parts: Parts, members: Sequence[PodInfo]) -> None:
     for note, pod in {note: each for each in samples for note in unread_limits(parts.cluster, each)}.items():
         profile = pod.spec.scheduler_name
         parts.tasks.emit(RecordEvent(pod, "Warning", "TopologyIgnored", "Scheduling", note, profile, may_repeat=False))
+
+
+def _warn_of_vgpus(parts: Parts, members: Sequence[PodInfo]) -> None:
+    """Warn once per pod or gang. Volcano's device plugin expects the scheduler to choose the GPU of a vGPU pod."""
+    for member in members:
+        pod = member.pod
+        for container in pod.spec.containers:
+            if name := min(_VGPU_RESOURCES.intersection(container.resources.limits), default=""):
+                note = f"Berth does not implement Volcano's vGPUs: it counts {name}, but assigns no GPU to the pod"
+                profile = pod.spec.scheduler_name
+                parts.tasks.emit(
+                    RecordEvent(pod, "Warning", "UnsupportedResource", "Scheduling", note, profile, may_repeat=False)
+                )
+                return
 
 
 def _check(parts: Parts, pod: Pod) -> None:
