@@ -16,6 +16,7 @@ from berth.core.config.load import default_config
 from berth.core.config.releases import MINORS, numbers_of
 from berth.core.config.types import DEFAULT_SCHEDULER_NAME, KubeSchedulerProfile
 from berth.core.config.versions import is_served, notes_on_version, unserved_version
+from berth.core.framework.preemption.eligibility import DISABLED
 from berth.simulated.worlds.loading import gates_in_use
 from berth.simulated.worlds.snapshot import Snapshot
 from berth.tools.explain.last_attempt import tells_of_quotas
@@ -86,6 +87,12 @@ def schedulers_with_quotas(snapshot: Snapshot) -> set[str]:
     waiting = (each for each in snapshot.objects if each["kind"] == "Pod" and not _pod_spec(each).get("nodeName"))
     told = (each for each in waiting if tells_of_quotas(str(_field(each, "status").get("conditions"))))
     return {str(_pod_spec(each).get("schedulerName") or DEFAULT_SCHEDULER_NAME) for each in told}
+
+
+def shows_disabled_preemption(snapshot: Snapshot) -> bool:
+    """Return True if the message on a pending pod says that its scheduler runs with `preemption: false`."""
+    waiting = (each for each in snapshot.objects if each["kind"] == "Pod" and not _pod_spec(each).get("nodeName"))
+    return any(DISABLED.rstrip(".") in str(_field(each, "status").get("conditions")) for each in waiting)
 
 
 def schedulers_with_gangs(snapshot: Snapshot) -> set[str]:

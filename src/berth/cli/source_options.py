@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from berth.api.durations import Duration
 from berth.api.json_objects import items
 from berth.cli.connection_flags import add_connection_flags, credential_source, default_namespace
-from berth.cli.copy_rules import for_sources, with_assumed_plugins
+from berth.cli.copy_rules import for_sources, shows_disabled_preemption, with_assumed_plugins
 from berth.cli.flag_parser import CONNECTION
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.leader_options import add_leader_options, leader_for_copy, without_leader
@@ -294,6 +294,8 @@ def config_of_copy(args: Namespace, snapshot: Snapshot, file: str | None = None)
     note = f"{file} has no profile {DEFAULT_SCHEDULER_NAME}, so the pods of that scheduler get the default rules."
     notes = (note,) if added and file not in ("", DEFAULT_CONFIG) else assumed.notes[len(snapshot.notes) :]
     config = replace(effective.config, profiles=(*own, *added))
+    if not file and shows_disabled_preemption(snapshot):  # the user may be unable to read the real configuration
+        config = replace(config, preemption=False)
     effective = replace(effective, config=config, notes=notes, is_second=bool(added))
     return for_sources(effective, snapshot, args.emulated_version)
 

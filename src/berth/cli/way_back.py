@@ -12,6 +12,7 @@ OWN_FIELDS: Final = {
     "autoscaler": "--cluster-grows and its like",
     "jobRules": "--job-rules",
     "groupsForOwners": "",
+    "preemption": "",
     "reportPluginRefusals": "",
 }
 """The fields of the file that only Berth has, each with the flag that can replace it, if any."""

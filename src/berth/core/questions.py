@@ -194,7 +194,8 @@ class Questions:
 
     def lent(self, now_s: float) -> set[PodUid]:
         """Return the running pods that another queue could reclaim."""
-        return set(Lenders(self.cluster).offered(now_s)) if self.quotas.is_on else set()
+        has_reclaim = self.quotas.is_on and self.cluster.preemptions.is_enabled
+        return set(Lenders(self.cluster).offered(now_s)) if has_reclaim else set()
 
     def key_in_queue(self, pod: Pod) -> PodKey:
         """Return the key under which a pod waits: that of its group, or its own."""

@@ -138,6 +138,7 @@ class Batch:
         if args:
             cluster.preemptions.policy = cluster.attached(QuotaPolicy)
             cluster.groups.use_quotas(self.quotas)
+        cluster.preemptions.is_enabled = profiles.config.preemption
         cluster.groups.classes_preempt = args is None or args.group_priority_preempts
         self.quotas.interrupted_gangs_preempt = bool(args and args.interrupted_gangs_preempt)
         half_life_s = args.half_life.seconds if args else 0.0

@@ -47,6 +47,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         min_count: members, or children of a composite group. 1 for the basic policy.
         priority: None for custom resources, whose pods keep their own.
+        class_preempts: False if `priority_class` has `preemptionPolicy: Never`.
         order_priority: the value of `priority_class`. It orders the waiting groups. It decides on a preemption only
             inside a team's queue, because no admission checks who may use the class.
         disrupts_all: the members can only be preempted together.
@@ -64,6 +65,7 @@ class GroupSpec(msgspec.Struct, frozen=True, kw_only=True):
     priority: int | None = None
     priority_class: str = ""
     order_priority: int | None = None
+    class_preempts: bool = True
     preemption_policy: str | None = None
     disrupts_all: bool = False
     topology_key: str = ""
@@ -166,7 +168,8 @@ def with_priority_class(spec: GroupSpec, found: PriorityClass | None) -> GroupSp
     """Complete a spec that names a PriorityClass."""
     if found is None:
         return replace(spec, dropped=(*spec.dropped, "spec.priorityClassName (no such PriorityClass)"))
-    return replace(spec, order_priority=min(found.value, _HIGHEST_USER_PRIORITY))
+    priority = min(found.value, _HIGHEST_USER_PRIORITY)
+    return replace(spec, order_priority=priority, class_preempts=found.preemption_policy != "Never")
 
 
 def _is_elastic(meta: ObjectMeta) -> bool:

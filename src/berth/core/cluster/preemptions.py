@@ -10,7 +10,10 @@ from collections.abc import Iterable
 from typing import Final
 
 from berth.api.meta import PodUid
+from berth.api.pod import Pod
 from berth.core.cluster.preemption_policy import PriorityPolicy, Reclaim
+
+SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
 
 _MOST_STUCK: Final = 1024  # bounds the memory; a forgotten victim may only be chosen once more
 
@@ -19,6 +22,7 @@ class Preemptions:
     """The state that the evictions write, and that the search for victims reads.
 
     Attributes:
+        is_enabled: the setting `preemption` of the configuration.
         policy: that of the cluster; a reload may replace it. A plugin may choose victims by another one.
         gated: the preemptors whose last victim is not terminating yet.
         stuck: victims that did not terminate in time, oldest first. They are not chosen again.
@@ -29,6 +33,7 @@ class Preemptions:
     """
 
     def __init__(self) -> None:
+        self.is_enabled = True
         self.policy = PriorityPolicy()
         self.leaving: dict[PodUid, Reclaim | None] = {}
         self.unserved: set[PodUid] = set()
@@ -36,6 +41,10 @@ class Preemptions:
         self.gated: set[PodUid] = set()
         self.stuck: dict[PodUid, None] = {}
         self._by_last_victim: dict[PodUid, set[PodUid]] = {}
+
+    def is_enabled_for(self, pod: Pod) -> bool:
+        """Return True if the configuration lets a pod preempt or reclaim. The pod's own policy may still forbid it."""
+        return self.is_enabled or pod.priority >= SYSTEM_CRITICAL
 
     def started(self, preemptor: PodUid) -> None:
         self.gated.add(preemptor)

@@ -111,6 +111,7 @@ _TERSE = frozenset(
         "group_priority_preempts",
         "groups_for_owners",
         "interrupted_gangs_preempt",
+        "preemption",
         "report_plugin_refusals",
     }
 )

@@ -239,6 +239,9 @@ class KubeSchedulerConfiguration(ConfigStruct, frozen=True):
     groups_for_owners: bool = False
     """The pods of a Job or StatefulSet join the PodGroup that `berth operator --groups-for-owners` creates for it.
     kube-scheduler refuses a file with this field."""
+    preemption: bool = True
+    """If false, only system-critical pods preempt or reclaim. Priorities and guarantees still order the pending pods.
+    kube-scheduler refuses a file with this field."""
     report_plugin_refusals: bool = True
     """A pod that your plugin refuses in `pre_enqueue` or `pre_filter` gets the reason `RefusedByPlugin`. If false, the
     first writes nothing, and the second gives `Unschedulable`. kube-scheduler refuses a file with this field."""

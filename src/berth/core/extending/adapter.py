@@ -49,6 +49,7 @@ from berth.core.framework.interface import (
     Scope,
     Scores,
 )
+from berth.core.framework.preemption.eligibility import DISABLED
 from berth.core.framework.preemption.victim_units import whole_units
 from berth.core.framework.status import SKIP, SUCCESS, Code, PluginError, Status, unschedulable
 from berth.core.framework.traits import Traits
@@ -307,6 +308,8 @@ class Adapter:
         def ask() -> PostFilterResult:
             answer = self.plugin.post_filter(view, _Reasons(self._link.views.table, statuses))
             if isinstance(answer, Evict):
+                if not self._link.handle.cluster.preemptions.is_enabled_for(pod.pod):
+                    return PostFilterResult(unschedulable(f"preemption: {DISABLED}"))
                 return PostFilterResult(SUCCESS, answer.node_name, self._eviction(pod, answer))
             status = self._status("post_filter", answer, pod)
             return no_help if status.ok else PostFilterResult(status)

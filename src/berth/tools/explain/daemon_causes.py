@@ -24,7 +24,7 @@ def own_node(pod: PodInfo) -> str:
     return next((field.value for field in fields if field.operator == IN), "")
 
 
-def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool) -> Obstacle:
+def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool, is_preemption_enabled: bool) -> Obstacle:
     """Reword *inner*, the obstacle on the only *node* of a DaemonSet's pod. A new node is never the advice."""
     lack = inner.because
     asked = amount_text(lack.resource, lack.asked) if lack.asked else ""
@@ -32,17 +32,18 @@ def on_own_node(inner: Obstacle, node: str, *, may_preempt: bool) -> Obstacle:
     clause = inner.clause.replace("the only node", "its node").replace("no node has", "its node does not have")
     advice = inner.advice
     detail = ""
+    priority = "a higher priority" if is_preemption_enabled else "a system-critical priority"
     if lack.kind == "too-large":
         clause = f"it asks for {asked}, and its node {'is too small for that' if lack.largest else 'has none'}"
         advice = f"{'ask for less' if lack.largest else 'provide it there'}, or keep the DaemonSet off such nodes"
         detail = f", which can give it {has} at most" if lack.largest else ""
     elif lack.kind in ("pieces", "full"):
         clause = f"its node does not have {asked} free"
-        advice = "ask for less, make room there, or give the DaemonSet a higher priority, which evicts other pods"
+        advice = f"ask for less, make room there, or give the DaemonSet {priority}, which evicts other pods"
         detail = f", which has {has} free" + ("" if may_preempt else ", and no less important pods")
     elif lack.kind == "pod-limit":
         clause = "its node has reached its limit of pods"
-        advice = "raise maxPods of its kubelet, or give the DaemonSet a higher priority, which evicts other pods"
+        advice = f"raise maxPods of its kubelet, or give the DaemonSet {priority}, which evicts other pods"
         detail = f", which may hold {counted(lack.largest or 0, 'pod')}"
     elif lack.kind == "combination":
         advice = "ask for less, or make room there"

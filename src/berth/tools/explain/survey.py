@@ -135,7 +135,7 @@ class Survey:
                 return self._confined(outer, inside)
         found = self._among(kinds, len(self._table))
         if node := self._node_of_daemon(_rows(kinds)):
-            return on_own_node(found, node, may_preempt=self._may_preempt(kinds[0].rows.item()))
+            return self._on_own_node(found, node, kinds[0].rows.item())
         return found
 
     def missing_toleration(self) -> Obstacle | None:
@@ -149,7 +149,8 @@ class Survey:
         taint = f"the taint {kept.because.subject}".rstrip()
         advice = f"tolerate {taint} if these nodes are meant for it"
         if is_full := all(FIT in kind.plugins for kind in large):
-            may_evict = any(map(self._may_preempt, _rows(large).tolist()))
+            is_enabled = self._cluster.preemptions.is_enabled_for(self._verdicts.pod.pod)
+            may_evict = is_enabled and any(map(self._may_preempt, _rows(large).tolist()))
             advice += "; it may then evict less important pods" if may_evict else "; it then waits for room there"
         clause = f"it does not tolerate {taint} of the nodes that have {device}"
         return replace(kept, clause=clause, advice=advice, is_settled=is_full)
@@ -189,7 +190,7 @@ class Survey:
         because = replace(lack, kind=outer.because.kind, subject=outer.because.subject)
         is_pinned = outer.because.kind == "pinned"
         if is_pinned and (node := self._node_of_daemon(rows)):
-            found = on_own_node(inner, node, may_preempt=self._may_preempt(rows.item()))
+            found = self._on_own_node(inner, node, rows.item())
             return replace(found, because=because)
         rest = f", and there {inner.clause.replace('fit here', 'fit')}"
         rest = rest.replace(", and there the only node ", ", and that node ")
@@ -208,6 +209,10 @@ class Survey:
                 inner = replace(inner, advice="ask for less, or make room there")
         advice = inner.advice.replace("add a node", "name another node" if is_pinned else "add a node there")
         return Obstacle(because, outer.allowed + rest, advice, more=(*outer.more, *inner.more))
+
+    def _on_own_node(self, inner: Obstacle, node: str, row: int) -> Obstacle:
+        is_enabled = self._cluster.preemptions.is_enabled
+        return on_own_node(inner, node, may_preempt=self._may_preempt(row), is_preemption_enabled=is_enabled)
 
     def _may_preempt(self, row: int) -> bool:
         return bool(evictable(self._cluster, Preemptor.of(self._verdicts.pod), list(self._table.pods(row).values())))

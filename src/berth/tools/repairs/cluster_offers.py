@@ -158,7 +158,7 @@ def priority_offers(world: SimulatedCluster, members: Sequence[Pod]) -> Iterator
     pod = members[0]
     group = world.cluster.group_of(members[0])
     pod_group = None
-    if pod.spec.preemption_policy == NEVER:
+    if pod.spec.preemption_policy == NEVER or not world.cluster.preemptions.is_enabled:
         return
     if group and not group.form.is_custom:
         pod_group = world.get("PodGroup", group.namespace, group.name)

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from berth.api.json_objects import rfc3339
 from berth.core.batch.autoscaler.reason_choice import ReasonChoice
-from berth.core.batch.quotas.quotas import SYSTEM_CRITICAL
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemptions import SYSTEM_CRITICAL
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.status import unschedulable
 from berth.core.queueing.entries import QueueEntry

@@ -18,6 +18,8 @@ _GROWTH: Final = 2  # with 1, holds cost a busy cluster a point of its useful wo
 
 def fits_beside_busy_teams(cluster: Cluster, pods: Sequence[PodInfo]) -> bool:
     """Say whether the waiting *pods* of one unit are due, or leave each other branch what it is expected to use."""
+    if not cluster.preemptions.is_enabled:  # no team will reclaim the resources
+        return True
     quotas = quotas_of(cluster)
     unit = quotas.unit_of(pods)
     if unit is None or quotas.is_due(unit):

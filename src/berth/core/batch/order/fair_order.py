@@ -23,10 +23,11 @@ from typing import Final, NamedTuple, Self
 from berth.api.meta import PodKey
 from berth.api.pod import Pod
 from berth.core.batch.order.namespace_order import FAILURES_PER_ROUND, NamespaceOrder, PlainOrder
-from berth.core.batch.quotas.quotas import SYSTEM_CRITICAL, Quotas, Unit
+from berth.core.batch.quotas.quotas import Quotas, Unit
 from berth.core.batch.quotas.tree import QuotaQueue
 from berth.core.cluster.pod_ends import seconds_of
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemptions import SYSTEM_CRITICAL
 from berth.core.queueing.entries import QueueEntry
 from berth.core.queueing.groups.group_entries import GroupEntry
 from berth.core.queueing.heap import KeyedHeap

@@ -289,7 +289,9 @@ class VolcanoGangs(CustomGangs):
     def _outranks(self, pod: Pod, other: Pod) -> bool:
         """Say whether a pod may preempt the *other* one in their common queue."""
         quotas = self._quotas
-        if pod.spec.preemption_policy == NEVER or quotas.priority_of(pod) <= quotas.priority_of(other):
+        if pod.spec.preemption_policy == NEVER or not self._cluster.preemptions.is_enabled_for(pod):
+            return False
+        if quotas.preempting_priority_of(pod) <= quotas.priority_of(other):
             return False
         queue = quotas.queue_of(pod)
         return queue is not None and queue is quotas.queue_of(other)

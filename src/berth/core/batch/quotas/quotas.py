@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from types import MappingProxyType
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -42,13 +42,11 @@ from berth.core.cluster.device_claims import DeviceQuota
 from berth.core.cluster.groups import Form
 from berth.core.cluster.min_resources import rest_of_min_resources
 from berth.core.cluster.pods import PodInfo
+from berth.core.cluster.preemptions import SYSTEM_CRITICAL
 from berth.core.cluster.submission import submitted_at_s
 from berth.core.cluster.tried_models import ModelsOfPods
 
 __all__ = ["Demand", "Excess", "PlacedUnit", "QuotaQueue", "Quotas", "Rule", "Unit", "is_device", "quotas_of"]
-
-
-SYSTEM_CRITICAL: Final = 2_000_000_000  # the priority of the class system-cluster-critical
 
 
 class Unit(NamedTuple):
@@ -143,6 +141,15 @@ class Quotas(Accounts):
         """Return the priority that a pod has inside its queue: that of its PodGroup's class, or else its own."""
         of_class = self._cache.groups.class_priority(pod)
         return pod.priority if of_class is None else of_class
+
+    def preempting_priority_of(self, pod: Pod) -> int:
+        """Return the priority below which a pod may preempt in its queue.
+
+        A PodGroup's class with `preemptionPolicy: Never` moves the job ahead in the queue, but gives it no victims.
+        """
+        priority = self.priority_of(pod)
+        group = self._cache.groups.of(pod) if priority > pod.priority else None
+        return pod.priority if group and not group.spec.class_preempts else priority
 
     def branches(self, one: QuotaQueue, other: QuotaQueue) -> tuple[QuotaQueue, QuotaQueue]:
         """Return the ancestors of two queues that are siblings. If one is in or below the other, return it twice."""
@@ -329,7 +336,7 @@ class Quotas(Accounts):
 
     def could_reclaim(self, due_levels: Sequence[QuotaQueue], promised: Unit) -> bool:
         """Say whether a unit that is due at these levels could reclaim a unit of another queue, once that ran."""
-        if not due_levels:
+        if not (due_levels and self._cache.preemptions.is_enabled):
             return False
         giver, taker = self.branches(promised.queue, due_levels[0])
         if giver is taker or taker not in due_levels:
@@ -486,7 +493,9 @@ class Quotas(Accounts):
 
     def less_important(self, unit: Unit) -> list[PlacedUnit]:
         """Return the running units of a waiting unit's queue that have a lower priority, or are `displaced`."""
-        priority = self.priority_of(unit.pods[0].pod)
+        if not self._cache.preemptions.is_enabled_for(unit.pods[0].pod):
+            return []
+        priority = self.preempting_priority_of(unit.pods[0].pod)
         if min(unit.queue.priorities, default=priority) >= priority and not self._cache.groups.has_classes:
             return self.displaced(unit)
         return [it for it in self.ownership.units(unit.queue) if it.priority < priority] + self.displaced(unit)
@@ -499,6 +508,7 @@ class Quotas(Accounts):
         if (
             group is None
             or interruption is None
+            or not group.spec.class_preempts
             or len(unit.pods) > max(group.missing, group.spec.min_count - group.bound)
         ):
             return []
@@ -680,6 +690,8 @@ class Quotas(Accounts):
         self, unit: Unit, levels: Iterable[QuotaQueue]
     ) -> Iterator[tuple[QuotaQueue, Sequence[PlacedUnit]]]:
         """Yield the siblings of the *levels* from which a unit may ask back room, each with the units that may go."""
+        if not self._cache.preemptions.is_enabled_for(unit.pods[0].pod):
+            return
         group = self._cache.groups.of(unit.pods[0].pod) if self._cache.groups.is_on else None
         for own in levels:
             if own.parent is None:

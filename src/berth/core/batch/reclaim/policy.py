@@ -131,9 +131,8 @@ class QuotaPolicy(PriorityPolicy):
         kinds[is_asked] = pods.cells.ask_families(partial(self._kind, unit.queue, uses_freed_room), is_asked)
         may_evict &= kinds == _OWN
         self._spare_owned(unit, pods, may_evict)
-        answer = VictimRanks(
-            may_evict, _RANK_STEP * np.searchsorted(distinct(priorities[may_evict]), priorities), rules
-        )
+        order = self._order_in_queue(unit.queue, pods, priorities) if may_evict.any() else priorities
+        answer = VictimRanks(may_evict, _RANK_STEP * np.searchsorted(distinct(order[may_evict]), order), rules)
         if may_evict.any():
             self._shift_ranks(answer, pods, unit.queue)
         self._offer_loans(answer, rules, preemptor, pods, unit)
@@ -141,6 +140,18 @@ class QuotaPolicy(PriorityPolicy):
         if uses_freed_room:
             _offer_leaving(answer, rules, _known(pods.cells.cells_of(list(self._cluster.preemptions.leaving))))
         return answer
+
+    def _order_in_queue(self, queue: QuotaQueue, pods: PlacedPods, priorities: Amounts) -> Amounts:
+        """Return sort keys for victims in the preemptor's queue: by priority, with `preemptable: "false"` last.
+
+        The annotation only breaks ties. If it protected a pod, any tenant could block its queue's urgent jobs.
+        """
+        if self._cluster.groups.repeats_0_7:
+            return priorities
+        marked = [pod.uid for unit in self._quotas.placed_units(queue) if unit.is_unpreemptable for pod in unit.pods]
+        is_marked = np.zeros_like(priorities)
+        is_marked.put(_known(pods.cells.cells_of(marked)), 1)
+        return 2 * priorities + is_marked
 
     def _offer_loans(
         self, answer: VictimRanks, rules: QuotaRules, preemptor: Preemptor, pods: PlacedPods, unit: Unit
@@ -180,15 +191,17 @@ class QuotaPolicy(PriorityPolicy):
         if not groups.has_classes:
             return preemptor.priority, pods.priorities
 
-        def class_priority(pod: PodInfo, default: int = ABOVE_PRIORITIES) -> int:
+        def class_priority(pod: PodInfo) -> int:
             found = groups.class_priority(pod.pod)
-            return default if found is None else found
+            return ABOVE_PRIORITIES if found is None else found
 
         of_classes = np.full_like(pods.priorities, ABOVE_PRIORITIES)
         is_used = pods.is_used
         of_classes[is_used] = pods.cells.ask_families(class_priority, is_used)
         priorities = np.where(of_classes < ABOVE_PRIORITIES, of_classes, pods.priorities)
-        return class_priority(preemptor.pod, preemptor.priority), priorities
+        if groups.class_priority(preemptor.pod.pod) is None:
+            return preemptor.priority, priorities
+        return self._quotas.preempting_priority_of(preemptor.pod.pod), priorities
 
     def victims_key(self, pod: PodInfo) -> Hashable | None:
         if self._quotas.goes_by_priority(pod.pod):
@@ -199,7 +212,7 @@ class QuotaPolicy(PriorityPolicy):
         if unit and unit.queue.use is unit.queue.booked and not self._quotas.less_important(unit):  # none terminates
             return WITHOUT_VICTIMS
         self._follow_changes()
-        return self._quotas.priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
+        return self._quotas.preempting_priority_of(pod.pod), self._quotas.queue_of(pod.pod), self._tree_version
 
     def served(self, members: Sequence[PodInfo], needed: Sequence[PodInfo]) -> Iterator[Sequence[PodInfo]]:
         """Serve the needed members first. A group that has its minimum goes on to the members with other rights."""

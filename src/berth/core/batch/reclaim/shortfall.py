@@ -72,7 +72,7 @@ def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
     if excess is None or not _is_over_limit(cluster, refusal) or pod.pod.spec.preemption_policy == "Never":
         return False
     quotas = quotas_of(cluster)
-    if (unit := quotas.unit_of(refusal.pods)) is None:
+    if not cluster.preemptions.is_enabled_for(pod.pod) or (unit := quotas.unit_of(refusal.pods)) is None:
         return False
     path = unit.queue.path
     has_victims = bool(quotas.less_important(unit))

@@ -65,7 +65,8 @@ def size_of_gang(parts: Parts, entry: GroupEntry, decision: RootDecision) -> Job
     if topology and not segments_of(group, entry.members):  # a domain that takes a larger gang takes this one too
         rejecting -= {topology.name}
     job = _size(parts, entry, needed, rejecting)
-    rules = group.form, spec.priority, spec.order_priority, spec.preemption_policy, spec.topology_key, spec.topology
+    priorities = spec.priority, spec.order_priority, spec.preemption_policy, spec.class_preempts
+    rules = group.form, priorities, spec.topology_key, spec.topology
     return job and job._replace(line=(job.line, msgspec.json.encode(rules), level.name if level else None))
 
 

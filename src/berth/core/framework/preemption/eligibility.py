@@ -17,12 +17,20 @@ DISRUPTION_TARGET: Final = "DisruptionTarget"
 PREEMPTION_BY_SCHEDULER: Final = "PreemptionByScheduler"
 
 NEVER: Final = "Never"
+DISABLED: Final = "not eligible, because the configuration turns preemption off."
 FUTILE: Final = (
     "not eligible for now, because another scheduler has twice taken the room of the evicted pods, "
     "which Berth could not hold; see berth doctor."
 )
 PAUSED: Final = "not eligible for now, because it has evicted pods three times or more without starting."
 LATE_REPORT: Final = "not eligible for now, because it has just evicted pods, and the report of a node may be outdated."
+
+
+def why_forbidden(cluster: Cluster, pods: Collection[PodInfo], policies: Collection[str | None]) -> str:
+    """Return the reason if a `preemptionPolicy` or the configuration forbids a pod or a group to preempt."""
+    if NEVER in policies:
+        return "not eligible due to preemptionPolicy=Never."
+    return "" if all(cluster.preemptions.is_enabled_for(pod.pod) for pod in pods) else DISABLED
 
 
 def why_stopped(cluster: Cluster, pods: Collection[PodInfo], now_s: float) -> str:

@@ -41,11 +41,11 @@ from berth.core.framework.interface import (
 from berth.core.framework.preemption.dry_run import NO_VICTIMS, Budgets, DryRun
 from berth.core.framework.preemption.eligibility import (
     LATE_REPORT,
-    NEVER,
     awaits_devices,
     awaits_reports,
     obstacle_text,
     terminating_victims,
+    why_forbidden,
     why_stopped,
 )
 from berth.core.framework.preemption.group_evaluator import GroupEvaluator
@@ -227,8 +227,8 @@ class Evaluator:
     def _refusal(self, pod: PodInfo, statuses: NodeStatuses) -> PostFilterResult | None:
         """Return the result for a pod that must not preempt on any node, or None if the pod may preempt."""
         backoff = self._cluster.preemption_backoff
-        if pod.pod.spec.preemption_policy == NEVER:
-            return _not_eligible(pod, "not eligible due to preemptionPolicy=Never.")
+        if reason := why_forbidden(self._cluster, [pod], [pod.pod.spec.preemption_policy]):
+            return _not_eligible(pod, reason)
         if backoff.must_wait(pod.pod, self._clock()):
             return _not_eligible(pod, "not eligible for now, because the API server refused to bind the pod.")
         if (awaited := self._awaited(pod, statuses)) is not None:

@@ -16,12 +16,13 @@ from berth.core.framework.group_interface import GroupPostFilterResult, UnfitGro
 from berth.core.framework.handle import Handle
 from berth.core.framework.preemption.dry_run import Budgets
 from berth.core.framework.preemption.eligibility import (
+    DISABLED,
     LATE_REPORT,
-    NEVER,
     awaits_devices,
     awaits_reports,
     obstacle_text,
     terminating_victims,
+    why_forbidden,
     why_stopped,
 )
 from berth.core.framework.preemption.group_victims import VictimSearch, plan_for
@@ -53,7 +54,8 @@ class GroupEvaluator:
             return GroupPostFilterResult(unschedulable())
         group.failed_policies.append(self._policy())
         if why_not := self._why_not_eligible(group):
-            result = GroupPostFilterResult(unschedulable(why_not))
+            remark = f"preemption: {why_not}" if why_not == DISABLED else ""  # tenants cannot read the configuration
+            result = GroupPostFilterResult(unschedulable(why_not), remark=remark)
         elif ((awaited := self._awaited(group)) or self._awaits_more(group)) and not self._has_lost_a_node(group):
             result = GroupPostFilterResult(_ONGOING, group.nominated, awaited, is_ongoing=True)
         elif group.is_refused_by_report and awaits_reports(self._cluster, group.members):
@@ -74,8 +76,8 @@ class GroupEvaluator:
         policies = [member.pod.spec.preemption_policy for member in group.members]
         if not group.root.form.is_custom and self._handle.gates.enabled("PodGroupPreemptionPolicy"):
             policies = [group.root.spec.preemption_policy]
-        if NEVER in policies:
-            return "not eligible due to preemptionPolicy=Never."
+        if reason := why_forbidden(self._cluster, group.members, policies):
+            return reason
         now_s = self._clock()
         if self._cluster.groups.is_crash_looping(group.root, now_s):
             return "not eligible due to a crash loop."

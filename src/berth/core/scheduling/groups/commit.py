@@ -13,7 +13,7 @@ from berth.core.cluster.groups import Form, Group, GroupKey
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.group_interface import as_one_reason, scheduled_in, without_counts
 from berth.core.framework.interface import EXTENDER
-from berth.core.framework.preemption.eligibility import PAUSED
+from berth.core.framework.preemption.eligibility import DISABLED, PAUSED
 from berth.core.framework.status import Code, Status, unschedulable
 from berth.core.log_lines import schedule_one_podgroup as log_lines
 from berth.core.queueing.entries import QueueEntry
@@ -235,7 +235,8 @@ def _hard_limit(decision: Decision) -> Cause | None:
     """Return the cause if it is a limit or a pause that upstream does not know. A member's message lacks it."""
     cause = decision.cause
     kinds = ("size", "topology") if decision.leaf.group.form.is_custom else ("size",)
-    return cause if cause and (cause.kind in kinds or PAUSED in cause.sentence) else None
+    cannot_preempt = cause is not None and (PAUSED in cause.sentence or DISABLED in cause.sentence)
+    return cause if cause and (cause.kind in kinds or cannot_preempt) else None
 
 
 def _pointing_to_group(decision: Decision, cause: Cause | None) -> Status:
