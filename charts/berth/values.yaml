@@ -36,6 +36,9 @@ heldRoom:
 # v0.4 brings back that release's rules for restarts, late members, and the jobs of Ray, Spark and LeaderWorkerSet.
 jobRules: ""
 
+# false: Berth neither preempts nor reclaims, as in Volcano's default configuration. System-critical pods still preempt.
+preemption: true
+
 # Beside Cluster Autoscaler or Karpenter.
 autoscaler:
   enabled: false  # says that an autoscaler adds nodes to this cluster. It installs none.
@@ -59,6 +62,7 @@ podGroups:
   coscheduling: false  # PodGroups of scheduling.x-k8s.io: adds the plugin Coscheduling to all profiles, unless one enables it
   volcano: false  # PodGroups of scheduling.volcano.sh: adds the plugin VolcanoGangs to all profiles, unless one enables it
   forOwners: false  # a Job or StatefulSet with the annotation group-min-member gets a PodGroup. Implies volcano.
+  waitForResourceQuotas: false  # a Volcano PodGroup without pods stays Pending until its minimum fits the namespace's ResourceQuotas. Implies volcano.
   kueue: false  # the pods of a Workload that Kueue has admitted: adds the plugin KueueGangs to all profiles, unless one enables it
 
 # Guarantees, limits and a fair order for teams.

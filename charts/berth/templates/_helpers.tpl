@@ -141,7 +141,7 @@ tolerations:
 
 {{/* Not empty if the values ask for Volcano's PodGroups. */}}
 {{- define "berth.volcano" -}}
-{{- if or .Values.podGroups.volcano .Values.podGroups.forOwners .Values.volcanoProfile (eq (include "berth.quotasFrom" .) "Volcano") }}true{{ end -}}
+{{- if or .Values.podGroups.volcano .Values.podGroups.forOwners .Values.podGroups.waitForResourceQuotas .Values.volcanoProfile (eq (include "berth.quotasFrom" .) "Volcano") }}true{{ end -}}
 {{- end -}}
 
 {{/* The names of the plugins that a list of profiles enables, as a JSON array. */}}
@@ -240,6 +240,8 @@ tolerations:
 {{- $_ := set $config "profiles" (append $config.profiles (set (deepCopy (first $config.profiles)) "schedulerName" "volcano")) -}}
 {{- end -}}
 {{- if .Values.podGroups.forOwners }}{{ $_ := set $config "groupsForOwners" true }}{{ end -}}
+{{- /* After helm upgrade --reuse-values, the value can be missing, which means true. */ -}}
+{{- if eq (toString .Values.preemption) "false" }}{{ $_ := set $config "preemption" false }}{{ end -}}
 {{- if not $config.heldRoom }}{{ $_ := unset $config "heldRoom" }}{{ end -}}
 {{- $type := dict "apiVersion" "kubescheduler.config.k8s.io/v1" "kind" "KubeSchedulerConfiguration" -}}
 {{- toYaml (merge $config $type) -}}

@@ -31,7 +31,7 @@ spec:
         - name: operator
           image: {{ include "berth.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [operator{{ if $volcano }}, --api=volcano{{ if .Values.podGroups.coscheduling }}, --api=coscheduling{{ end }}{{ end }}{{ if .Values.podGroups.forOwners }}, --groups-for-owners{{ end }}]
+          args: [operator{{ if $volcano }}, --api=volcano{{ if .Values.podGroups.coscheduling }}, --api=coscheduling{{ end }}{{ end }}{{ if .Values.podGroups.forOwners }}, --groups-for-owners{{ end }}{{ if .Values.podGroups.waitForResourceQuotas }}, --wait-for-resource-quotas{{ end }}]
           {{- with .Values.extraEnv }}
           env:
             {{- toYaml . | nindent 12 }}
@@ -83,6 +83,15 @@ rules:
     resources: [queues]
     resourceNames: [root, default]
     verbs: [create, patch]
+  {{- end }}
+  {{- if .Values.podGroups.waitForResourceQuotas }}
+  # The operator checks whether a PodGroup fits the ResourceQuotas, and posts an event if the PodGroup must wait.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create]
   {{- end }}
   {{- if .Values.podGroups.forOwners }}
   # Creating the PodGroups that Jobs and StatefulSets ask for.

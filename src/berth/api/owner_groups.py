@@ -49,11 +49,12 @@ class Owner(ApiStruct, frozen=True):
 
 class _GroupSpec(ApiStruct, frozen=True):
     min_member: int = 0
+    min_resources: JsonObject | None = None
     queue: str = ""
 
 
 class ExistingGroup(ApiStruct, frozen=True):
-    """A PodGroup, with the fields that follow its owner."""
+    """A PodGroup, with the fields that the operator reads."""
 
     metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
     spec: _GroupSpec = _GroupSpec()

@@ -33,6 +33,11 @@ def operator_parser() -> argparse.ArgumentParser:
         action="store_true",
         help="create Volcano's PodGroups for Jobs and StatefulSets with group-min-member; adds --api volcano",
     )
+    parser.add_argument(
+        "--wait-for-resource-quotas",
+        action="store_true",
+        help="keep a Volcano PodGroup without pods Pending until it fits the ResourceQuotas; adds --api volcano",
+    )
     parser.add_argument("--kubeconfig", default="", metavar="FILE", help="default: the service account of the pod")
     parser.add_argument("-v", "--v", type=int, default=0, metavar="LEVEL", help="verbosity; 2 logs each write")
     return parser
@@ -44,9 +49,17 @@ def operator(arguments: Sequence[str]) -> int:
     configure(RunOptions(v=options.v))
     logging.getLogger("kopf").setLevel(logging.WARNING)  # it logs a line for each event
     os.environ.setdefault("POD_ID", "berth")  # else kopf needs the name of the user, and a container may have none
-    apis = [*(options.api or ()), *["volcano"] * options.groups_for_owners] or ["coscheduling"]
+    needs_volcano = options.groups_for_owners or options.wait_for_resource_quotas
+    apis = [*(options.api or ()), *["volcano"] * needs_volcano] or ["coscheduling"]
     try:
-        asyncio.run(operate(choose_source(options.kubeconfig), apis, groups_for_owners=options.groups_for_owners))
+        asyncio.run(
+            operate(
+                choose_source(options.kubeconfig),
+                apis,
+                groups_for_owners=options.groups_for_owners,
+                wait_for_resource_quotas=options.wait_for_resource_quotas,
+            )
+        )
     except CredentialsError as error:
         print(f"Error: {error}", file=sys.stderr)
         return 1

@@ -6,6 +6,7 @@ Only `kopf.on.event` is used. kopf's other handlers put annotations and finalize
 import asyncio
 import itertools
 import logging
+import socket
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -22,12 +23,14 @@ from berth.kube.clock import Backoff
 from berth.kube.credentials import CredentialKeeper, CredentialSource
 from berth.kube.discovery import discover
 from berth.kube.errors import KubeError
+from berth.kube.event_recorder import EventRecorder
 from berth.kube.proxy import usable_proxy
 from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import Api, ApiSession
 from berth.process.operator import coscheduling, volcano
 from berth.process.operator.first_queues import create_missing_queues
 from berth.process.operator.owner_groups import OwnerGroupWriter
+from berth.process.operator.resource_quota_admission import QuotaAdmission
 from berth.process.operator.status_writer import StatusWriter
 from berth.process.runtime.asyncio_tasks import end
 from berth.process.runtime.logs import RepeatedWarnings
@@ -35,6 +38,7 @@ from berth.process.runtime.logs import RepeatedWarnings
 _LOG = logging.getLogger(__name__)
 
 _RETRY_S: Final = 5.0  # a status a few seconds late does no harm
+_EVENTS_PER_S: Final = 20  # below the rate of status writes, which are more urgent
 
 
 class _Work(NamedTuple):
@@ -43,7 +47,7 @@ class _Work(NamedTuple):
     Attributes:
         resources: the API server must serve them before the *reflectors* start.
         group_type: the type of the PodGroups that *writer* takes.
-        prepare: runs once beside the rest, if the API needs objects to begin with.
+        background: these tasks start when the *reflectors* are synced.
     """
 
     group_version: str
@@ -51,7 +55,7 @@ class _Work(NamedTuple):
     writer: StatusWriter[Any]
     group_type: type[Any]
     reflectors: tuple[Reflector[Any], ...]
-    prepare: Callable[[], Coroutine[None, None, None]] | None = None
+    background: Sequence[Callable[[], Coroutine[None, None, None]]] = ()
 
 
 def _for_coscheduling(session: ApiSession, tasks: asyncio.TaskGroup) -> _Work:
@@ -61,19 +65,34 @@ def _for_coscheduling(session: ApiSession, tasks: asyncio.TaskGroup) -> _Work:
     return _Work(CUSTOM_POD_GROUP.group_version, ("podgroups/status",), writer, coscheduling.ObservedGroup, reflectors)
 
 
-def _for_volcano(session: ApiSession, tasks: asyncio.TaskGroup, *, groups_for_owners: bool = False) -> _Work:
+def _for_volcano(
+    session: ApiSession,
+    tasks: asyncio.TaskGroup,
+    *,
+    groups_for_owners: bool = False,
+    wait_for_resource_quotas: bool = False,
+) -> _Work:
     version = VOLCANO_POD_GROUP.group_version
     writer = volcano.VolcanoGroupWriter(session, tasks)
     pods = Reflector(session, ListWatch(path="/api/v1/pods", kind=volcano.SmallPod), writer)
     queues = Reflector(session, ListWatch(path=f"/apis/{version}/queues", kind=volcano.ObservedQueue), writer.queues)
-    prepare = partial(create_missing_queues, session, writer.queues.objects)
+    background: list[Callable[[], Coroutine[None, None, None]]] = [
+        partial(create_missing_queues, session, writer.queues.objects)
+    ]
     reflectors: list[Reflector[Any]] = [pods, queues]
+    if wait_for_resource_quotas:
+        events = EventRecorder(session, hostname=socket.gethostname(), qps=_EVENTS_PER_S, burst=_EVENTS_PER_S)
+        admission = QuotaAdmission(writer, session, events)
+        writer.is_admitted = admission.is_admitted
+        groups = ListWatch(path=f"/apis/{version}/podgroups", kind=volcano.ObservedGroup)
+        reflectors.append(Reflector(session, groups, admission))
+        background += events.run, admission.run
     for kind, owner_version in OWNER_VERSIONS.items() if groups_for_owners else ():
         of_owners = OwnerGroupWriter(kind, writer.objects, session, tasks)
         writer.of_owners.append(of_owners)
         owners = ListWatch(path=f"/apis/{owner_version}/{kind.lower()}s", kind=Owner, is_optional=True)
         reflectors.append(Reflector(session, owners, of_owners))
-    return _Work(version, ("podgroups", "queues/status"), writer, volcano.ObservedGroup, tuple(reflectors), prepare)
+    return _Work(version, ("podgroups", "queues/status"), writer, volcano.ObservedGroup, tuple(reflectors), background)
 
 
 APIS: Final[dict[str, Callable[[ApiSession, asyncio.TaskGroup], _Work]]] = {
@@ -82,7 +101,13 @@ APIS: Final[dict[str, Callable[[ApiSession, asyncio.TaskGroup], _Work]]] = {
 }
 
 
-async def operate(source: CredentialSource, apis: Sequence[str], *, groups_for_owners: bool = False) -> None:
+async def operate(
+    source: CredentialSource,
+    apis: Sequence[str],
+    *,
+    groups_for_owners: bool = False,
+    wait_for_resource_quotas: bool = False,
+) -> None:
     """Run until SIGTERM or SIGINT, which kopf handles. If a CRD is deleted, kopf raises, and the process must end.
 
     Raises:
@@ -91,7 +116,11 @@ async def operate(source: CredentialSource, apis: Sequence[str], *, groups_for_o
     keeper = await CredentialKeeper.open(source)
     async with ApiSession(keeper) as session, asyncio.TaskGroup() as tasks:
         renewing = tasks.create_task(keeper.run())
-        makers = APIS | {"volcano": partial(_for_volcano, groups_for_owners=groups_for_owners)}
+        makers = APIS | {
+            "volcano": partial(
+                _for_volcano, groups_for_owners=groups_for_owners, wait_for_resource_quotas=wait_for_resource_quotas
+            )
+        }
         works = [makers[name](session, tasks) for name in dict.fromkeys(apis)]
         for work in works:
             for resource in work.resources:
@@ -101,12 +130,12 @@ async def operate(source: CredentialSource, apis: Sequence[str], *, groups_for_o
         for each in reflectors:
             await each.wait_synced()  # else a restart would report running groups as Pending
         _LOG.info("synced: %d objects", sum(len(each.store) for each in reflectors))
-        preparing = [tasks.create_task(work.prepare()) for work in works if work.prepare]
+        background = [tasks.create_task(run()) for work in works for run in work.background]
         registry = _registry(session)
         for work in works:
             _follow_groups(registry, work)
         await kopf.operator(registry=registry, settings=_settings(), standalone=True, clusterwide=True)
-        await end(renewing, *watching, *preparing)
+        await end(renewing, *watching, *background)
 
 
 async def _wait_for_definition(session: Api, group_version: str, resource: str) -> None:

@@ -1,14 +1,15 @@
 """The status of Volcano's PodGroups and Queues. The structs have only the fields that it needs.
 
 Volcano's job controller and Kubeflow's operators create no pod while a PodGroup is Pending. Berth needs the pods to
-decide on quota and nodes together, so a group becomes Inqueue at once, unless its queue is closed.
+decide on quota and nodes together, so a group becomes Inqueue at once, unless its queue is closed. With
+``--wait-for-resource-quotas``, a group without pods also waits for `QuotaAdmission`.
 
 Source: volcano-sh/volcano pkg/scheduler/framework/session.go, for the meaning of the phases.
 """
 
 import asyncio
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from berth.api.groups import SucceededMeta
 from berth.api.meta import ApiStruct, ObjectMeta
@@ -25,6 +26,7 @@ from berth.process.operator.status_writer import GroupWriter, StatusWriter
 
 class _PodSpec(ApiStruct, frozen=True):
     node_name: str = ""
+    restart_policy: str = ""
 
 
 class _PodCondition(ApiStruct, frozen=True):
@@ -44,6 +46,10 @@ class SmallPod(ApiStruct, frozen=True):
     spec: _PodSpec = _PodSpec()
     status: _PodStatus = _PodStatus()
 
+    @property
+    def has_finished(self) -> bool:
+        return self.status.phase in ("Succeeded", "Failed")
+
 
 class GroupStatus(ApiStruct, frozen=True, omit_defaults=False):
     """The status of a PodGroup. Zeros are encoded, so that a patch resets the counts."""
@@ -62,6 +68,10 @@ class ObservedGroup(ExistingGroup, frozen=True):
     @property
     def queue_key(self) -> Key:
         return "", self.spec.queue or DEFAULT_QUEUE
+
+    @property
+    def min_pods(self) -> int:
+        return max(1, self.spec.min_member)
 
 
 class QueueCounts(ApiStruct, frozen=True, omit_defaults=False):
@@ -98,6 +108,7 @@ class VolcanoGroupWriter(GroupWriter[ObservedGroup, SmallPod]):
         queues: writes that of the Queues.
         of_owners: these create and patch PodGroups, so they hear of each change.
         phases: the phases that the groups show, by the key of their queue.
+        is_admitted: returns whether a group without pods may leave the phase Pending.
     """
 
     path = f"/apis/{GROUP_VERSION}/namespaces/{{namespace}}/podgroups/{{name}}"  # Volcano defines no subresource
@@ -107,12 +118,17 @@ class VolcanoGroupWriter(GroupWriter[ObservedGroup, SmallPod]):
         self.queues = QueueWriter(self, session, tasks, clock)
         self.of_owners: list[OwnerGroupWriter] = []
         self.phases: dict[Key, dict[Key, str]] = {}
+        self.is_admitted: Callable[[ObservedGroup], bool] = lambda _: True
 
     def group_name(self, pod: SmallPod) -> str:
         return CUSTOM_FORMS[Form.VOLCANO].name_in(pod.metadata) or owner_group_name(pod.metadata)
 
     def status_of(self, key: Key, obj: ObservedGroup) -> GroupStatus:
-        return group_status(obj, self.members(key), is_closed=self.queues.is_closed(obj.queue_key))
+        pods = self.members(key)
+        if awaits_admission(obj, pods) and not self.is_admitted(obj):
+            # The terminating pods of a restarted job must not make its new PodGroup Running.
+            return group_status(obj, [pod for pod in pods if not pod.metadata.deletion_timestamp], is_closed=True)
+        return group_status(obj, pods, is_closed=self.queues.is_closed(obj.queue_key))
 
     def object_changed(self, obj: ObservedGroup, *, is_deleted: bool = False) -> None:
         key = obj.metadata.namespace, obj.metadata.name
@@ -165,12 +181,18 @@ class QueueWriter(StatusWriter[ObservedQueue]):
                 self._groups.check(group_key)
 
 
+def awaits_admission(group: ObservedGroup, pods: Sequence[SmallPod]) -> bool:
+    """Return whether a group is Pending and has no pods, other than those left from an earlier run."""
+    is_pending = group.status.phase in ("", "Pending")
+    return is_pending and all(pod.has_finished or pod.metadata.deletion_timestamp for pod in pods)
+
+
 def group_status(group: ObservedGroup, pods: Sequence[SmallPod], *, is_closed: bool) -> GroupStatus:
-    """Compute the status of a group. *is_closed* is the state of its queue."""
+    """Compute the status of a group. With *is_closed*, a Pending group does not become Inqueue."""
     members = [pod for pod in pods if not pod.metadata.deletion_timestamp]  # stopping a pod changes its phase
     counts = Counter(pod.status.phase for pod in members)
     before = group.status.phase
-    minimum = max(1, group.spec.min_member)
+    minimum = group.min_pods
     has_ended = counts["Succeeded"] + counts["Failed"] == len(members)
     if has_ended and (len(members) >= minimum or before == "Completed"):
         phase = "Completed"
