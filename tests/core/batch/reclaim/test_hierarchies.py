@@ -20,8 +20,8 @@ from berth.api.json_objects import merge_patch
 class Hierarchy(Teams):
     """Volcano's Queues, named by their paths: `a-b` is a child of `a`. Each leaf has a namespace of its name."""
 
-    def __init__(self, nodes, guarantees):
-        super().__init__(*nodes, profile=quota_profile(queuesFrom="Volcano"))
+    def __init__(self, nodes, guarantees, **args):
+        super().__init__(*nodes, profile=quota_profile(queuesFrom="Volcano", **args))
         self._numbers = count()
         for name, guarantee in guarantees.items():
             spec = {} if guarantee is None else {"deserved": quantities(guarantee)}
@@ -139,10 +139,27 @@ def test_a_job_reclaims_from_two_levels_at_once(is_gang):
     tape.check()
 
 
-def test_an_outsider_is_evicted_before_a_younger_sibling_that_would_reclaim_from_it():
+@pytest.mark.parametrize(
+    ("policy", "department_cpus", "victim"),
+    [
+        pytest.param("PreemptLowerPriority", 9, "outside", id="the sibling would reclaim"),
+        pytest.param("Never", 9, "dept-sibling", id="the sibling may not preempt"),
+        pytest.param("PreemptLowerPriority", 3, "dept-sibling", id="the department has no CPU left"),
+    ],
+)
+def test_an_outsider_precedes_a_younger_sibling_only_to_avoid_a_cascade(policy, department_cpus, victim):
     cluster = Hierarchy([24], {"dept": 16, "dept-idle": 8, "dept-sibling": 8, "outside": 8})
-    cluster.start_pods("outside", 3, 4).settle(3600).start_pods("dept-sibling", 3, 4)
-    assert cluster.start_pods("dept-idle", 1, 4).replace_victims().victims() == {"outside": 1}
+    cluster.set_queue("dept", deserved={"cpu": department_cpus})
+    requests = {GPU: 4, "cpu": 1}
+    cluster.start_pods("outside", 3, requests).settle(3600)
+    cluster.start_pods("dept-sibling", 3, requests, preemptionPolicy=policy)
+    assert cluster.start_pods("dept-idle", 1, requests).victims() == {victim: 1}
+
+
+def test_strict_lets_no_borrower_evict_an_outsider_beside_free_gpus():
+    cluster = Hierarchy([32], {"dept": 8, "dept-team": 4, "outside": 8}, strict=True)
+    cluster.start_pods("dept-team", 1, 1, priority=-1).start_pods("outside", 15)
+    assert cluster.start_pods("dept-team", 1, 6).settle(20).evicted == []
 
 
 @pod_or_gang
@@ -150,6 +167,7 @@ def test_a_parent_gets_no_more_than_its_own_guarantee_from_outsiders(is_gang):
     cluster = department(guarantee=12)
     cluster.arrive(*the_job(cluster, is_gang)).settle(60)
     assert (cluster.bound("job"), cluster.evicted) == ({}, [])
+    assert any("its parent dept would use more than its own 12" in note for note in cluster.notes.values())
 
 
 @pod_or_gang

@@ -47,3 +47,11 @@ def test_a_job_of_two_gpus_evicts_two_gpus(shape, excess, free_gpus):
 def test_a_pod_that_cannot_preempt_waits_beside_free_gpus(fields):
     teams = strict_teams(16, 0).arrive(a_team_pod("a", "new", **fields)).settle(20)
     assert (teams.evicted, teams.bound("new")) == ([], {})
+
+
+def test_an_elastic_gang_preempts_without_exceeding_the_total():
+    teams = strict_teams(16, 0)
+    teams.arrive(*(merge_patch(each, {"spec": {"priority": 10}}) for each in teams.gang("a", "urgent", 2, 8)))
+    for _ in range(6):
+        assert len(teams.end_victims().settle(15).bound()) == 6
+    assert len(teams.bound("urgent")) == 6

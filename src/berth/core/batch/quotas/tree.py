@@ -51,8 +51,9 @@ class QuotaQueue:
     def guarantee_for(self, descendant: "QuotaQueue") -> Demand:
         """Return the guarantee that caps what a descendant may reclaim from outside this queue.
 
-        An amount that is inherited from the children counts only if the descendant is guaranteed that resource too.
-        Otherwise a sibling's guarantee of 4 CPUs would cap a team that is guaranteed only GPUs.
+        For a resource that its own spec omits, a parent has the sum of its children's guarantees. That sum counts only
+        if the descendant is guaranteed the resource too. Otherwise a sibling's guarantee of 4 CPUs would cap a team
+        that is guaranteed only GPUs.
         """
         named = self.spec.guarantee.keys() | descendant.guarantee.keys()
         return {name: amount for name, amount in self.guarantee.items() if name in named}

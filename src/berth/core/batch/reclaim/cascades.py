@@ -8,8 +8,7 @@ The *headroom* of a queue is the unused part of its guarantee: 4 GPUs in the exa
 the size of a candidate as fractions of the preemptor's request.
 """
 
-from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,43 +19,61 @@ from berth.core.cluster.columns import Amounts, Mask
 _ROUNDING: Final = 1e-9  # ten tenths of a request must add up to the whole request
 
 
-def cascade_tiers(
-    quotas: Quotas, unit: Unit, heights: Amounts, sizes: NDArray[np.float64], is_evictable: Mask, ranks: Amounts
-) -> Amounts:
+class Candidates(NamedTuple):
+    """The running units of other queues, as parallel arrays.
+
+    Attributes:
+        heights: 0 if the candidate's queue is a sibling of the preemptor's queue, 1 if it is in a sibling of the
+            parent, and so on.
+        sizes: the resources that the candidate's eviction frees.
+        is_evictable: the candidate borrows, and its minimum run time is over.
+        may_reclaim: the candidate's `preemptionPolicy` lets its replacement reclaim.
+        ranks: the order of the candidates by all other criteria.
+    """
+
+    heights: Amounts
+    sizes: NDArray[np.float64]
+    is_evictable: Mask
+    may_reclaim: Mask
+    ranks: Amounts
+
+
+def cascade_tiers(quotas: Quotas, preemptor: Unit, candidates: Candidates) -> Amounts:
     """Return a tier for each candidate. Reclaim prefers a lower tier.
 
     The tier is the number of the preemptor's ancestors in which the candidate's replacement could reclaim. Outsiders
     beyond an ancestor's headroom get the last tier, because each of them requires a further victim inside the ancestor.
-
-    Args:
-        quotas: the accounts of all queues.
-        unit: the preemptor.
-        heights: the index in the preemptor's queue path at which each candidate is an outsider; 0 for a sibling.
-        sizes: the resources that each candidate frees.
-        is_evictable: the candidates that borrow, and whose minimum run time is over.
-        ranks: the order of the candidates by all other criteria.
     """
-    path = unit.queue.path
+    path = preemptor.queue.path
+    heights = candidates.heights
+    sizes = candidates.sizes
     tiers = np.zeros_like(heights)
     taken = 0.0  # from the outsiders of higher levels, which uses up the headroom of the lower levels too
     for height in range(heights.max(), heights.min(), -1):
         level = path[height]
-        headroom = _headroom(level, unit, quotas.contested(unit.demand))
-        outsiders = np.flatnonzero((heights == height) & is_evictable)
-        outsiders = outsiders[np.argsort(ranks[outsiders], kind="stable")]
+        headroom = _headroom(level, preemptor)
+        outsiders = np.flatnonzero((heights == height) & candidates.is_evictable)
+        outsiders = outsiders[np.argsort(candidates.ranks[outsiders], kind="stable")]
         taken_before = taken + sizes[outsiders].cumsum() - sizes[outsiders]
         within_headroom = outsiders[taken_before < headroom - _ROUNDING]
         taken += sizes[within_headroom].sum()
         if len(within_headroom):
-            tiers += (heights < height) & (np.minimum(sizes, 1) <= headroom + _ROUNDING)
-        if not quotas.is_due(unit, level):
+            # A replacement needs headroom only for what the preemptor has taken from it: at most the whole request.
+            replacement_fits = np.minimum(sizes, 1) <= headroom + _ROUNDING
+            tiers += (heights < height) & candidates.may_reclaim & replacement_fits
+        if not quotas.is_due(preemptor, level):
             is_beyond_headroom = heights == height
             is_beyond_headroom[within_headroom] = False
             tiers[is_beyond_headroom] = len(path)
     return tiers
 
 
-def _headroom(level: QuotaQueue, unit: Unit, resources: Sequence[str]) -> float:
-    guaranteed = (name for name in resources if name in level.guarantee)
+def _headroom(level: QuotaQueue, preemptor: Unit) -> float:
+    """Return the headroom of the scarcest guaranteed resource that the preemptor requests."""
     used = level.use.amounts
-    return min(((level.guarantee[name] - used.get(name, 0)) / unit.demand[name] for name in guaranteed), default=0.0)
+    fractions = (
+        (guaranteed - used.get(name, 0)) / preemptor.demand[name]
+        for name, guaranteed in level.guarantee_for(preemptor.queue).items()
+        if preemptor.demand.get(name)
+    )
+    return min(fractions, default=0.0)

@@ -30,17 +30,18 @@ from berth.api.meta import PodUid
 from berth.core.batch.quotas.ledger import Charge
 from berth.core.batch.quotas.quotas import QuotaQueue, Unit, quotas_of
 from berth.core.batch.reclaim.allowance import exceeded
-from berth.core.batch.reclaim.cascades import cascade_tiers
+from berth.core.batch.reclaim.cascades import Candidates, cascade_tiers
 from berth.core.batch.reclaim.loans import Loans
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.columns import Amounts, Mask
 from berth.core.cluster.preemption_policy import Preemptor
+from berth.core.framework.preemption.eligibility import NEVER
 
 _START_S: Final = 60.0  # each start costs about this much, so the size decides between units that have just started
 _STEPS_PER_DOUBLING: Final = 8  # work within 9 % counts as equal, so that the number of victims and gangs decides
 _STEPS_WORTH_A_RACK: Final = 5  # work within 54 % counts as equal for a gang that is placed close, so that racks decide
 _NO_PRIORITY: Final = -(2**32)  # below all others
-_CASCADE: Final = 2  # the row before which that criterion is inserted
+_CASCADE: Final = 2  # the row of the criteria before which the cascade tiers are inserted
 _WORK: Final = 3  # the row of the criteria
 
 
@@ -144,7 +145,10 @@ class Lenders:
             sizes = np.maximum(sizes, amounts / unit.demand[name])
         is_evictable = np.concatenate([lender.is_borrowed & lender.loans.old_enough(now_s) for lender in lenders])
         is_evictable &= sizes > 0
-        return cascade_tiers(self._quotas, unit, np.repeat(heights, counts), sizes, is_evictable, positions)
+        specs = (placed.pods[0].pod.spec for lender in lenders for placed in lender.loans.units)
+        may_reclaim = np.array([spec.preemption_policy != NEVER for spec in specs], dtype=np.bool_)
+        candidates = Candidates(np.repeat(heights, counts), sizes, is_evictable, may_reclaim, positions)
+        return cascade_tiers(self._quotas, unit, candidates)
 
     def _criteria(self, unit: Unit, lender: Lender, now_s: float) -> np.ndarray:
         quotas = self._quotas

@@ -260,7 +260,11 @@ class QuotaPolicy(PriorityPolicy):
         def are_too_many(further: list[PodInfo], count: int) -> bool:
             chosen = [*served.values(), *further[:count]]
             unit = quotas.unit_of(with_whole_segments(group, members, chosen) if group else chosen)
-            return unit is not None and bool(quotas.over_limit(unit) or self._coverage(unit) != coverage)
+            if unit is None:
+                return False
+            if quotas.over_total(unit) and not quotas.is_due(unit) and not self._cluster.groups.repeats_0_7:
+                return True
+            return bool(quotas.over_limit(unit) or self._coverage(unit) != coverage)
 
         for equals in _by_spec(members)[:_MOST_SERVED_SPECS]:
             if starts_singly and quotas.due_levels_of(needed) and not quotas.due_levels_of(equals[:1]):
@@ -292,10 +296,19 @@ class QuotaPolicy(PriorityPolicy):
         helping = [lender for lender in lenders if (lender.loans.helping(lacks) & lender.is_offered).any()]
         until_s = min((lender.next_old_enough_s(lacks, preemptor.now_s) for lender in lenders), default=math.inf)
         text = reclaim_texts.due(unit, has_lenders=bool(helping) or math.isfinite(until_s), until_s=until_s)
+        if math.isinf(until_s) and (ancestor := self._blocking_ancestor(unit, levels)):
+            text = reclaim_texts.beyond_parent(unit, ancestor)
         is_borrowed = self._quotas.ownership.is_borrowed
         if any(is_borrowed(uid, lender.branch) for lender in helping for uid in self._cluster.assumed_uids):
             until_s = min(until_s, preemptor.now_s + _BINDING_S)
         return Obstacle(text, until_s)
+
+    def _blocking_ancestor(self, unit: Unit, levels: Sequence[QuotaQueue]) -> QuotaQueue | None:
+        """Return the lowest ancestor whose exhausted guarantee keeps a unit from reclaiming outside that ancestor."""
+        if self._cluster.groups.repeats_0_7 or unit.queue not in levels:
+            return None
+        exhausted = (level for level in unit.queue.path if level not in levels and exceeded_by(unit, level))
+        return next((level for level in exhausted if any(self._quotas.reclaimable(unit, [level]))), None)
 
     def _spare_owned(self, unit: Unit, pods: PlacedPods, may_evict: Mask) -> None:
         """Take out of *may_evict* the owned units of the own queue that would be due again once *unit* has their room.

@@ -11,7 +11,7 @@ from typing import Final
 from berth.api.quotas import CLASS_RESOURCE_SUFFIX, model_in
 from berth.api.requests import PODS, quantity_text
 from berth.core.batch.quotas.demand import is_device
-from berth.core.batch.quotas.quotas import Demand, Unit
+from berth.core.batch.quotas.quotas import Demand, QuotaQueue, Unit
 from berth.core.batch.reclaim.loans import exceeded_by
 from berth.core.cluster.preemption_policy import Reclaim
 from berth.core.cluster.wait_causes import Wait
@@ -42,6 +42,14 @@ def due(unit: Unit, *, has_lenders: bool, until_s: float) -> str:
         end = dt.datetime.fromtimestamp(math.ceil(until_s), dt.UTC)
         reason = f"borrowed pods are within their minimum run time until {end:%Y-%m-%dT%H:%M:%SZ}"
     return f"Queue {unit.queue.name} is within its guarantee, but {reason}"
+
+
+def beyond_parent(unit: Unit, ancestor: QuotaQueue) -> str:
+    amounts = _amounts(ancestor.guarantee, exceeded_by(unit, ancestor))
+    return (
+        f"Queue {unit.queue.name} is within its guarantee, but its parent {ancestor.name} would use more than its own "
+        f"{amounts}, and too few pods inside that parent can be reclaimed"
+    )
 
 
 def reclaim_of(taker: Unit | None, victim: Unit | None) -> Reclaim | None:

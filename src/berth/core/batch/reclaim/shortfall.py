@@ -76,7 +76,8 @@ def may_preempt(cluster: Cluster, refusal: Refusal) -> bool:
         return False
     path = unit.queue.path
     has_victims = bool(quotas.less_important(unit))
-    has_victims = has_victims or any(quotas.is_due(unit, level) for level in path[: len(path) - len(excess.queue.path)])
+    if not has_victims and excess.rule is not Rule.TOTAL:
+        has_victims = any(quotas.is_due(unit, level) for level in path[: len(path) - len(excess.queue.path)])
     return has_victims and bool(shortfall_of(cluster, unit))
 
 
@@ -95,7 +96,7 @@ def shortfall_of(cluster: Cluster, unit: Unit, guarantees: Sequence[tuple[QuotaQ
     bounds = [(at, name, limit, 0) for at in unit.queue.path for name, limit in at.spec.limit.items()]
     bounds += quotas.reserved_bounds(unit)
     if quotas.strict and not quotas.is_due(unit) and not cluster.groups.repeats_0_7:
-        bounds += [(quotas.root, name, bound, 0) for name, bound in _strict_bounds(cluster, unit)]
+        bounds += [(unit.queue, name, bound, 0) for name, bound in _strict_bounds(cluster, unit)]
     due_at = [at for at, _ in guarantees]
     for at, guarantee in guarantees:
         bounds += [(at, name, amount, unit.rest.get(name, 0)) for name, amount in guarantee.items()]
@@ -115,18 +116,19 @@ def shortfall_of(cluster: Cluster, unit: Unit, guarantees: Sequence[tuple[QuotaQ
 
 
 def _strict_bounds(cluster: Cluster, unit: Unit) -> Iterator[tuple[str, int]]:
-    """Yield the total usage of each resource that `strict` allows after a preemption.
+    """Yield the usage of each resource that `strict` allows the preemptor's queue after the preemption.
 
-    The usage can exceed the sum of all guarantees, because a guaranteed pod starts on a free node without reclaiming.
-    A preemptor need not clear that excess. It frees at most the part of its request that exceeds its own guarantee.
+    The total usage can exceed the sum of all guarantees, because a guaranteed pod starts on a free node without
+    reclaiming. A preemptor need not clear that excess: its queue may keep its present usage, or its guarantee.
     """
     quotas = quotas_of(cluster)
     queue = unit.queue
-    leaving = filter(None, map(quotas.charge_of, cluster.preemptions.leaving))
-    used = quotas.root.use.without([charge.load for charge in leaving]).amounts
+    leaving = list(filter(None, map(quotas.charge_of, cluster.preemptions.leaving)))
+    total_usage = quotas.root.use.without([charge.load for charge in leaving]).amounts
+    own_usage = queue.use.without([charge.load for charge in leaving if charge.queue is queue]).amounts
     for name, total in quotas.total_guarantees(unit.demand):
-        unused_guarantee = max(0, queue.guarantee.get(name, 0) - queue.use.amounts.get(name, 0))
-        yield name, max(total, used.get(name, 0) + unused_guarantee)
+        unused = max(0, total - total_usage.get(name, 0))
+        yield name, max(queue.guarantee.get(name, 0), own_usage.get(name, 0) + unused)
 
 
 def _is_over_limit(cluster: Cluster, refusal: Refusal) -> bool:

@@ -60,7 +60,7 @@ class QuotaRules:
 
     @property
     def needs_victims_inside_ancestor(self) -> bool:
-        """True if some level covers the preemptor only after it has reclaimed inside that level, on whatever nodes."""
+        """True if an ancestor's guarantee covers the preemptor only after it has reclaimed inside that ancestor."""
         return any(level not in self._levels_after_preemption for level in self.levels)
 
     def lends_freely(self, branch: QuotaQueue) -> bool:
