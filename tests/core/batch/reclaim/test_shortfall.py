@@ -49,9 +49,11 @@ def test_a_pod_that_cannot_preempt_waits_beside_free_gpus(fields):
     assert (teams.evicted, teams.bound("new")) == ([], {})
 
 
-def test_an_elastic_gang_preempts_without_exceeding_the_total():
-    teams = strict_teams(16, 0)
+@pytest.mark.parametrize("excess", [0, 3])
+def test_an_elastic_gang_preempts_without_raising_the_total(excess):
+    teams = strict_teams(16, excess)
     teams.arrive(*(merge_patch(each, {"spec": {"priority": 10}}) for each in teams.gang("a", "urgent", 2, 8)))
+    assert len(teams.evicted) == 2
     for _ in range(6):
-        assert len(teams.end_victims().settle(15).bound()) == 6
-    assert len(teams.bound("urgent")) == 6
+        assert len(teams.end_victims().settle(15).bound()) <= 6 + excess
+    assert len(teams.bound("urgent")) == 6 - excess

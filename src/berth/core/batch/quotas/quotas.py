@@ -364,34 +364,28 @@ class Quotas(Accounts):
         if not self.strict or self._replaces_victims(unit):
             return None
         used, added = self._booked_with(unit, self.root, self._placed_among(without))
-        if peers := self._nominated_peers(unit):
-            used = Counter(used) + Counter(self.requests_of(peers))
         for name, total in self.total_guarantees(added):
             if used.get(name, 0) + added[name] > total:
                 return Excess(self.root, name, used.get(name, 0), added[name], total, Rule.TOTAL)
         return None
 
-    def _nominated_peers(self, unit: Unit) -> list[PodInfo]:
-        """Return the other nominated members of the gang being placed, whose nominations the search has suspended.
-
-        These members are exempt from `strict`, so no further member may take the quota that their victims have freed.
-        """
-        if self.gang is None or not self.gang.promised or self._cache.groups.repeats_0_7:
-            return []
-        others = self.gang.promised.difference(pod.uid for pod in unit.pods)
-        return [pod for pod in self.gang.members if pod.uid in others and pod.uid not in self._ledger.charges]
+    def is_above_minimum(self, unit: Unit) -> bool:
+        group = self._cache.group_of(unit.pods[0].pod)
+        return group is not None and not group.missing
 
     def _replaces_victims(self, unit: Unit) -> bool:
         """Return True if a unit is choosing victims, or is nominated and its own queue's victims have terminated.
 
         Such a unit is exempt from `strict`, because the total usage may have exceeded the bound before it preempted.
+        Members above a gang's minimum are never exempt, because several of them could start on one nomination.
         """
         if self._cache.groups.repeats_0_7:
             return False
         if not self.has_limits:  # a what-if, whose victims are checked against the bound afterwards
             return True
-        nominated_members = self.gang.promised if self.gang else ()
-        if not all(pod.uid in nominated_members or self._cache.nominations.node_of(pod.uid) for pod in unit.pods):
+        is_nominated = all(self._cache.nominations.node_of(pod.uid) for pod in unit.pods)
+        is_gang_nominated = self.gang is not None and bool(self.gang.promised)  # its search suspends the nominations
+        if self.is_above_minimum(unit) or not (is_nominated or is_gang_nominated):
             return False
         preemptions = self._cache.preemptions
         return not any(

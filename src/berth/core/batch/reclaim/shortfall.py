@@ -119,7 +119,8 @@ def _strict_bounds(cluster: Cluster, unit: Unit) -> Iterator[tuple[str, int]]:
     """Yield the usage of each resource that `strict` allows the preemptor's queue after the preemption.
 
     The total usage can exceed the sum of all guarantees, because a guaranteed pod starts on a free node without
-    reclaiming. A preemptor need not clear that excess: its queue may keep its present usage, or its guarantee.
+    reclaiming. A preemptor need not clear that excess: its queue may keep its present usage, or its guarantee. Only a
+    member above its gang's minimum must clear the excess, because `Quotas.over_total` would reject it otherwise.
     """
     quotas = quotas_of(cluster)
     queue = unit.queue
@@ -127,7 +128,9 @@ def _strict_bounds(cluster: Cluster, unit: Unit) -> Iterator[tuple[str, int]]:
     total_usage = quotas.root.use.without([charge.load for charge in leaving]).amounts
     own_usage = queue.use.without([charge.load for charge in leaving if charge.queue is queue]).amounts
     for name, total in quotas.total_guarantees(unit.demand):
-        unused = max(0, total - total_usage.get(name, 0))
+        unused = total - total_usage.get(name, 0)
+        if not quotas.is_above_minimum(unit):
+            unused = max(0, unused)
         yield name, max(queue.guarantee.get(name, 0), own_usage.get(name, 0) + unused)
 
 
