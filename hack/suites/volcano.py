@@ -27,15 +27,32 @@ FORM = VolcanoGroups()
 PODS = "/api/v1/namespaces/default/pods"
 QUEUES = f"/apis/{FORM.api_version}/queues"
 URGENT = "urgent"  # a PriorityClass
-CONTROLLERS = "deployment,replicaset,statefulset,job,garbagecollector"
+CONTROLLERS = "deployment,replicaset,statefulset,job,garbagecollector,resourcequota"
+
+
+class Operator(contextlib.ExitStack):
+    """The process of `berth operator`, which a case can restart with additional flags."""
+
+    def __init__(self, folder, flags):
+        super().__init__()
+        self._folder = folder
+        self._flags = flags
+        self._starts = 0
+
+    def restart(self, *extra_flags):
+        self.close()
+        self._starts += 1
+        process = SchedulerProcess(self._folder, *self._flags, *extra_flags, name=f"operator-{self._starts}")
+        self.enter_context(process).wait_synced()
 
 
 class Cluster:
     """The objects of one case. The name of a pod begins with that of its job, and goes on with that of its task."""
 
-    def __init__(self, plane, manager):
+    def __init__(self, plane, manager, operator):
         self.api = plane.client()
         self.manager = manager
+        self.operator = operator
         self._paths = []
 
     def create(self, obj):
@@ -298,6 +315,44 @@ def priority_in_a_full_queue(pods, cluster):
     cluster.stays(cluster.runs("high", pods))
 
 
+def gangs_in_a_resource_quota(cluster, *, restarts=False):
+    """Four Jobs of 8 GPUs are submitted at once into a ResourceQuota of 8 GPUs. They run one after another."""
+    flag = "--wait-for-resource-quotas"
+    quota = {
+        "apiVersion": "v1",
+        "kind": "ResourceQuota",
+        "metadata": {"name": "team", "namespace": "default"},
+        "spec": {"hard": {f"requests.{GPU}": "8"}},
+    }
+    names = [f"train-{number}" for number in range(4)]
+    cluster.node(8)
+    cluster.queue("team", capability=8)
+    cluster.create(quota)
+    cluster.until(lambda: cluster.api.get(object_path(quota)).get("status", {}).get("used"), "the quota's status")
+    cluster.operator.restart(flag)
+
+    def admitted_count():
+        phases = [group.get("status", {}).get("phase") for group in cluster.api.items(FORM.path)]
+        return phases.count("Inqueue") + phases.count("Running")
+
+    try:
+        for name in names:
+            cluster.job(name, "team", a_task("worker", 8))
+        for _ in names:
+            cluster.until(admitted_count, "an admitted PodGroup")
+            if restarts:
+                cluster.operator.restart(flag)
+            running = cluster.runs("train", 8)
+            assert admitted_count() == 1, "several PodGroups are admitted"
+            for name in running.values():
+                cluster.set_phase(name, "Succeeded")
+        cluster.until(lambda: all(cluster.job_phase(name) == "Completed" for name in names), "four completed Jobs")
+        events = cluster.api.items("/api/v1/events", {"fieldSelector": "reason=WaitingForResourceQuota"})
+        assert events, "no event explains the wait"
+    finally:
+        cluster.operator.restart()
+
+
 CASES = {
     **{
         each.__name__.replace("_", "-"): each
@@ -309,15 +364,17 @@ CASES = {
     **{f"annotated-{kind.lower()}": partial(annotated_workload, kind) for kind in ("Deployment", "StatefulSet", "Job")},
     "urgent-pod-in-a-full-queue": partial(priority_in_a_full_queue, 1),
     "urgent-gang-in-a-full-queue": partial(priority_in_a_full_queue, 2),
+    "resource-quota": gangs_in_a_resource_quota,
+    "resource-quota-with-restarts": partial(gangs_in_a_resource_quota, restarts=True),
 }
 
 
-def run_cases(plane, manager, berth, names):
+def run_cases(plane, manager, operator, berth, names):
     """Return the names of the cases that fail."""
     failed = []
     for name in names:
         print(name, flush=True)
-        cluster = Cluster(plane, manager)
+        cluster = Cluster(plane, manager, operator)
         try:
             CASES[name](cluster)
         except (AssertionError, TimeoutError) as error:
@@ -344,7 +401,8 @@ def main():
         plane.client().create({**head, "metadata": {"name": URGENT}, "value": 9})
         flags = "operator", "--api=volcano", f"--kubeconfig={plane.admin_kubeconfig}"
         flags += ("--groups-for-owners",) * options.groups_for_owners
-        stack.enter_context(SchedulerProcess(plane.folder, *flags, name="operator")).wait_synced()
+        operator = stack.enter_context(Operator(plane.folder, flags))
+        operator.restart()
         config = {
             "profiles": [{"schedulerName": "volcano", **quota_profile("VolcanoGangs", queuesFrom="Volcano")}],
             "clientConnection": {"kubeconfig": str(plane.admin_kubeconfig)},
@@ -354,7 +412,7 @@ def main():
         berth = SchedulerProcess(plane.folder, "--secure-port=0", "--leader-elect=false", config=config)
         stack.enter_context(berth).wait_synced()
         names = [each for each in CASES if each.startswith("annotated") or not options.groups_for_owners]
-        failed = run_cases(plane, manager, berth, options.case or names)
+        failed = run_cases(plane, manager, operator, berth, options.case or names)
     print(f"failed: {', '.join(failed)}" if failed else "all cases have passed")
     return int(bool(failed))
 
