@@ -20,7 +20,7 @@ TOOLS := .venv/.installed
 FOR_DOCS := .venv/.docs
 RELEASE_TOOLS := .venv/.release
 
-.PHONY: help env runtime demo sandbox kind test test-all test-slow seeds timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream chaos requeue reload moves stories beside kueue karpenter volcano operators model-example soak fuzz bench manifests reference docs docs-serve image lock lowest newest prepare release release-check publish released clean
+.PHONY: help env runtime demo sandbox kind test test-all test-slow seeds timed check fix lint types imports unit envtest compat record e2e e2e-shell e2e-upstream e2e-volcano chaos requeue reload moves stories beside kueue karpenter volcano operators model-example soak fuzz bench manifests reference docs docs-serve image lock lowest newest prepare release release-check publish released clean
 
 help: ## this list
 	@for target in $(COMMON); do $(DESCRIBED) | grep "^$$target "; done
@@ -152,6 +152,9 @@ E2E = $(BIN)/python -m e2e --cluster=$(CLUSTER) --k8s=$(K8S) $(if $(IMAGE),--ima
 e2e-upstream: env ## the reference's own end-to-end suite with Berth, and with kube-scheduler beside it
 	@$(BIN)/python -m e2e.upstream --k8s $(K8S) $(ARGS)
 
+e2e-volcano: env ## Volcano's own end-to-end suites with Berth; builds them once with Go; e2e/volcano/README.md
+	@$(BIN)/python -m e2e.volcano --k8s $(K8S) $(ARGS)
+
 chaos: env ## kill, cut off, delay and lie, and see that no pod is lost; `make chaos SEED=7`
 	@$(BIN)/python -m hack.suites.chaos --seed $(SEED) --kubernetes $(K8S) $(ARGS)
 
@@ -253,6 +256,7 @@ release-check: $(RELEASE_TOOLS) ## whether this commit can be released, with the
 	@$(MAKE) --no-print-directory test-slow MARKS=repeated
 	@$(MAKE) --no-print-directory stories SEED=230 ARGS='--seeds 100'
 	@$(MAKE) --no-print-directory e2e-upstream ARGS='--quick --scheduler berth'
+	@$(MAKE) --no-print-directory e2e-volcano
 	@$(MAKE) --no-print-directory release
 
 publish: ## push the images and the chart of `make release` to their registry; needs buildah

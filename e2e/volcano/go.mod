@@ -1,5 +1,6 @@
-// The pins of Volcano's controller manager and scheduler. To move them, edit the replacements, and run:
+// The pins of Volcano's programs and end-to-end suites. To move them, edit the replacements, and run:
 // go get volcano.sh/volcano@VERSION && go mod tidy
+// go list -mod=mod -deps -test volcano.sh/volcano/test/e2e/{schedulingbase,schedulingaction,hypernode,jobp,jobseq}
 // Volcano requires some modules as v0.0.0, and its own replacements do not count here.
 module volcano
 
@@ -41,6 +42,9 @@ require (
 	github.com/google/gnostic-models v0.7.0 // indirect
 	github.com/google/go-cmp v0.7.0 // indirect
 	github.com/google/uuid v1.6.0 // indirect
+	github.com/hashicorp/errwrap v1.1.0 // indirect
+	github.com/hashicorp/go-multierror v1.1.1 // indirect
+	github.com/imdario/mergo v0.3.16 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/josharian/intern v1.0.0 // indirect
 	github.com/json-iterator/go v1.1.12 // indirect
@@ -95,6 +99,7 @@ require (
 	k8s.io/klog/v2 v2.130.1 // indirect
 	k8s.io/kube-openapi v0.0.0-20250710124328-f3f2b991d03b // indirect
 	k8s.io/kube-scheduler v0.0.0 // indirect
+	k8s.io/kubelet v0.34.4 // indirect
 	k8s.io/metrics v0.34.1 // indirect
 	k8s.io/mount-utils v0.0.0 // indirect
 	k8s.io/utils v0.0.0-20250604170112-4c0f3b243397 // indirect
@@ -143,4 +148,5 @@ replace volcano.sh/apis => volcano.sh/apis v1.14.1
 tool (
 	volcano.sh/volcano/cmd/controller-manager
 	volcano.sh/volcano/cmd/scheduler
+	volcano.sh/volcano/cmd/webhook-manager
 )
