@@ -56,7 +56,7 @@ def judge_size(hold: Hold) -> Iterator[Violation]:
         yield Violation("hold too small", f"{dict(hold.demand)} is held for {names(hold.unit.pods)}")
 
 
-def _may_reclaim(snapshot: Snapshot, pod: Pod, older: Amounts) -> bool:
+def could_reclaim(snapshot: Snapshot, pod: Pod, older: Amounts) -> bool:
     """Say whether the unit of a pod may be due after an *older* job, while another queue runs pods that it may lose."""
     if pod.is_crash_looping:
         return False
@@ -121,8 +121,8 @@ def _may_pass(snapshot: Snapshot, hold: Hold, pod: Pod, bound_with: Collection[s
     if pod.priority == holder.priority and is_older and not holder.returns_before(pod):
         return True  # it or its group has waited longer
     if pod.queue == holder.queue:  # else the hold would make it evict in another queue
-        return bool(pod.queue) and not hold.at and _may_reclaim(snapshot, pod, _surely_older(hold, pod))
-    if pod.queue and not hold.at and _may_reclaim(snapshot, pod, Amounts()):  # also without less important pods
+        return bool(pod.queue) and not hold.at and could_reclaim(snapshot, pod, _surely_older(hold, pod))
+    if pod.queue and not hold.at and could_reclaim(snapshot, pod, Amounts()):  # also without less important pods
         return True
     demand = pod.demand | (group.min_resources if group and not group.running else Amounts())
     is_due = any(

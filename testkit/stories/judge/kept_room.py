@@ -7,7 +7,8 @@ exceptions are a higher priority, a gang that lacks members too, reclaim, a lost
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from testkit.stories.judge.snapshot import Pod, Snapshot, names, total
+from testkit.stories.judge.holds import could_reclaim
+from testkit.stories.judge.snapshot import Amounts, Pod, Snapshot, names, total
 from testkit.stories.judge.units import fits
 from testkit.stories.judge.violation import Violation
 
@@ -39,6 +40,8 @@ class KeptRooms:
             kept = [it for it in lost if (it.node, it.queue) == (node, pod.queue) and it.priority >= pod.priority]
             group = snapshot.groups.get(key)
             if kept and group and not group.is_crash_looping and now_s < lost_s + _SURELY_KEPT_S:
+                if pod.queue and not group.members and could_reclaim(snapshot, pod, Amounts()):
+                    continue  # as the manual says, a gang without pods yields to a job that would otherwise reclaim
                 used = total(other for other in (*snapshot.bound, *kept) if other.node == node)
                 if not fits(pod.demand, used, snapshot.nodes[node].offered):
                     yield Violation("kept room", f"{pod.name} takes the room of the lost {names(kept)}")
