@@ -57,6 +57,7 @@ class Baseline:
             f"{collection}/{item['metadata']['name']}": {key: item[key] for key in ("spec", "data") if key in item}
             for collection in COLLECTIONS
             for item in self._api.items(collection)
+            if (collection, item["metadata"]["name"]) != (QUEUES, "root")  # Volcano's scheduler keeps rewriting it
         }
 
 

@@ -33,6 +33,11 @@ EXCEPTIONS = (
         ("jobseq/queue_job_status.go: Transform from running to unknown",),
     ),
     Expectation(
+        FAILED,
+        "Berth ignores the annotation sla-waiting-time. The spec passes only if the later Job gets all its pods first.",
+        ("schedulingbase/sla.go: sla adjusts job order",),
+    ),
+    Expectation(
         SKIPPED,
         "The spec needs real containers or volumes.",
         (
