@@ -43,6 +43,7 @@ from berth.core.cluster.kinds import PERSISTENT_VOLUME
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.refusals import Refusals
 from berth.core.cluster.room_texts import name_for
+from berth.core.cluster.seniority import is_replacement
 from berth.core.cluster.wait_causes import Wait, WaitCause
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.traits import Checks
@@ -427,6 +428,14 @@ class Batch:
             self._quota_holding.lacks_room(entry)
             self.eviction_delay.plan_attempt(entry)
             self._queue.wake_at(entry, self._crowding.turn_at_s(entry.key))
-            # In backoff, a pod would lose each freed place to a new one, and its sleepers would never get a hold.
-            if not entry.is_group and self._backlog.has_sleepers(entry):
+            if self._skips_backoff(entry):
                 entry.backoff_expiration_s = entry.timestamp_s - 1
+
+    def _skips_backoff(self, entry: QueueEntry) -> bool:
+        """Return True for a pod that lacks only resources, and that later pods must not overtake during a backoff.
+
+        A requeued pod would lose its position, and the pods that are parked behind a pod would never get a reservation.
+        """
+        if entry.is_group or entry not in self._backlog:
+            return False
+        return self._backlog.has_sleepers(entry) or is_replacement(self._parts.cluster.groups, entry.pod)

@@ -72,6 +72,9 @@ class Backlog:
         self._ahead[entry.uid] = ahead
         return ahead.entry
 
+    def __contains__(self, entry: QueueEntry) -> bool:
+        return entry.uid in self._waiters
+
     def has_sleepers(self, entry: QueueEntry) -> bool:
         return entry.uid in self._waiters and bool(self._waiters[entry.uid].sleepers)
 
