@@ -104,6 +104,24 @@ async def test_the_order_holds_while_the_quota_still_counts_a_finished_elastic_j
 
 
 @in_virtual_time
+async def test_a_backlog_of_small_groups_does_not_starve_a_large_one():
+    async with a_namespace() as ns:
+        ns.used = 4
+        ns.group("job", 4, "Running")
+        ns.pod("job")
+        ns.group("a", 8)
+        ns.group("b", 4)
+        ns.group("c", 4)
+        assert await ns.admitted(31 * 60) == "b"
+        ns.pod("b")
+        ns.pod("job", "Succeeded")
+        ns.used = 8
+        await asyncio.sleep(2 * RELEASE_LAG_S)
+        ns.used = 4
+        assert await ns.admitted(20 * 60) == "b"
+
+
+@in_virtual_time
 async def test_groups_that_wait_for_a_service_or_a_closed_queue_block_no_others():
     async with a_namespace() as ns:
         closed = {"metadata": {"name": "closed"}, "status": {"state": "Closed"}}

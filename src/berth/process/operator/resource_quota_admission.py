@@ -4,7 +4,8 @@ Each round first looks at the pods, and then lists the quotas. The API server ch
 the list includes every pod that the round has seen. A watch could lag: the operator might see all 8 pods of a gang
 while the quota still shows 0 of 8 GPUs, and admit a second gang. The quotas are listed only while a group waits.
 
-A restarted operator recognizes admitted groups by their phase, and starts their timeouts again.
+A restarted operator recognizes admitted groups by their phase, and starts their timeouts again. It assumes that each
+of them was admitted at its creation.
 """
 
 import logging
@@ -35,7 +36,7 @@ _REPEAT_EVENT_S: Final = 30 * 60.0  # the API server deletes an event after an h
 
 
 class _Namespace(msgspec.Struct):
-    """The groups of one namespace, as `groups_that_must_wait` takes them."""
+    """The PodGroups of one namespace by state. `groups_that_must_wait` describes the three states."""
 
     waiting: list[Demand] = []
     starting: list[Demand] = []
@@ -57,13 +58,13 @@ class QuotaAdmission:
         self._events = events
         self._clock = clock
         self._groups: dict[Key, tuple[ObservedGroup, Demand]] = {}
-        self._admitted_uids: set[str] = set()
+        self._admitted_s_by_uid: dict[str, float] = {}
         self._start_deadlines_s: dict[Key, float] = {}
         self._recent_jobs: dict[Key, tuple[Demand, float]] = {}  # with the time until which each job counts
         self._next_event_s: dict[Key, float] = {}
 
     def is_admitted(self, group: ObservedGroup) -> bool:
-        return group.metadata.uid in self._admitted_uids
+        return group.metadata.uid in self._admitted_s_by_uid
 
     def updated(self, obj: ObservedGroup) -> None:
         meta = obj.metadata
@@ -73,7 +74,7 @@ class QuotaAdmission:
     def deleted(self, obj: ObservedGroup) -> None:
         key = obj.metadata.namespace, obj.metadata.name
         self._groups.pop(key, None)
-        self._admitted_uids.discard(obj.metadata.uid)
+        self._admitted_s_by_uid.pop(obj.metadata.uid, None)
         self._start_deadlines_s.pop(key, None)
         self._next_event_s.pop(key, None)
 
@@ -94,13 +95,14 @@ class QuotaAdmission:
         if not namespaces:
             return
         limits = await self._reader.limits_by_namespace()
+        wall_s = self._clock.wall_ns() / 1e9
         for namespace, groups in namespaces.items():
             must_wait = groups_that_must_wait(
                 limits.get(namespace, ()),
                 waiting=groups.waiting,
                 starting=groups.starting,
                 jobs=groups.jobs,
-                now_s=self._clock.wall_ns() / 1e9,
+                now_s=wall_s,
             )
             for minimum in groups.waiting:
                 key = namespace, minimum.name
@@ -110,7 +112,7 @@ class QuotaAdmission:
                 if limit := must_wait.get(minimum.name):
                     self._report_wait(key, limit)
                 else:
-                    self._admitted_uids.add(group.metadata.uid)
+                    self._admitted_s_by_uid[group.metadata.uid] = wall_s
                     self._writer.check(key)
 
     def _classify_groups(self) -> dict[str, _Namespace]:
@@ -127,7 +129,9 @@ class QuotaAdmission:
             elif now_s < self._start_deadlines_s.setdefault(key, now_s + START_TIMEOUT_S):
                 namespaces[key[0]].starting.append(minimum)
             if any(not pod.has_finished and pod.spec.restart_policy != "Always" for pod in pods):
-                self._recent_jobs[key] = _estimated_usage(minimum, group.min_pods, len(pods)), now_s + RELEASE_LAG_S
+                admitted_s = self._admitted_s_by_uid.get(group.metadata.uid, minimum.since_s)
+                usage = Demand(minimum.name, admitted_s, _estimated_usage_milli(minimum, group.min_pods, len(pods)))
+                self._recent_jobs[key] = usage, now_s + RELEASE_LAG_S
         # A finished job counts a little longer. Its usage would otherwise look permanent until the quota is updated.
         for key, (usage, until_s) in list(self._recent_jobs.items()):
             if now_s < until_s:
@@ -157,10 +161,9 @@ class QuotaAdmission:
         )
 
 
-def _estimated_usage(minimum: Demand, min_pods: int, pod_count: int) -> Demand:
+def _estimated_usage_milli(minimum: Demand, min_pods: int, pod_count: int) -> dict[str, int]:
     """Scale the minimum of an elastic job to its pods. The operator does not keep the requests of pods in memory."""
-    scaled = {name: milli * max(pod_count, min_pods) // min_pods for name, milli in minimum.amounts_milli.items()}
-    return msgspec.structs.replace(minimum, amounts_milli=scaled)
+    return {name: milli * max(pod_count, min_pods) // min_pods for name, milli in minimum.amounts_milli.items()}
 
 
 def _wait_note(needed_milli: int, limit: Limit) -> str:

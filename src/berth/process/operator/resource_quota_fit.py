@@ -27,10 +27,14 @@ class Limit(msgspec.Struct, frozen=True):
 
 
 class Demand(msgspec.Struct, frozen=True):
-    """The quota that one PodGroup needs or uses, by resource."""
+    """The quota that one PodGroup needs or uses, by resource.
+
+    Attributes:
+        since_s: the creation time of a waiting group, or the admission time of a running job.
+    """
 
     name: str
-    created_s: float
+    since_s: float
     amounts_milli: Mapping[str, int]
 
 
@@ -55,7 +59,7 @@ def groups_that_must_wait(
     for group in starting:
         reserved_milli.update(group.amounts_milli)
     must_wait = {}
-    for group in sorted(waiting, key=lambda group: (group.created_s, group.name)):
+    for group in sorted(waiting, key=lambda group: (group.since_s, group.name)):
         relevant = [limit for limit in limits if group.amounts_milli.get(limit.resource)]
         exceeded = [limit for limit in relevant if not _fits(group, limit, reserved_milli[limit.resource])]
         unreachable = [limit for limit in exceeded if not _fits_after_jobs(group, limit, jobs, now_s)]
@@ -79,6 +83,6 @@ def _expected_finish_s(job: Demand, waiting: Demand) -> float:
     """Return the time at which a waiting group stops expecting a job to finish.
 
     A job may run or restart forever, so the time is limited. A fixed limit would let longer jobs starve the group, so
-    the limit grows: a job that was created 5 hours after the group gets 5 hours.
+    the limit grows: if the group was created at 00:00 and the job was admitted at 05:00, the result is 10:00.
     """
-    return max(job.created_s, waiting.created_s) + max(MIN_BLOCKING_S, job.created_s - waiting.created_s)
+    return max(job.since_s, waiting.since_s) + max(MIN_BLOCKING_S, job.since_s - waiting.since_s)
