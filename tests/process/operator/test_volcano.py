@@ -54,8 +54,26 @@ def a_queue(state):
 @pytest.mark.parametrize(("minimum", "before", "pods", "phase"), CASES.values(), ids=CASES)
 def test_the_phase_of_a_group(minimum, before, pods, phase):
     members = [msgspec.convert({"metadata": {}, **PODS[each]}, SmallPod) for each in pods]
-    status = group_status(a_group(before, minMember=minimum), members, is_closed=False)
+    status = group_status(a_group(before, minMember=minimum), members, is_blocked=False)
     assert msgspec.structs.astuple(status) == (phase, *map(pods.count, "RSF"))
+
+
+@pytest.mark.parametrize(("second_state", "phase"), [("n", "Running"), ("u", "Unknown")])
+@in_virtual_time
+async def test_a_rejection_that_a_nomination_follows_does_not_set_unknown(second_state, phase):
+    def member(uid, state):
+        meta = {"uid": uid, "namespace": "ns", "annotations": {"scheduling.k8s.io/group-name": "g"}}
+        return msgspec.convert({"metadata": meta, **PODS[state]}, SmallPod)
+
+    api = ScriptedApi(lambda _: {})
+    async with asyncio.TaskGroup() as tasks:
+        writer = VolcanoGroupWriter(api, tasks, loop_clock())
+        writer.object_changed(a_group("Running", minMember=2))
+        writer.updated(member("survivor", "R"))
+        writer.updated(member("replacement", "u"))
+        await asyncio.sleep(1)
+        writer.updated(member("replacement", second_state))
+    assert {sent.body["status"]["phase"] for sent in api.sent} == {phase}
 
 
 @in_virtual_time

@@ -10,6 +10,7 @@ Source: volcano-sh/volcano pkg/scheduler/framework/session.go, for the meaning o
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
+from typing import Final
 
 from berth.api.groups import SucceededMeta
 from berth.api.meta import ApiStruct, ObjectMeta
@@ -22,6 +23,9 @@ from berth.kube.reflector import Key
 from berth.kube.session import Api
 from berth.process.operator.owner_groups import OwnerGroupWriter
 from berth.process.operator.status_writer import GroupWriter, StatusWriter
+
+# The scheduler can nominate a node shortly after a rejection, for example when it has bound another replacement first.
+_CONFIRM_UNKNOWN_S: Final = 3.0
 
 
 class _PodSpec(ApiStruct, frozen=True):
@@ -127,8 +131,14 @@ class VolcanoGroupWriter(GroupWriter[ObservedGroup, SmallPod]):
         pods = self.members(key)
         if awaits_admission(obj, pods) and not self.is_admitted(obj):
             # The terminating pods of a restarted job must not make its new PodGroup Running.
-            return group_status(obj, [pod for pod in pods if not pod.metadata.deletion_timestamp], is_closed=True)
-        return group_status(obj, pods, is_closed=self.queues.is_closed(obj.queue_key))
+            return group_status(obj, [pod for pod in pods if not pod.metadata.deletion_timestamp], is_blocked=True)
+        return group_status(obj, pods, is_blocked=self.queues.is_closed(obj.queue_key))
+
+    async def _write(self, key: Key, path: str) -> None:
+        group = self.objects.get(key)
+        if group and group.status.phase != "Unknown" and self.status_of(key, group).phase == "Unknown":
+            await self._clock.sleep(_CONFIRM_UNKNOWN_S)  # the base class then computes the status again
+        await super()._write(key, path)
 
     def object_changed(self, obj: ObservedGroup, *, is_deleted: bool = False) -> None:
         key = obj.metadata.namespace, obj.metadata.name
@@ -187,8 +197,8 @@ def awaits_admission(group: ObservedGroup, pods: Sequence[SmallPod]) -> bool:
     return is_pending and all(pod.has_finished or pod.metadata.deletion_timestamp for pod in pods)
 
 
-def group_status(group: ObservedGroup, pods: Sequence[SmallPod], *, is_closed: bool) -> GroupStatus:
-    """Compute the status of a group. With *is_closed*, a Pending group does not become Inqueue."""
+def group_status(group: ObservedGroup, pods: Sequence[SmallPod], *, is_blocked: bool) -> GroupStatus:
+    """Compute the status of a group. With *is_blocked*, a Pending group does not become Inqueue."""
     members = [pod for pod in pods if not pod.metadata.deletion_timestamp]  # stopping a pod changes its phase
     counts = Counter(pod.status.phase for pod in members)
     before = group.status.phase
@@ -203,7 +213,7 @@ def group_status(group: ObservedGroup, pods: Sequence[SmallPod], *, is_closed: b
         # phase until the scheduler has rejected a replacement. Inqueue would make it look like a gang that is starting.
         phase = "Unknown" if _is_replacement_rejected(members) else before
     else:
-        phase = "Pending" if is_closed and before in ("", "Pending") else "Inqueue"
+        phase = "Pending" if is_blocked and before in ("", "Pending") else "Inqueue"
     return GroupStatus(phase, counts["Running"], counts["Succeeded"], counts["Failed"])
 
 
