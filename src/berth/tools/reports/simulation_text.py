@@ -186,7 +186,7 @@ def _facts(run: RunResult) -> Iterator[tuple[str, str]]:
     if run.waiting and (message := _with_one_name(run.waiting[0].message, run.waiting[0].workload)):
         yield (
             f"Event of {_short(run.waiting[0].workload)}",
-            message.partition(" preemption:")[0].removesuffix(", pod group"),
+            message.partition(" preemption:")[0].removesuffix(", pod group").removesuffix(";"),
         )
     if run.bound:
         last_s = round(run.bound[-1].at_s)

@@ -144,7 +144,7 @@ class QuotaPolicy(PriorityPolicy):
     def _order_in_queue(self, queue: QuotaQueue, pods: PlacedPods, priorities: Amounts) -> Amounts:
         """Return sort keys for victims in the preemptor's queue: by priority, with `preemptable: "false"` last.
 
-        The annotation only breaks ties. If it protected a pod, any tenant could block its queue's urgent jobs.
+        The annotation counts as half a priority level. With full protection, any tenant could block urgent jobs.
         """
         if self._cluster.groups.repeats_0_7:
             return priorities

@@ -38,7 +38,8 @@ from berth.core.scheduling.nodes.find_nodes import Found
 _ROUNDING: Final = 1e-6  # shares of a node are floats
 _LARGE: Final = 16  # nodes; a gang of that size loses one every few weeks, and then idles until the next is free
 _HIGH_WEIGHT: Final = 100  # that of DevicePacking in the manual, which a score needs to win for single pods too
-_LEFTOVERS_PER_SLOT: Final = 1000  # resolves 100 millicores on a node for members of up to 100 CPUs
+# Free capacity is compared in thousandths of a member. Even for a member of 100 CPUs, that is a step of 100 millicores.
+_LEFTOVERS_PER_SLOT: Final = 1000
 _MOST_SLOTS: Final = 2**16  # on one node; without requests, the bounds know no limit
 
 
