@@ -365,9 +365,8 @@ class GroupReports:
             report.said_at_s = now_s
             log_lines.waits(name_of(group), cause.kind, cause.sentence)
             record_event(self._tasks, group, report.profile, "Warning", "FailedScheduling", cause.sentence)
-            if (
-                group.form is Form.VOLCANO and report.profile == volcano.SCHEDULER_NAME
-            ):  # Volcano's clients watch for it
+            # Volcano's clients watch for the reason Unschedulable.
+            if group.form is Form.VOLCANO and report.profile == volcano.SCHEDULER_NAME:
                 record_event(self._tasks, group, report.profile, "Warning", "Unschedulable", cause.sentence)
 
     def _unwritten(self, report: _Report) -> Condition | None:
