@@ -1,4 +1,4 @@
-"""The page on events names exactly those that the scheduler writes."""
+"""The page on events names exactly those that the scheduler and the operator write."""
 
 import re
 
@@ -8,7 +8,7 @@ WRITTEN = re.compile(r'(?:"(?:Normal|Warning)",|record_event\([\w.]+,)\s+"(\w+)"
 
 
 def test_the_table_has_all_events():
-    files = (path for folder in ("core", "process/runtime") for path in (SOURCE / folder).rglob("*.py"))
+    files = (path for folder in ("core", "process") for path in (SOURCE / folder).rglob("*.py"))
     written = {reason for path in files for reason in WRITTEN.findall(path.read_text("utf-8"))}
     table = (DOCS / "reference" / "metrics.md").read_text("utf-8").split("## Events")[1].split("\n## ")[0]
     first_cells = " ".join(re.findall(r"^\| (.+?) \|", table, re.MULTILINE))

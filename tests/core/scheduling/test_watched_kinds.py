@@ -50,6 +50,7 @@ AS_KUBE_SCHEDULER = {
     ),
 }
 REJECT_NO_POD = {
+    ("CapacityScheduling", "Job"): "its start time orders the pending pods",
     ("CapacityScheduling", "PodDisruptionBudget"): "budgets choose among victims",
     ("DefaultPreemption", "PodDisruptionBudget"): "budgets choose among victims",
     ("NetworkTopology", "Job"): "its size chooses among racks",
