@@ -73,7 +73,7 @@ class Case(NamedTuple):
 
 CASES = {
     "257346a with gangs": Case(HERE / "257346a" / "chart.tgz", {**EXPLAINERS, "podGroups": {"coscheduling": True}}),
-    "4c6d5ab with ElasticQuotas": Case(HERE / "4c6d5ab" / "chart.tgz", OLD_ELASTIC, ("configmaps",)),
+    "4c6d5ab with ElasticQuotas": Case(HERE / "4c6d5ab" / "chart.tgz", OLD_ELASTIC, ("configmaps", "jobs")),
     # The policy of its moves knows only the earlier name of their taint, an exception that the changelog names.
     "4c6d5ab with Volcano": Case(
         HERE / "4c6d5ab" / "chart.tgz", OLD_VOLCANO, ("configmaps", "daemonsets", "jobs", "queues"), may_set_taint=False
