@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 WIDEST: Final = 120  # longer lines are hard to follow
 _NARROWEST_COLUMN: Final = 30  # with fewer characters, a column has about three words to a line
-_COMMAND: Final = re.compile(r" +\$ ")
+_COMMAND: Final = re.compile(r" +[$#] ")  # a wrapped comment could end up outside its quotes
 _HEADING: Final = re.compile(r"[A-Z]\w*( \w+){0,2}")
 _LABEL: Final = re.compile(r"^ {0,2}[A-Z][a-z]+( \S+){0,3}(?=  )")
 _QUOTE: Final = re.compile(r"(?<!\w)'.*'(?!\w)")

@@ -3,7 +3,6 @@
 Patches name only the changed fields, because a source may lack the others. All texts from a cluster are quoted.
 """
 
-import json
 import shlex
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -17,6 +16,7 @@ from berth.simulated.worlds.simulated_api_server import key_in_store
 from berth.tools.repairs.changes import Change, changed_pod, deleted_pods
 from berth.tools.repairs.edits import as_new_claim, as_written, has_had_volume
 from berth.tools.repairs.node_roles import fault_text
+from berth.tools.repairs.shell_text import inert_json
 from berth.tools.repairs.templates import Lookup, Pair, changed_custom, changed_workload, controllers_above, full_kind
 
 _CLAIM: Final = "PersistentVolumeClaim"
@@ -77,7 +77,7 @@ def commands_for(
 
 
 def _creation(obj: JsonObject) -> str:
-    return f"printf %s {shlex.quote(_json(obj))} | kubectl create -f -"
+    return f"printf %s {shlex.quote(inert_json(obj))} | kubectl create -f -"
 
 
 def _widens_group(old: JsonObject, new: JsonObject) -> bool:
@@ -99,7 +99,7 @@ def _of_node(old: JsonObject, new: JsonObject) -> Iterator[str]:
     if patch := list(_differences("/status", section(old, "status"), section(new, "status"))):
         yield f"kubectl get pods --all-namespaces --field-selector {shlex.quote(f'spec.nodeName={name}')}"
         yield _MEND_PLUGIN
-        yield f"kubectl patch {_named(old)} --subresource status --type json -p {shlex.quote(_json(patch))}"
+        yield f"kubectl patch {_named(old)} --subresource status --type json -p {shlex.quote(inert_json(patch))}"
     if section(old, "spec").get("unschedulable") and not spec.get("unschedulable"):
         yield f"kubectl uncordon {_operands(name)}"
     for taint in items(section(old, "spec"), "taints"):
@@ -214,12 +214,12 @@ def _owns_objects(pod: JsonObject, owners: Container[str]) -> bool:
 
 def _submission(old: JsonObject, new: JsonObject) -> str:
     change = f", so that its pod has this patch: {_operations(old, new)}" if old["spec"] != new["spec"] else ""
-    pod = _json(f"pod {old['metadata']['name']}")
+    pod = inert_json(f"pod {old['metadata']['name']}")
     return f"# {pod} owns objects that would be deleted with it: end its job, and submit that again{change}"
 
 
 def _described(owner: JsonObject, old: JsonObject, new: JsonObject) -> str:
-    maker = _json(f"{owner['kind']} {owner['name']}")
+    maker = inert_json(f"{owner['kind']} {owner['name']}")
     patch = f"# change {maker} so that it makes its pods with this patch: {_operations(old, new)}"
     return patch if old != new else f"# create {maker} again"
 
@@ -238,7 +238,7 @@ def _of_custom_owner(
         owner = get(full_kind(each), old["metadata"]["namespace"], each["name"])
         if not owner or not (found := changed_custom(owner, old, changes)):
             return [_described(chain[-1], old, new)], []
-        patch = _json(list(_differences(found[0], *found[1])))
+        patch = inert_json(list(_differences(found[0], *found[1])))
         if _IMMUTABLE.intersection(it["kind"] for it in chain):
             return [f"{_described(each, old, old)} with this patch: {patch}"], []
         name = _named({**owner, "kind": full_kind(owner)})
@@ -252,7 +252,8 @@ def _restart_of_jobs(pods: Sequence[JsonObject]) -> list[str]:
     """Suspend and resume the Jobs of the *pods*. A deleted pod would count against its Job's `backoffLimit`."""
     owners = ((controller_of(each) or {})["name"] for each in pods)
     jobs = _named(*({"kind": "Job", "metadata": {**pods[0]["metadata"], "name": name}} for name in owners))
-    suspend, resume = (f"kubectl patch {jobs} -p '{_json({'spec': {'suspend': each}})}'" for each in (True, False))
+    patches = (inert_json({"spec": {"suspend": each}}) for each in (True, False))
+    suspend, resume = (f"kubectl patch {jobs} -p '{patch}'" for patch in patches)
     return [suspend, f"kubectl wait {jobs} --for=condition=Suspended --timeout=10m", resume]
 
 
@@ -275,7 +276,7 @@ def _of_cron_job(old: JsonObject, new: JsonObject) -> list[str]:
     if not owner or not patch:
         return []
     cron_job = {"kind": owner["kind"], "metadata": {**old["metadata"], "name": owner["name"]}}
-    return [f"kubectl patch {_named(cron_job)} --type json -p {shlex.quote(_json(patch))}"]
+    return [f"kubectl patch {_named(cron_job)} --type json -p {shlex.quote(inert_json(patch))}"]
 
 
 def _stuck_replica_set(pod: JsonObject, members: Sequence[JsonObject], get: Lookup) -> list[JsonObject]:
@@ -334,7 +335,9 @@ def _patch(old: JsonObject, new: JsonObject) -> str:
 def _operations(old: JsonObject, new: JsonObject) -> str:
     notes = (section(each["metadata"], "annotations") for each in (old, new))
     limits = ({key: each.get(key) for key in READ_ANNOTATIONS} for each in notes)
-    return _json([*_differences("/metadata/annotations", *limits), *_differences("/spec", old["spec"], new["spec"])])
+    return inert_json(
+        [*_differences("/metadata/annotations", *limits), *_differences("/spec", old["spec"], new["spec"])]
+    )
 
 
 def _differences(path: str, old: Any, new: Any) -> Iterator[JsonObject]:
@@ -353,8 +356,3 @@ def _differences(path: str, old: Any, new: Any) -> Iterator[JsonObject]:
         yield {"op": "remove", "path": path}
     else:
         yield {"op": "add" if old is None else "replace", "path": path, "value": new}
-
-
-def _json(value: Any) -> str:
-    """Encode JSON in printable ASCII, so that no text can end a shell comment or send escapes to the terminal."""
-    return json.dumps(value, separators=(",", ":"))

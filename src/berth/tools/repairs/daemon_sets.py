@@ -4,7 +4,6 @@ Each pod has only one node, so such a repair must cover all nodes with a waiting
 search for. Each repair is built from the nodes' verdicts, and then played on the copy.
 """
 
-import json
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
@@ -28,6 +27,7 @@ from berth.tools.explain.words import HOSTNAME, listed, natural
 from berth.tools.repairs.changes import OPERATOR, YOU, unit_of, units_in
 from berth.tools.repairs.edits import amount_in, exact_text, pod_spec, with_allocatable, with_spec
 from berth.tools.repairs.prices import Prices, price_of
+from berth.tools.repairs.shell_text import inert_json
 from berth.tools.repairs.workload import Workload
 
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
@@ -141,7 +141,7 @@ def _huge_pages(world: SimulatedCluster, waiting: dict[str, PodInfo]) -> Iterato
     if not nodes:
         return
     pages = listed(f"{exact_text(resource, amount)} of {resource}" for resource, amount in amounts.items())
-    commands = [f"# as root on {_json(names)}: {line}" for line, names in on_machines.items()]
+    commands = [f"# as root on {inert_json(names)}: {line}" for line, names in on_machines.items()]
     commands += ["# then restart the kubelet there, and reserve the pages at boot too", _TEST_ONLY]
     for name, node in nodes.items():
         status = {
@@ -176,7 +176,7 @@ def _rivals(world: SimulatedCluster, waiting: dict[str, PodInfo]) -> Iterator[_S
         elif is_all:
             commands = [_template_patch(namespace, name, {"nodeSelector": _NO_NODE})]
         else:
-            commands = [f"# add to the node affinity of DaemonSet {_json(name)}: not {_json(list(by_node))}"]
+            commands = [f"# add to the node affinity of DaemonSet {inert_json(name)}: not {inert_json(list(by_node))}"]
         held = listed(map(str, sorted(ports[namespace, name])))
         yield _Step(
             "rival",
@@ -255,7 +255,8 @@ def _kept_off(world: SimulatedCluster, daemon_set: JsonObject, nodes: Sequence[s
 def _commands_to_keep_off(world: SimulatedCluster, daemon_set: JsonObject, nodes: Sequence[str]) -> list[str]:
     patch = _template_patch(*key_in_store(daemon_set), _affinity_without(world, daemon_set, nodes))
     if owner := controller_of(daemon_set):
-        return [f"# make this change in {_json(owner['kind'] + ' ' + owner['name'])}, which would undo it: {patch}"]
+        owner_name = inert_json(f"{owner['kind']} {owner['name']}")
+        return [f"# make this change in {owner_name}, which would undo it: {patch}"]
     return [patch]
 
 
@@ -265,9 +266,4 @@ def _template_patch(namespace: str, name: str, spec: JsonObject) -> str:
 
 def _patch(name: str, namespace: str, patch: JsonObject, flags: str = "") -> str:
     named = shlex.join([name, "-n", namespace] if namespace else [name])
-    return f"kubectl patch {named} {flags}--type merge -p {shlex.quote(_json(patch))}"
-
-
-def _json(content: object) -> str:
-    """Encode JSON in printable ASCII, so that no name can end a shell comment."""
-    return json.dumps(content, separators=(",", ":"))
+    return f"kubectl patch {named} {flags}--type merge -p {shlex.quote(inert_json(patch))}"

@@ -22,6 +22,7 @@ from berth.tools.explain.document import (
 from berth.tools.explain.findings import IDS, evidence_of, first_sentence, headline
 from berth.tools.explain.pod_facts import NO_EVICTION_HELPS
 from berth.tools.explain.words import counted, listed, natural, quantity_like, resource_text
+from berth.tools.repairs.shell_text import terminal_lines
 from berth.tools.reports.repairs_text import advice_lines, repair_lines
 from berth.tools.reports.terminal import safe, table
 
@@ -201,7 +202,7 @@ def _commands(example: Explanation) -> Sequence[str]:
 
 def _cause_lines(cause: SharedCause, wide: bool) -> list[str]:
     example = cause.example if wide else _with_short_nodes(cause.example)
-    commands = [f"$ {command}" for command in _commands(example) if wide]
+    commands = [line for command in _commands(example) for line in terminal_lines(command)] if wide else []
     if commands and len(cause.pods) > 1:
         commands.insert(0, f"# for {example.pod}, and the other pods of its workload")
     evidence = _evidence(example.finding, example.quotes, wide)

@@ -5,6 +5,7 @@ from typing import Final
 from berth.tools.explain.document import Explanation, Finding
 from berth.tools.explain.repair import Repair
 from berth.tools.explain.words import sentence
+from berth.tools.repairs.shell_text import terminal_lines
 
 _PRICES: Final = "A price has no unit, and only sets the order; --price changes it."
 _USUAL: Final = "The usual fix (not tried)"
@@ -35,7 +36,8 @@ def repair_lines(found: Explanation, wide: bool) -> list[str]:
     for number, repair in enumerate(found.repairs, 1):
         shown = repair.commands if wide else first_commands(repair) if is_tried and number == 1 else ()
         has_more |= shown != repair.commands
-        lines += [f"{number:3}  {_with_details(repair, wide)}", *(f"     $ {command}" for command in shown)]
+        lines.append(f"{number:3}  {_with_details(repair, wide)}")
+        lines += (f"     {line}" for command in shown for line in terminal_lines(command))
     hint = _PRICES if wide and found.repairs else "For all commands, add -o wide." * has_more
     searched = found.searched if wide or found.searched not in _ROUTINE else ""
     if searched or hint:

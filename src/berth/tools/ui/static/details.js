@@ -60,6 +60,12 @@ function sameCause({ run, state, chosen, answer }) {
   return other && make("p", {}, "See ", podLink(other), ": it has the same cause, and Berth has searched for remedies for it.");
 }
 
+/** Put a trailing comment on its own line, because zsh would pass it to the command. See shell_text.py. */
+function splitComment(command) {
+  const match = command.match(/^(.*) {2}(# [\w ;,]+)$/);
+  return match ? [match[2], match[1]] : [command];
+}
+
 function repairItem(repair, index, view) {
   const isShown = repair === view.repair;
   const { places = 0, of = 0 } = repair;
@@ -69,7 +75,7 @@ function repairItem(repair, index, view) {
     {},
     make("div", { title: repair.text }, brief(repair.text), make("small", {}, reach, `who: ${repair.who}`)),
     make("button", { name: "repair", value: index, "aria-pressed": isShown, "aria-label": `Show: ${repair.text}` }, "Show"),
-    isShown && repair.commands && make("details", {}, make("summary", {}, "Commands"), repair.commands.map((line) => make("pre", {}, line))),
+    isShown && repair.commands && make("details", {}, make("summary", {}, "Commands"), repair.commands.flatMap(splitComment).map((line) => make("pre", {}, line))),
   );
 }
 
