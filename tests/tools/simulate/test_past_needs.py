@@ -145,3 +145,28 @@ def test_an_exported_job_is_a_gang_where_the_configuration_makes_its_pod_group()
     job = merge_patch(job, {"metadata": asks, "spec": {"parallelism": 2, "completions": 2}})
     simulation = simulated(f'--history --config default --config "{EXAMPLES}/gpus/scheduler.yaml"', NODE, job)
     assert [len(run.bound) for run in simulation.runs] == [2, 0]
+
+
+def past_gang(name, exported_pods):
+    """Return a finished Job that asks for a gang of three pods of 1 CPU, and some of its pods."""
+    asks = {"scheduling.volcano.sh/group-min-member": "3", "scheduling.volcano.sh/queue-name": "deleted"}
+    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": name, "uid": name, "controller": True}
+    spec = {"schedulerName": "volcano", "containers": [MAIN | {"resources": {"requests": {"cpu": "1"}}}]}
+    member = {"metadata": {"ownerReferences": [owner]}, "spec": spec}
+    pods = [past_pod(f"{name}-{index}", member) for index in range(exported_pods)]
+    return [merge_patch(past_job(name, {}), {"metadata": {"annotations": asks}}), *pods]
+
+
+@pytest.mark.parametrize("exported_pods", [3, 2])
+def test_the_exported_pods_of_an_annotated_job_work_only_together(exported_pods):
+    queue = an_object("scheduling.volcano.sh/v1beta1", "Queue", "default", spec={})
+    gangs = [*past_gang("a", 3), *past_gang("b", 3), *past_gang("c", 3), *past_gang("d", exported_pods)]
+    simulation = simulated(f'--history --config default --config "{EXAMPLES}/gpus/scheduler.yaml"', NODE, queue, *gangs)
+    assert [(round(run.elapsed_s / HOUR_S), len(run.waiting)) for run in simulation.runs] == [(4, 0), (4, 0)]
+    assert ("default/podgroup-d (2 of 3)" in " ".join(simulation.notes)) == (exported_pods == 2)
+
+
+def test_a_built_in_gang_runs_without_its_deleted_member():
+    starts, notes = starts_and_notes(a_pod_group("ring", min_count=2), past_pod("a", NEEDS["1 pod group"]))
+    assert starts == [0]
+    assert "default/ring (1 of 2)" in notes

@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 from berth.api.json_objects import JsonObject, section
 from berth.api.meta import ObjectMeta
-from berth.api.owner_groups import OWNER_VERSIONS, Owner, reachable_minimum
+from berth.api.owner_groups import OWNER_VERSIONS, Owner, owner_group_name, reachable_minimum
 from berth.core.cluster.group_forms import CUSTOM_FORMS, custom_names
+from berth.core.cluster.group_specs import Form
 from berth.simulated.apiserver.storage.store import Key
 from berth.simulated.controllers.state import Id, controller_of
 from berth.simulated.worlds.core_link import decoded
@@ -50,7 +51,11 @@ def gang_of(pod: JsonObject, get: _Get) -> Gang | None:
         minimum = section(get(*source) or {}, "spec").get("minMember")
     elif owner and OWNER_VERSIONS.get(owner["kind"]) == owner.get("apiVersion"):
         source = Id(owner["kind"], meta.namespace, owner["name"])
-        minimum = reachable_minimum(decoded(get(*source) or {}, Owner))
+        if workload := get(*source):
+            minimum = reachable_minimum(decoded(workload, Owner))
+        else:  # a history has the pods and the PodGroup of a Job, but not the Job
+            source = Id(CUSTOM_FORMS[Form.VOLCANO].kind.name, meta.namespace, owner_group_name(meta))
+            minimum = section(get(*source) or {}, "spec").get("minMember")
     else:
         return None
     return Gang(source, minimum) if isinstance(minimum, int) and minimum > 1 else None

@@ -19,6 +19,7 @@ from berth.simulated.worlds.simulated_api_server import ROLLED_OUT
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, RUNS_FOR
 from berth.tools.explain.words import listed
+from berth.tools.simulate.past_gangs import PastGangs, pod_group_for
 from berth.tools.simulate.past_needs import PastNeeds
 from berth.tools.simulate.table_jobs import is_from_table
 
@@ -41,20 +42,35 @@ def as_history(snapshot: Snapshot, *, groups_for_owners: bool = False) -> Snapsh
         )
     start_s = min(created_s[uid] for uid in runs_s)
     again = {uid: at_s - start_s for uid, at_s in created_s.items() if at_s >= start_s}
-    needs = PastNeeds(snapshot.objects, groups_for_owners=groups_for_owners)
+    sources = [*snapshot.objects, *_missing_pod_groups(snapshot, owners)]
+    needs = PastNeeds(sources, groups_for_owners=groups_for_owners)
+    gangs = PastGangs(sources)
     objects = []
-    for obj in snapshot.objects:
+    for obj in sources:
         uid = obj["metadata"].get("uid")
         with _reading(obj, snapshot):
             if uid in again:
                 objects.append(needs.met(_manifest(obj, again[uid], runs_s.get(uid)), obj))
             elif not (uid and _is_job(obj) and uid in owners):
                 objects += _unless_left_behind(obj, again)
+            if obj["kind"] == "Pod":
+                gangs.count(objects[-1])
+    objects = [gangs.with_reachable_minimum(needs.before_its_start(obj)) for obj in objects]
     notes = [f"The history begins at {rfc3339(datetime.fromtimestamp(start_s, UTC))}."]
     notes += [f"--history left out what has no start or no end: {listed(unknown)}."] if unknown else []
     notes += needs.notes()
-    objects = list(map(needs.before_its_start, objects))
+    notes += gangs.notes()
     return replace(snapshot, objects=[*needs.added(), *objects], notes=(*snapshot.notes, *notes), begins_s=start_s)
+
+
+def _missing_pod_groups(snapshot: Snapshot, owner_uids: set[str | None]) -> Iterator[JsonObject]:
+    """Yield the PodGroups that the Jobs of exported pods ask for, unless the export has them."""
+    exported = {obj["metadata"].get("name") for obj in snapshot.objects if obj["kind"] == "PodGroup"}
+    for job in filter(_is_job, snapshot.objects):
+        with _reading(job, snapshot):
+            group = pod_group_for(job) if job["metadata"].get("uid", "") in owner_uids else None
+        if group and group["metadata"]["name"] not in exported:
+            yield group
 
 
 def past_schedulers(snapshot: Snapshot) -> set[str]:

@@ -14,8 +14,10 @@ from berth.api.affinity import NodeSelector
 from berth.api.json_objects import JsonObject, items, replaced, section, without
 from berth.api.node import Node
 from berth.api.node_selectors import compile_node_selector
+from berth.api.owner_groups import NAME_PREFIX
 from berth.api.selectors import LabelSelector, compile_label_selector
 from berth.core.cluster.group_forms import CUSTOM_FORMS
+from berth.simulated.controllers.state import controller_of
 from berth.simulated.controllers.volumes import class_name_of
 from berth.tools.explain.words import counted, listed
 
@@ -23,6 +25,7 @@ _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 _DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 _SYSTEM_CLASSES: Final = ("system-cluster-critical", "system-node-critical")  # every cluster has them
 _QUEUE: Final = "Queue.scheduling.volcano.sh"
+_VOLCANO_GROUP: Final = "PodGroup.scheduling.volcano.sh"
 _BUILT_IN_GROUP: Final = "PodGroup.scheduling.k8s.io"
 # By the noun for what is missing: what is assumed instead.
 _ASSUMED: Final = {
@@ -215,6 +218,7 @@ class PastNeeds:
         if name and not self._get(_BUILT_IN_GROUP, namespace, name):
             self._missing["pod group"][f"{namespace}/{name}"] = None
             pod = {**pod, "spec": without(pod["spec"], "schedulingGroup")}
+        self._groups.add((_VOLCANO_GROUP, namespace, _owners_group(pod)))
         for form in CUSTOM_FORMS.values():
             values = section(section(pod, "metadata"), form.section)
             name = next(filter(None, map(values.get, form.keys)), "")
@@ -230,13 +234,19 @@ class PastNeeds:
         if _QUEUE not in self._kinds:
             return pod
         annotations = section(section(pod, "metadata"), "annotations")
-        group = next(filter(None, map(annotations.get, volcano.GROUP_ANNOTATIONS)), "")
-        of_group = section(self._get("PodGroup.scheduling.volcano.sh", namespace, group), "spec").get("queue")
+        group = next(filter(None, map(annotations.get, volcano.GROUP_ANNOTATIONS)), _owners_group(pod))
+        of_group = section(self._get(_VOLCANO_GROUP, namespace, group), "spec").get("queue")
         name = of_group or annotations.get(volcano.ADMITTED_ANNOTATION) or annotations.get(volcano.QUEUE_ANNOTATION)
         if name and name != "default" and not self._get(_QUEUE, "", name):
             self._missing["queue"][name] = None
             self._add("scheduling.volcano.sh/v1beta1", "Queue", name, {"spec": {}})
         return replaced(pod, ("metadata", "annotations", volcano.QUEUE_ANNOTATION), name) if name else pod
+
+
+def _owners_group(pod: JsonObject) -> str:
+    """Return the name that the PodGroup of a pod's controller would have. A Job's template has no controller."""
+    owner = controller_of(pod) if section(pod, "metadata") else None
+    return NAME_PREFIX + owner.get("uid", "") if owner else ""
 
 
 def _key(obj: JsonObject) -> tuple[str, str, str]:
