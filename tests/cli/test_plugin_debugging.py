@@ -93,6 +93,12 @@ def test_a_rule_about_time_is_played(flags, capsys, plugin, more, starts_s):
     assert [each["atS"] for each in json.loads(capsys.readouterr().out)["runs"][0]["bound"]] == starts_s
 
 
+@pytest.mark.parametrize(("until", "has_note"), [("2h5m", False), ("5h", True)])
+def test_a_result_names_a_timer_that_has_missed_calls(flags, capsys, until, has_note):
+    assert simulate([*flags("Timed"), "--play-timers", f"--until={until}", "-ojson"]) == 0
+    assert ("missed calls of its timer fetch" in capsys.readouterr().out) == has_note
+
+
 def test_a_check_without_times_fails_for_a_pod_that_a_plugin_refuses_now(flags, capsys):
     assert simulate([*flags("Clocked"), "--fail-if-waiting"]) == 3
     assert "To simulate longer, give --until." in capsys.readouterr().out

@@ -147,6 +147,9 @@ class Adapter:
     def timers_without_data(self) -> list[str]:
         return self._timers.without_data()
 
+    def skipped_timers(self) -> list[str]:
+        return sorted(self._timers.skipped)
+
     def waiting_methods(self) -> list[str]:
         """Return the names of its methods for a pod that run in the background."""
         always = (name for name in ("pre_bind", "bind") if getattr(self.methods, name))

@@ -57,6 +57,7 @@ class Timers:
 
     Attributes:
         awaited: the names of those for whose first result pods still wait.
+        skipped: the names of those that have missed a whole interval, as when a simulation skips idle time.
     """
 
     def __init__(self, plugin: Any, link: PluginLink, guard: Guard, limits: Limits) -> None:
@@ -70,6 +71,7 @@ class Timers:
         self._intervals_s = {name: self._interval_s(name) for name in self._marks}
         self._with_data: set[str] = set()
         self.awaited = {name for name, mark in self._marks.items() if mark.wait_s}
+        self.skipped: set[str] = set()
 
     def _interval_s(self, name: str) -> float:
         given = self._marks[name].interval_s
@@ -120,6 +122,9 @@ class Timers:
                 self.awaited.discard(name)
                 link.calls.note_data(link.name, name)
                 link.note_change()
+            due_s = link.clock() + pause_s
             await link.calls.sleep(pause_s)
+            if link.clock() >= due_s + self._intervals_s[name]:
+                self.skipped.add(name)
         self.awaited.discard(name)
         link.note_change()

@@ -64,6 +64,9 @@ def notes_on_plugins(scheduler: Scheduler, start_s: float) -> Iterator[str]:
         if timers := adapter.timers_without_data():
             why = "That has failed." if TIMER in adapter.faults else "berth simulate --play-timers calls it."
             yield f"{start}{WITHOUT_DATA} its timer {' and '.join(timers)}{_MAY_DIFFER} {why}"
+        if timers := adapter.skipped_timers():
+            why = "A simulation skips the time in which no pod can start."
+            yield f"{start} missed calls of its timer {' and '.join(timers)}{_MAY_DIFFER} {why}"
         if adapter.knows_the_date and start_s == DEFAULT_NOW_S:
             yield f"{start} may depend on the date. {_UNDATED}"
         if methods := adapter.waiting_methods():
