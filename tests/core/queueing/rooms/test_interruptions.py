@@ -356,3 +356,25 @@ def test_no_room_waits_for_the_pause_of_a_job_that_has_stopped(change):
     other = submit(stage, "other")
     stage.play(40)
     assert other.works() is bool(change)
+
+
+def test_a_reservation_collects_free_nodes_after_a_guaranteed_job_has_taken_one():
+    stage = a_stage(10, preempts=False, a=4, b=1)
+    running = [submit(stage, f"old{number}") for number in range(10)]
+    gang = submit(stage, "gang", 4)
+    backlog = [submit(stage, f"young{number}") for number in range(3)]
+    stage.play(1200)
+
+    def finish_a_job_outside_the_reservation():
+        (hold,) = stage.scheduler.questions().held_room
+        job = next(job for job in running if job.works() and job.members[0].node not in hold.node_names)
+        job.end_pods(has_succeeded=True)
+        stage.play(40)
+
+    finish_a_job_outside_the_reservation()
+    assert submit(stage, "guaranteed", team="b").works()
+    stage.play(600)
+    for _ in range(4):
+        finish_a_job_outside_the_reservation()
+    assert gang.works()
+    assert not any(job.runs for job in backlog)

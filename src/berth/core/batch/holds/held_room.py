@@ -86,6 +86,7 @@ class Hold(Room, eq=False, kw_only=True):
         largest: the largest request for each resource among the members of a gang.
         mark: up to it, no change of a node has freed room for a member outside the hold.
         hurried_s, hurried_awaited: the time, and *fewest_awaited*, when such room last brought a search forward.
+            A search that changes the number of awaited pods resets *hurried_awaited*.
     """
 
     entry: QueueEntry

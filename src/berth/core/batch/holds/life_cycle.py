@@ -288,6 +288,10 @@ class LifeCycle:
         last_s = max((end_s for end_s in ends_s if end_s <= now_s + _LONGEST_KNOWN_END_S), default=None)
         if last_s is not None and hold.lent_until_s is not None:
             last_s = min(last_s, hold.lent_until_s)
+        # Guaranteed pods can take reserved nodes, so a hold that once awaited 2 pods may await 7. If early searches
+        # resumed only below 2, small jobs would take every node that becomes free, and the gang would starve.
+        if len(awaited) != len(hold.awaited):
+            hold.hurried_awaited = math.inf
         hold.awaited = awaited
         is_set_back = hold.overtaking.follow_search(awaited)  # a wait for other teams is no lack of progress
         if is_set_back or len(awaited) < hold.fewest_awaited:

@@ -257,7 +257,7 @@ class RoomHolding:
     def _has_room_elsewhere(self, hold: Hold) -> bool:
         """Say whether a gang should search at once, before small pods take room that has come free outside its hold.
 
-        Such room may be useless, as in another rack. So each early search must be followed by progress.
+        Such room may be useless, as in another rack. So the plan must change before the next early search.
 
         Early searches are rate-limited, except for a requeued gang. The members of the job that evicted it finish
         seconds apart, and later small jobs would otherwise take all but the first of their nodes.
