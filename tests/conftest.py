@@ -90,13 +90,16 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def _mark_unsampled(items: list[pytest.Item]) -> None:
-    """Of four cases of a `sampled` table, one stays quick, one is slow, and two are also repeated."""
+    """Of four cases of a `sampled` table, one stays quick, one is slow, and two are also repeated.
+
+    With `all_slow`, no case stays quick. With `all_in_ci`, no case is repeated.
+    """
     seen = Counter[str]()
     for item in items:
         sampled = item.get_closest_marker("sampled")
         if sampled and not any(map(item.get_closest_marker, ("slow", "real", "browser"))):
             table = item.nodeid.partition("[")[0]
-            if seen[table] % CASES_PER_SAMPLE:
+            if seen[table] % CASES_PER_SAMPLE or sampled.kwargs.get("all_slow"):
                 item.add_marker(pytest.mark.slow)
             if seen[table] % 2 and not sampled.kwargs.get("all_in_ci"):
                 item.add_marker(pytest.mark.repeated)

@@ -4,6 +4,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 TESTS = """
 import sys
 import pytest
@@ -22,6 +24,7 @@ def test_marks_are_merged(world):
 """
 
 
+@pytest.mark.slow
 def test_the_fixture_imports_the_scheduler_only_when_it_is_used(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(TESTS, "utf-8")
     command = [

@@ -30,6 +30,7 @@ INTEGERS: Mapping[str | None, int | None] = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("text", "want"), INTEGERS.items(), ids=[str(text)[:20] for text in INTEGERS])
 def test_integers_in_texts(text: str | None, want: int | None) -> None:
     assert parse_int64(text) == want

@@ -31,6 +31,7 @@ def test_there_are_types() -> None:
     assert len(TYPES) > 100
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("kind", TYPES.values(), ids=TYPES)
 def test_each_field_that_is_null_has_the_zero_value_of_its_type(kind: type[Any]) -> None:
     for field in msgspec.structs.fields(kind):

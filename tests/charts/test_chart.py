@@ -169,7 +169,7 @@ CHANGES: dict[str, Any] = {
 RELOADED = {"clientConnection": {"qps": 7}, "profiles": [{"schedulerName": "other"}], "podMaxBackoffSeconds": 7}
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("config", [RELOADED, *({name: value} for name, value in CHANGES.items())], ids=",".join)
 def test_pods_are_replaced_exactly_if_berth_cannot_reload_a_change(config: dict[str, Any], render: Any) -> None:
     old = objects(render({"plugins": {"files": {"a.py": "1"}}}))
@@ -287,7 +287,7 @@ PLACEHOLDERS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(("values", "own", "namespace", "level"), PLACEHOLDERS.values(), ids=PLACEHOLDERS)
 def test_flag_namespace_and_role_of_placeholders_agree(values, own, namespace, level, render):
     found = objects(render(values, namespace=own))
@@ -483,7 +483,7 @@ SET_AFTER_REUSE = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("values", SET_AFTER_REUSE.values(), ids=SET_AFTER_REUSE)
 @pytest.mark.parametrize("stored", STORED_CHARTS, ids=lambda path: path.parent.name)
 def test_values_that_an_earlier_chart_lacks_have_their_defaults(stored, values, render, tmp_path):
@@ -610,7 +610,7 @@ RELEASES_SIDE_BY_SIDE = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("releases", RELEASES_SIDE_BY_SIDE.values(), ids=RELEASES_SIDE_BY_SIDE)
 def test_two_releases_share_no_object(releases: list[tuple[str, str]], render: Any) -> None:
     texts = [render(ALL_ON, *release, flags=AS_ARGO_CD) for release in releases]
@@ -692,7 +692,7 @@ def test_the_usual_roles_get_pod_groups_only_on_request(render, value, roles):
     assert verbs.get("view", ["get", "list", "watch"]) == ["get", "list", "watch"]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("version", ["1.30.0", "1.33.9-gke.5"])
 def test_an_old_version_is_refused_only_if_it_is_that_of_a_cluster(version):
     """Without a cluster, Helm assumes the version that it was built with."""
@@ -704,7 +704,7 @@ def test_an_old_version_is_refused_only_if_it_is_that_of_a_cluster(version):
     assert "needs Kubernetes 1.34 or newer, and the cluster has v1.3" in refusal.value.stderr
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("minor", MINORS)
 def test_every_served_version_takes_the_chart_and_built_in_groups_need_their_api(minor):
     of_cluster = (f"--kube-version={minor}.0-rc.0", "--api-versions=apps/v1/Deployment")

@@ -100,6 +100,7 @@ BOUND_CLAIM = existing(
 BIG_DB = rejected(a_pod_with("db", "data", cpu="3"), NO_CPU)
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     "rights",
     [
@@ -121,6 +122,7 @@ def test_what_files_leave_out_is_not_called_absent(files, claims):
     assert files("db --time=0", NODE, BIG_DB, *claims).startswith("db waits: it can never fit here")
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("reason", "cpu"), [(reason, cpu) for reason in REASONS.values() for cpu in "13"])
 def test_the_real_reason_comes_first_if_its_filter_was_left_out(live, reason, cpu):
     message = f"0/1 nodes are available: 1 {reason}."
@@ -162,6 +164,7 @@ def test_another_scheduler_gets_the_default_rules_if_it_has_them(live, name, mes
     assert ("get the default rules" in text) == ("never" in start)
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("line", "rights", "start"),
     [
@@ -461,6 +464,7 @@ def test_any_owner_is_asked_about_and_changed(live, files, word, kinds, command)
         assert "patch pod/" not in commands
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     "word", ["sts", "sts.apps.kruise.io", "sts.v1beta1.apps.kruise.io", "statefulsets.apps.kruise.io"]
 )
@@ -584,6 +588,7 @@ def test_a_missing_image_goes_before_the_pods_that_wait_for_it(files):
     assert text.index("the image db:9 does not exist") < text.index("has not finished")
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("line", ["p", "-A"])
 @pytest.mark.parametrize("ready", ["Unknown", "True"])
 def test_a_terminating_pod_is_stuck_only_on_a_silent_node(live, line, ready):

@@ -75,6 +75,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("line", "want"), CHANGES.items(), ids=CHANGES.keys())
 async def test_flags_replace_fields_of_the_kubeconfig(tmp_path, line, want):
     (tmp_path / "pem").write_text("of the flag")

@@ -86,6 +86,7 @@ def _group_lives(group: int) -> bool:
     return True
 
 
+@pytest.mark.slow
 def test_it_shows_where_the_pods_of_each_workload_went(shown: Shown) -> None:
     for workload in WORKLOADS:
         (row,) = [line for line in shown.text.splitlines() if line.startswith("│") and workload["title"][:30] in line]
@@ -94,17 +95,20 @@ def test_it_shows_where_the_pods_of_each_workload_went(shown: Shown) -> None:
         assert cells[1:3] == [str(workload["replicas"]), str(placed)]
 
 
+@pytest.mark.slow
 def test_it_reports_why_the_one_pod_that_fits_nowhere_waits(shown: Shown) -> None:
     line, answer = [line for line in shown.text.splitlines() if " waits:" in line]
     assert "it can never fit here" in answer
     assert re.search(r"0/50 nodes are available: .*Insufficient cpu.*Insufficient memory", line)
 
 
+@pytest.mark.slow
 def test_two_at_once_do_not_disturb_each_other(shown: Shown) -> None:
     assert (shown.other_exit_code, "32/32" in shown.other_text) == (0, True), shown.other_text
     assert not shown.kubeconfig.exists()
 
 
+@pytest.mark.slow
 def test_the_last_line_of_the_demo_is_a_working_command(shown: Shown) -> None:
     assert "kubeconfig" not in shown.other_text.lower().replace("--kubeconfig …", "")
     command = shown.other_text.splitlines()[-1].strip()

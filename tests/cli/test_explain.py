@@ -60,6 +60,7 @@ def test_the_example_as_a_document(ask: Ask, monkeypatch: pytest.MonkeyPatch) ->
     assert found["nodes"][0]["no"][0]["reasons"] == ["Insufficient cpu"]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("line", "sizes"),
     [
@@ -122,6 +123,7 @@ def test_kubectl_berth_without_a_command_starts_no_scheduler(
     assert "Usage: kubectl berth" in capsys.readouterr().out
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.usefixtures("ask")
 @pytest.mark.parametrize(
     ("typed", "offered"),
@@ -169,6 +171,7 @@ REJECTED = replaced(a_pod("q", schedulerName="third"), ("metadata", "uid"), "1")
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("pods", "kind"),
     [

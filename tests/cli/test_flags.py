@@ -69,6 +69,7 @@ READ: dict[str, tuple[list[str], str, Any]] = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("arguments", "field", "value"), READ.values(), ids=READ.keys())
 def test_a_flag_is_read(arguments: list[str], field: str, value: Any) -> None:
     options = parse_flags(arguments)

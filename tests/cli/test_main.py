@@ -124,6 +124,7 @@ main.main()
 """
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("command", ["run", "demo", "sandbox"])
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_signals_end_the_process_from_its_first_instant(command: str, number: signal.Signals) -> None:

@@ -213,7 +213,7 @@ def test_a_hold_that_was_left_blocks_other_runs_until_it_is_released(mover: Move
     mover.berth(0, "move", "--release", "--yes")
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("key", MOVE_TAINT_KEYS)
 def test_the_hold_of_a_faster_run_stays(mover: Mover, key: str) -> None:
     mover.before["hold"] = lambda: mover.patch_node(0, taints=[a_taint(key, "big")])

@@ -28,6 +28,7 @@ PARAMETERS = {"usual": '{"shared": true}', "deep": nested(700), "half": r'{"a": 
 WITH_PARAMETERS = [claim_json(*each) for each in PARAMETERS.items()]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("text", [nested(700), nested(5000), "- " * 700, "- " * 5000], ids=lambda text: str(len(text)))
 @pytest.mark.parametrize("command", ["config check", "explain p --kubeconfig", "simulate", "move", "replay"])
 def test_a_deeply_nested_file_gets_an_error_with_its_name(

@@ -37,7 +37,7 @@ def shown(tmp_path, monkeypatch, capsys):
     return run
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(("command", "step"), LAST_STEPS.items())
 def test_long_work_shows_its_step_only_on_a_terminal_and_without_json(shown, command, step):
     assert step in shown(command)

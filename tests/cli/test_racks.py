@@ -188,7 +188,7 @@ def test_the_fewest_racks_are_those_at_the_start_of_each_gang(berth):
     assert gangs == [("default/g", 6, 3, 2), ("default/h", 5, 2, 2)]  # one block goes before fewer racks
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(("profile", "tree"), [(BY_LABELS, []), (BY_OBJECTS, TREE), (None, [])])
 def test_size_takes_all_nodes_for_one_rack(berth, profile, tree):
     flags = "-ojson", "--zones=1", f"--node=cpu=8,memory=8Gi,{GPU}=8"
@@ -197,6 +197,7 @@ def test_size_takes_all_nodes_for_one_rack(berth, profile, tree):
     assert "All nodes count as one rack" in " ".join(found["notes"])
 
 
+@pytest.mark.slow
 @NETWORKS
 def test_a_dump_keeps_the_racks_when_names_are_hidden(berth, tmp_path, profile, tree):
     dump = tmp_path / "dump"

@@ -57,7 +57,7 @@ WITH_GROUPS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("values", WITH_GROUPS.values(), ids=WITH_GROUPS)
 def test_pod_groups_and_quotas_need_the_rights_of_the_chart(
     values: object, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -70,6 +70,7 @@ def test_every_file_that_a_page_writes_is_a_valid_configuration(page: str, docum
 README = (ROOT / "README.md").read_text("utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "shown"), re.findall(r"^\$ (.+)\n([^`]+)\n```", README, re.MULTILINE))
 def test_the_examples_of_the_readme_print_what_it_shows(command, shown):
     program, *arguments = command.replace("kubectl why", "kubectl-why").split()

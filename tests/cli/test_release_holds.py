@@ -74,6 +74,7 @@ CHOICES = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("words", "wanted"), CHOICES.values(), ids=CHOICES)
 def test_exactly_the_chosen_holds_are_removed(words, wanted, cluster):
     assert release(cluster, *words) == 0

@@ -34,12 +34,14 @@ def test_the_page_on_capacity_shows_real_output() -> None:
         assert shown.removeprefix("…\n") in printed(arguments.replace("'", ""))
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("flags", ERRORS)
 def test_bad_input_is_named(flags: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert printed(f"now.yaml {flags}", code=1) == ""
     assert ERRORS[flags] in capsys.readouterr().err
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("containers", ["main", [], [{"name": "c", "resources": {"requests": {"cpu": "x"}}}]])
 @pytest.mark.parametrize("flags", ["--set deploy/app:cpu=1", "--until-full"])
 def test_a_malformed_workload_is_named(flags: str, containers: object, capsys: pytest.CaptureFixture[str]) -> None:
@@ -119,6 +121,7 @@ UNKNOWN_KINDS = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("obj", "flags", "code"), UNKNOWN_KINDS.values(), ids=UNKNOWN_KINDS)
 def test_an_unknown_kind_is_noted_and_may_fail_the_check(obj, flags, code, capsys) -> None:
     assert "(Rule.example.com)" in printed(f"now.yaml --fail-if-waiting {flags}", obj, code=code)

@@ -133,7 +133,7 @@ def test_a_volume_needs_a_second_node_in_its_zone_and_is_lost_with_it() -> None:
     assert [each["kind"] for each in found["zoneLoss"]["stranded"]] == ["volume"]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(
     ("app", "flags"),
     [
@@ -296,7 +296,7 @@ DAEMONS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("case", DAEMONS)
 def test_daemons_count_also_if_only_their_pods_are_known(case: str) -> None:
     objects, cpu_milli = DAEMONS[case]
@@ -365,7 +365,7 @@ def test_a_lost_database_is_no_survival_and_one_zone_needs_fewer_nodes() -> None
     assert "only after you delete the pod by force" in text
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(
     ("rows", "nodes", "code"),
     [

@@ -91,6 +91,7 @@ def test_the_configuration_of_the_source_counts_but_its_extenders_are_not_asked(
     assert not config_for(flags("--config=default"), snapshot).config.extenders
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("files", [[], ["default"], ["own.yaml"], ["own.yaml", "default"]])
 @pytest.mark.parametrize(
     "plugins", [{}, {"queueSort": {"enabled": [{"name": "Coscheduling"}], "disabled": [{"name": "*"}]}}]

@@ -76,7 +76,7 @@ def assert_devices_are_judged_or_named(text, version):
         assert "train waits" in text
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("version", ["v1beta2", "v1beta1", "v1alpha3", "v1alpha2"])
 def test_a_live_cluster_and_its_dump(old_cluster, capsys, tmp_path, version):
     old_cluster(version)

@@ -4,6 +4,7 @@ import pytest
 from berth.contrib.beta_distribution import probability_up_to
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("a", [0.3, 2, 300, 1e12])
 @pytest.mark.parametrize("b", [0.5, 40, 5000, 1e10])
 def test_probabilities_agree_with_drawn_samples(a: float, b: float) -> None:

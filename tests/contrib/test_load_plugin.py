@@ -16,6 +16,7 @@ def node_metrics(**cpu: str) -> dict[str, Any]:
     return {"items": [{"metadata": {"name": name}, "usage": {"cpu": cpu[name], "memory": "1Ki"}} for name in cpu]}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("answer", "problem"),
     [

@@ -8,6 +8,7 @@ from berth.testing import a_node, a_pod
 NAME = "LoadVariationRiskBalancing"
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("load", "margin", "sensitivity", "expected"),
     [

@@ -9,6 +9,7 @@ NAME = "LowRiskOverCommitment"
 UNIFORM = (0.5, 0, math.sqrt(1 / 12 / 5), 0)  # with the default window, each CPU load is equally likely
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("load", "limit", "weight", "expected"),
     [

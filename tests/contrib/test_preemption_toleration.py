@@ -21,6 +21,7 @@ def full_world(*objects: Any) -> World:
     return world_with(NAME, a_node(pods="1"), victim, *objects)
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("minimum", "seconds", "is_evicted"),
     [
@@ -68,6 +69,7 @@ def test_with_quotas_it_evicts_borrowed_pods_and_no_owned_ones(guarantee: int, v
     assert ([name.rpartition("/")[2] for name in world.evicted], world.faults) == (victims, [])
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("order", [1, -1])
 @pytest.mark.parametrize("team", ["a", "b"])
 @pytest.mark.parametrize(("seconds", "victims"), [("61", 0), ("59", 1)])

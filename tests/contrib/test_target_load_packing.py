@@ -11,6 +11,7 @@ NODES = [a_node(name, cpu="8", status={"capacity": NodeCapacity(cpu="10")}) for 
 IDLE = {"a": (0, 0, 0, 0)}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("target", "expected"),
     [(40, (55, 100, 39, 20, 0)), (0, (55, 100, 39, 20, 0)), (80, (83, 90, 90, 98, 0)), (100, (100, 100, 100, 100, 0))],
@@ -21,6 +22,7 @@ def test_the_score_rises_up_to_the_target_and_then_drops(target: int, expected: 
     assert scores(world, NAME, a_pod()) == dict(zip("abcde", expected, strict=True))
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("pod", "args", "expected"),
     [

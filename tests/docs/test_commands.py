@@ -26,6 +26,7 @@ def test_every_flag_of_the_help_is_named():
     assert flags - set(re.findall(r"(?<=[`/])-[\w-]+", REFERENCE)) == {"-h"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("line", re.findall(r"^(?:\$ )?((?:berth|kubectl why) [^>\n]*)", GUIDES, re.MULTILINE))
 def test_a_command_of_a_guide_is_well_formed(line):
     _, command, *words = shlex.split(line.replace("kubectl why", "berth explain"), comments=True)

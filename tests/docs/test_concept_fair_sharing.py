@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from hack.pages.parts.markdown import DOCS
 from testkit.simulations import run_of
 
@@ -15,6 +16,7 @@ def run_of_page():
     return run_of(re.sub(r"\S+\.(yaml|csv)", lambda file: f"'{EXAMPLE / file[0]}'", arguments))
 
 
+@pytest.mark.slow
 def test_the_teams_run_jobs_in_proportion_to_their_weights():
     run = run_of_page()
     teams = {each.at_s: each.pod.partition("/")[0] for each in run.bound if each.at_s < 4 * HOUR_S}

@@ -86,6 +86,7 @@ def test_a_pod_waits_for_its_claim(place: Scene) -> None:
     place.bound("web")
 
 
+@pytest.mark.slow
 def test_unusable_devices_are_deallocated_and_replaced(place: Scene) -> None:
     place.create(a_node("node-d", cpu="1"), a_pod("big", cpu="1", nodeName="node-d"))
     (claim,) = place.create(a_device_claim("claim"))

@@ -67,6 +67,7 @@ def test_a_disruption_budget_changes_the_victim(ranked: Scene) -> None:
         ranked.api.delete(f"{BUDGETS}/kept")
 
 
+@pytest.mark.slow
 def test_a_pod_that_never_preempts_says_so(ranked: Scene) -> None:
     ranked.create(a_node("node-a", cpu="1"), pod("low", "low", nodeName="node-a"))
     ranked.create(pod("high", "patient"))

@@ -22,6 +22,7 @@ CONFIG: dict[str, Any] = {
 }
 
 
+@pytest.mark.slow
 def test_each_pod_is_placed_by_the_profile_that_it_names(scene: Scene) -> None:
     scene.create(
         a_node("half-full", cpu="4", memory="4Gi"),

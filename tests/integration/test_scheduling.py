@@ -208,6 +208,7 @@ def test_a_pod_of_another_scheduler_is_left_alone(served: Scene) -> None:
     assert served.events(pod=foreign) == []
 
 
+@pytest.mark.slow
 def test_pods_that_others_have_placed_take_their_resources(served: Scene) -> None:
     served.create(a_node("node-a", cpu="2"), a_node("node-b", cpu="1"))
     served.create(a_pod("static", cpu="1500m", nodeName="node-a"))

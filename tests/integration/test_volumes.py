@@ -57,6 +57,7 @@ def test_volumes_are_provisioned_on_the_pods_nodes(storage: Scene) -> None:
     assert faults(storage, since) == []
 
 
+@pytest.mark.slow
 def test_a_pod_without_a_volume_is_unschedulable_until_one_is_created(storage: Scene) -> None:
     since = storage.cluster.revision()
     create_volumes(storage.api, *(a_volume(f"disk-{i}", THERE, NODES[i % 3]) for i in range(6)))

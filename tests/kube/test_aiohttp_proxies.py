@@ -67,6 +67,7 @@ async def test_each_client_passes_the_proxy_and_shows_it_no_secret(scheme, is_co
     assert not any("Proxy-Authorization" in each.headers for each in server.seen)
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("scheme", SCHEMES)
 async def test_the_server_behind_a_proxy_is_checked_by_its_configured_name(scheme):
     if scheme == "https" and sys.version_info < (3, 11, 7):
@@ -90,6 +91,7 @@ async def test_a_server_without_tls_is_reached_through_a_proxy(scheme):
     assert ("Proxy-Authorization" in server.seen[0].headers) == (scheme == "http"), "a real HTTP proxy removes it"
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("is_running", [True, False])
 @pytest.mark.parametrize("scheme", SCHEMES)
 async def test_an_error_names_the_proxy_without_its_login(scheme, is_running):

@@ -127,6 +127,7 @@ ERRORS: dict[str, tuple[Answer, type[ApiError], str]] = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("answer", "want", "message"), ERRORS.values(), ids=ERRORS.keys())
 async def test_an_error_is_raised_for(answer: Answer, want: type[ApiError], message: str) -> None:
     async with talking(answer) as (_, session):
@@ -376,6 +377,7 @@ TRUST: dict[str, tuple[tuple[str, ...], dict[str, Any], bool]] = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("names", "changes", "want"), TRUST.values(), ids=TRUST.keys())
 async def test_a_server_is_trusted_for(
     authority: trustme.CA, names: tuple[str, ...], changes: dict[str, Any], want: bool

@@ -56,6 +56,7 @@ async def read(session, resend=Resend.IF_LATE):
         return b"".join([chunk async for chunk in chunks])
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @failing
 async def test_streams_use_the_open_connection_until_a_new_one_works(fault, monkeypatch, caplog):
     monkeypatch.setattr(stream_pool, "_PATIENCE_S", 0.01)

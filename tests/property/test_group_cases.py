@@ -79,6 +79,7 @@ def test_a_raised_minimum_does_not_hold_a_late_member_for_ever(sim: GroupSimulat
     assert len(sim.bound()) == 3
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("restarted", [False, True])
 def test_a_replacement_joins_a_gang_with_finished_members(
     sim: GroupSimulation, form: GroupForm, restarted: bool
@@ -180,6 +181,7 @@ def test_the_higher_of_two_woken_gangs_wins_without_preemption(
     assert (sorted(sim.bound()), sim.evicted) == (["high-0", "high-1", "high-2"], [])
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("cpus", sorted(set(itertools.permutations("224"))), ids="".join)
 def test_members_of_two_sizes_fit_in_any_order(sim: GroupSimulation, form: GroupForm, cpus: tuple[str, ...]) -> None:
     sim.put(a_node("a"), a_node("b"), form.group("g", 3))

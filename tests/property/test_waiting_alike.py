@@ -170,7 +170,7 @@ class Walk:
         return self.world.next()
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("seed", range(int(os.environ.get("ALIKE_SEEDS", "3"))))
 def test_cached_preemption_results_of_equal_pods_match_fresh_ones(seed: int) -> None:
     walk = Walk(seed, forgetful=False)

@@ -134,6 +134,7 @@ def shape(value, path=""):
     return found.union(*(shape(item, f"{path}[]") for item in value)) if isinstance(value, list) else found
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("file", stored("*.dump", "*/*.jsonl.zst"), ids=with_release)
 def test_each_value_of_a_dump_or_a_recording_is_read(file):
     with zstandard.open(file, "rt") as texts:
@@ -141,6 +142,7 @@ def test_each_value_of_a_dump_or_a_recording_is_read(file):
             assert not lost(json.loads(text), line), f"line {number}"
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     "file", stored("explain-*.json", "simulate-*.json", "queues-*.json", "jobs-*.json", "size.json"), ids=with_release
 )
@@ -320,7 +322,7 @@ def commands_for(folder, name):
     ]
 
 
-@pytest.mark.sampled(all_in_ci=True)
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("folder", "kind"),

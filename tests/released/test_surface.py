@@ -9,8 +9,11 @@ from hack.release import surface
 
 @pytest.fixture(scope="module")
 def current():
-    """In a process of its own, because the commands that it tries set up logging."""
-    code = "from hack.release.surface import current; print(*current(), sep='\\n')"
+    """Compute the surface in a subprocess, because the commands that it runs configure logging.
+
+    The subprocess imports and parses the whole source, so the garbage collector would take a third of its time.
+    """
+    code = "import gc; gc.disable(); from hack.release.surface import current; print(*current(), sep='\\n')"
     found = subprocess.run([sys.executable, "-c", code], cwd=surface.ROOT, stdout=subprocess.PIPE, check=True)
     return set(found.stdout.decode().splitlines())
 

@@ -85,6 +85,7 @@ IDLE = {GPU: [(4, 4, 4)] * 2, "cpu": [(16, 16, 16)] * 2}
 SPLIT = {GPU: [(4, 4, 2)] * 2, "cpu": [(16, 16, 2)] * 2}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("zones", "fields", "text"),
     [

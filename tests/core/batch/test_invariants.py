@@ -55,6 +55,7 @@ def test_without_quota_objects_the_plugin_changes_no_instruction(seed):
     assert with_plugin.trace == without.trace
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @each_seed
 @each_shape
 @pytest.mark.parametrize("is_woken", [False, True], ids=["new", "woken"])

@@ -138,6 +138,7 @@ def test_a_key_that_follows_outside_data_keeps_no_job_asleep(pods):
     assert set(cluster.end("busy").running()) == {"y1"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @SIZES
 @pytest.mark.parametrize("limits", [{}, {"deserved": 8}], ids=["room", "guarantee"])
 def test_jobs_are_parked_although_each_has_its_own_key_from_a_watch(pods, limits):
@@ -235,6 +236,7 @@ def test_a_reservation_ends_when_its_nodes_are_free_and_a_plugin_rejects_the_job
     assert set(cluster.end("busy").running()) == {"plain"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("zone", ["z0", "z1"], ids=["on the held node", "elsewhere"])
 @pytest.mark.parametrize("order", [("cpu", "gang"), ("gang", "cpu")], ids=["before the hold", "after it"])
 def test_no_gpu_idles_until_a_pod_without_gpus_returns_a_licence(zone, order):
@@ -253,6 +255,7 @@ def test_nodes_are_reserved_if_the_blocking_pods_also_free_the_limit():
     assert set(cluster.run(100).submit("s2", 1, 4, user).end("s0").end("s1").running()) == {"large"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("plugin", "pods"), [(GpusPerUser, 1), (GpusPerUser, 2), (Licences, 1)])
 def test_a_limit_lets_a_sweep_reclaim_only_for_the_job_that_may_start(plugin, pods):
     cluster = Cluster(plugin, nodes=3, deserved=24)

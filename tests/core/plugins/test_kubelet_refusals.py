@@ -113,6 +113,7 @@ def test_nothing_is_evicted_from_a_closed_node_until_the_pause_ends(stage):
     assert any("deletionTimestamp" in pod["metadata"] for pod in stage.world.all("Pod"))
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("pods", [1, 2])
 @pytest.mark.parametrize("full_nodes", [0, 2])
 def test_each_view_names_the_node(stage, pods, full_nodes):

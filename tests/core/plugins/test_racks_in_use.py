@@ -279,6 +279,7 @@ def racks_of_victims(simulation):
     return len(simulation.evicted), len(set(map(rack_of, simulation.evicted)))
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("size", [3, 40], ids=["few pods", "many pods"])
 def test_among_equal_victims_a_gang_takes_the_fewest_racks(seed, size):

@@ -41,6 +41,7 @@ def bound_in_order(world: QueueWithClock, *, attempt_s: float, freed_after_s: fl
     raise AssertionError("unreachable")
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("freed_after_s", [0.005, 0.02, 0.05, 0.1, 0.5])
 @pytest.mark.parametrize("attempt_s", [0.0001, 0.0025, 0.01])
 def test_resources_freed_during_retries_go_to_the_oldest_pod(attempt_s: float, freed_after_s: float) -> None:

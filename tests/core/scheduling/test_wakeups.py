@@ -167,7 +167,7 @@ def num_decisions(world):
     return sum(isinstance(each, BindPod | DeletePod) for each in world.requests)
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("seed", range(cases(8)))
 def test_an_attempt_that_was_spared_would_have_failed(seed):
     chance = random.Random(seed)

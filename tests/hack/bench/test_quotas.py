@@ -4,6 +4,7 @@ from hack.bench.quotas import Gang, main, outcome, played
 HOUR_S = 3600
 
 
+@pytest.mark.slow
 def test_an_evicted_run_is_destroyed_work_and_counts_as_a_wait():
     gangs = {
         "job-0": Gang("team-0", 0, 4 * HOUR_S, members=10, gpus=8),

@@ -100,6 +100,7 @@ OTHERS = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("name", OTHERS)
 async def test_a_counter_or_gauge_has_the_type_and_labels_of_upstream(name: str) -> None:
     kind, labels = OTHERS[name]

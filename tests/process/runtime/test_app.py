@@ -239,7 +239,7 @@ NOT_YET: dict[str, Answer] = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("answer", NOT_YET.values(), ids=NOT_YET)
 async def test_the_start_waits_for_an_api_server_that(
     run: Run, answer: Answer, caplog: pytest.LogCaptureFixture

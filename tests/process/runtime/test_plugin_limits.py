@@ -86,6 +86,7 @@ def test_a_process_that_is_stuck_in_c_code_writes_its_stacks_and_exits() -> None
     assert "in main" in result.stderr
 
 
+@pytest.mark.slow
 def test_a_debugger_is_not_broken_off() -> None:
     wait = "type('Waits', (bdb.Bdb,), {'user_line': lambda self, _: (time.sleep(0.3), self.set_continue())})"
     result = run(

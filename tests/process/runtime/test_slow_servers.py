@@ -70,6 +70,7 @@ def test_ordinary_pods_are_bound_at_once_beside_hundreds_whose_requests_hang(
     run_in_virtual_time(main())
 
 
+@pytest.mark.slow
 @in_virtual_time
 async def test_a_pod_gets_its_evictions_beside_hundreds_of_status_writes_that_hang() -> None:
     api = ClusterApi()

@@ -67,7 +67,7 @@ COURSES = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(("releases", "followed"), COURSES.values(), ids=COURSES)
 async def test_the_rules_follow_the_oldest_api_server(running, releases, followed):
     async with running(releases) as starts:

@@ -69,6 +69,7 @@ async def test_a_new_leader_loses_at_most_a_minute(caplog):
     assert not caplog.messages
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     "stored",
     [

@@ -13,6 +13,7 @@ def exported(*manifests: JsonObject, kinds: str) -> list[JsonObject]:
     return [replaced(each, label, "other") if each["kind"] == "Pod" else each for each in objects]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("owners", ["", "ReplicaSet", "Deployment", "Deployment ReplicaSet StatefulSet DaemonSet Job"])
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet", "Job"])
 def test_a_deleted_pod_is_replaced_once_whichever_owners_the_source_has(kind: str, owners: str) -> None:
@@ -28,6 +29,7 @@ def test_a_deleted_pod_is_replaced_once_whichever_owners_the_source_has(kind: st
     assert events(world) == {"created": 1, "bound": 1, "gone": 1}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("kind", "owners"),
     [("Deployment", "Deployment ReplicaSet"), ("Deployment", "ReplicaSet"), ("StatefulSet", "StatefulSet")],

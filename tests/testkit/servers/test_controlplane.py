@@ -141,6 +141,7 @@ def test_a_killed_test_run_leaves_no_server_behind(envtest_assets: Path) -> None
     assert left == []
 
 
+@pytest.mark.slow
 def test_no_port_is_given_twice_or_to_two_processes() -> None:
     with ThreadPoolExecutor() as threads:
         ours = [port for ports in threads.map(free_ports, (1000, 1000)) for port in ports]

@@ -33,6 +33,7 @@ def test_the_younger_job_starts(story):
     assert player.bound() == {"younger-0": "n0"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 def test_a_wrong_sleep_is_a_missed_turn_even_without_a_shortage(story, monkeypatch):
     look = Turns.look
     add = ParkedJobs.add

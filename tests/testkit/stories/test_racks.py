@@ -30,6 +30,7 @@ def rules(violations):
     return [each.rule for each in violations if each.rule != "Q8"]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     ("within", "nodes", "is_broken"),

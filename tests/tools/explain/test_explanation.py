@@ -46,6 +46,7 @@ def test_verdicts_events_and_scores_equal_recorded_decisions() -> None:
     assert sum(bool(recorded.message) for _, recorded, _ in pods) > 100
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("cause", CAUSES.values(), ids=CAUSES)
 def test_a_usual_cause_has_its_sentence_without_a_search(cause: PendingCause) -> None:
     run = a_run(*cause.objects, cause.pod)
@@ -201,6 +202,7 @@ FURTHER = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("sentence", FURTHER)
 def test_further_causes(sentence: str) -> None:
     found = about(a_run(*FURTHER[sentence]))
@@ -293,6 +295,7 @@ def test_a_bound_pod_gets_the_scores_that_chose_its_node() -> None:
     )
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @GROUP_FORMS
 @pytest.mark.parametrize(
     ("count", "cpu", "start"),

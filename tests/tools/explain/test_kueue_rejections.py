@@ -96,6 +96,7 @@ REJECTED = [{"name": "nodes", "state": "Rejected", "message": "no such machine"}
 LATER = {"requeueAt": "2999-01-01T00:00:00Z"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("objects", "cause", "advice"),
     [

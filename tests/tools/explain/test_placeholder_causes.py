@@ -80,6 +80,7 @@ NOT_IN_THE_WAY = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("objects", NOT_IN_THE_WAY.values(), ids=NOT_IN_THE_WAY)
 def test_otherwise_a_placeholder_changes_no_answer(objects):
     assert why(*objects) == why(*(each for each in objects if FOR_POD not in json.dumps(each)))

@@ -55,6 +55,7 @@ UNCOVERED = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("objects", "remedy"), COVERED.values(), ids=COVERED)
 def test_the_default_scheduler_is_no_remedy_under_a_policy(objects, remedy, why):
     answer = why(*objects)

@@ -19,6 +19,7 @@ PROFILES: list[dict[str, Any]] = [
 ]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("minor", ["1.36", "1.37"])
 @pytest.mark.parametrize("profile", PROFILES)
 def test_it_reads_back_the_same_without_its_defaults(profile: dict[str, Any], minor: str) -> None:

@@ -176,7 +176,7 @@ def test_a_priority_is_a_repair_only_if_it_harms_no_pod(obstacle: str) -> None:
     assert found == ([] if obstacle else ["use the priority class c10"])
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize(
     ("db", "text"),
     [

@@ -45,6 +45,7 @@ CASES = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("case", CASES)
 def test_a_workload_has_at_least_the_minimum_of_its_autoscaler(case):
     workload, autoscaler, wanted = CASES[case]

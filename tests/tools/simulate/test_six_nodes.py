@@ -37,7 +37,7 @@ TABLE: dict[str, tuple[dict[str, int], list[int]]] = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("flags", TABLE)
 def test_a_line_of_the_table_holds_however_ties_fall(flags: str) -> None:
     for seed in range(3):

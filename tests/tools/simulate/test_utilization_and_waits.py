@@ -230,6 +230,7 @@ def test_shares_of_devices_count_as_fractions():
     assert sizes(run) == {1: (2, 2, 0, HOUR_S)}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("value", ["soon", "-1h", "", "1,5h", "2d-1h", "1767225600", "NaN", 90])
 def test_a_bad_duration_is_named_with_its_place(capsys, value):
     printed("", node(), pod("a", 1, runs=value), code=1)

@@ -108,6 +108,7 @@ def dying(node):
     )
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("objects", "note"),
     [

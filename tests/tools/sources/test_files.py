@@ -73,6 +73,7 @@ def test_workloads_that_were_exported_without_pods_are_created(tmp_path: Path) -
     assert len(ended(*read_files([tmp_path]).objects).cluster.placed_pods()) == 2
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("text", "error"),
     [

@@ -67,6 +67,7 @@ FORMS = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("form", FORMS)
 def test_each_form_gives_the_same_jobs_whatever_the_file_is_called(table, form):
     assert jobs_of(read_files([table(FORMS[form], "export")])) == [(0, HOUR_S, 1.5), (1800, 90, 2)]

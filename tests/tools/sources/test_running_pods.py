@@ -1,6 +1,7 @@
 """A simulated cluster gives the same results whether its running pods are decoded lazily or eagerly."""
 
 import msgspec
+import pytest
 from testkit.live.manifests import a_node
 from testkit.worlds import a_budget, a_workload, ended
 
@@ -11,6 +12,7 @@ from berth.tools.repairs.search import SearchOptions
 from berth.tools.sources.responses import PodPages
 
 
+@pytest.mark.slow
 def test_the_cause_the_remedies_and_the_budget_are_the_same():
     nodes = [a_node(f"n{number}", cpu="4") for number in range(3)]
     world = ended(*nodes, a_workload("Deployment", "web", cpu="1", replicas=6), a_budget("web", maxUnavailable=1))

@@ -22,6 +22,7 @@ def urgent(teams, shape):
     return [merge_patch(each, {"spec": {"priority": 10}}) for each in teams.gang("a", "urgent", 2, 2)]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("shape", ["one pod", "single pods", "gang"])
 @pytest.mark.parametrize("excess", [0, 3])
 @pytest.mark.parametrize("free_gpus", [0, 8])

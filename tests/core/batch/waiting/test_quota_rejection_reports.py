@@ -20,6 +20,7 @@ def messages(world, name=""):
     return [last_message(pod) for pod in world.waiting() if pod.metadata.name.startswith(name)]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("make", [single, gang])
 @pytest.mark.parametrize("limited", ["a", "parent"])
 @pytest.mark.parametrize(("old", "new"), [(4, 8), (8, 4), (4, 5), (8, 9)])

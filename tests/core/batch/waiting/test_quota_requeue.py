@@ -15,6 +15,7 @@ def a_job(name, size=1, cpus=1, **spec):
     return made if size > 1 else merge_patch(made, {"metadata": {"annotations": None}})
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("size", [1, 2], ids=["pod", "gang"])
 @pytest.mark.parametrize("other_shapes", [1, 4, 5, 6])
 def test_a_job_keeps_its_position_behind_an_equal_job_that_finds_no_node(size, other_shapes):

@@ -323,6 +323,7 @@ def test_hint_for_claims_looks_also_at_claims_made_for_the_pod() -> None:
     assert answers == [Hint.QUEUE, Hint.QUEUE, Hint.SKIP]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("order", list(permutations(["pod", "claim", "volume", "node"])), ids="-".join)
 def test_volumes_are_counted_as_objects_arrive(order: tuple[str, ...]) -> None:
     cluster = a_cluster()

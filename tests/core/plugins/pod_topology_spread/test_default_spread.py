@@ -55,6 +55,7 @@ def scores(plugin, pod, rows):
     return raw.tolist(), plugin.normalize(state, pod, raw).tolist()
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("seed", range(cases(12)))
 def test_updated_scores_equal_those_from_scratch(seed, monkeypatch):
     chance = random.Random(seed)

@@ -104,6 +104,7 @@ def test_a_younger_pod_gets_only_the_quota_that_a_gang_leaves(size, started):
     assert (len(simulation.bound("gang")), len(simulation.bound("young"))) == (size, started)
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.usefixtures("_placing")
 def test_a_gang_evicts_the_one_pod_on_the_node_of_its_volume():
     simulation = GroupSimulation("1.37")

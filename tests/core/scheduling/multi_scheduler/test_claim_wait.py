@@ -74,6 +74,7 @@ def test_a_foreign_pod_is_a_competitor_only_for_a_limited_time(is_tried, seconds
     assert SharedDevices().theirs(is_tried=is_tried).ours().after(seconds).bound() == {"own": "n"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("delay_s", [8, 20, 29.9])
 @pytest.mark.parametrize(
     ("is_tried", "is_nominated"),

@@ -253,7 +253,7 @@ def full_of_important(count):
 URGENT = a_pod("own", cpu="1", priority=9)
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("node_name", ["n1", "n2", "n3"])
 @pytest.mark.parametrize("pods", [(URGENT, theirs("low")), (theirs("low"), URGENT)], ids=["ours first", "theirs first"])
 def test_an_urgent_pod_gets_the_first_slot_at_once(pods, node_name):

@@ -4,7 +4,7 @@ import pytest
 from testkit.stories.fixed_seeds import FIXED_SEEDS, check_seed
 
 
-@pytest.mark.sampled(all_in_ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", FIXED_SEEDS[1::2])
 def test_a_story_breaks_no_rule(seed):
     check_seed(seed)

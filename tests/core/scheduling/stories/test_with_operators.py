@@ -13,7 +13,7 @@ JOBS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("seed", OPERATOR_SEEDS)
 def test_a_story_breaks_no_rule(seed):
     check_story(operator_story(seed), seed)

@@ -7,7 +7,7 @@ from testkit.stories.story import GPU, Crash, Features, Job, KillLeader, Node, Q
 from testkit.stories.tellings import requeue_story
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("seed", REQUEUE_SEEDS)
 def test_a_story_breaks_no_rule(seed):
     check_story(requeue_story(seed), seed)

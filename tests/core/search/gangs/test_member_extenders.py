@@ -134,6 +134,7 @@ def test_preemption_uses_a_node_that_was_too_full_to_be_offered() -> None:
     assert nominated(world) == {"n1", "n3"}
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("nodes", "reply", "expected"),
     [
@@ -179,6 +180,7 @@ def test_a_group_preempts_without_an_answer_only_if_that_is_ignorable(verbs: dic
     assert nominated(world) == ({"n1", "n2"} if ignorable else set())
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("nodes", "accepted"), [(3, {"n2", "n3"}), (3, set()), (30, set())])
 def test_an_extender_may_reject_the_victims_of_a_node(nodes: int, accepted: set[str]) -> None:
     world = on_full_nodes(nodes, filterVerb="", preemptVerb="preempt")

@@ -213,6 +213,7 @@ def world_of(case: Case) -> ClusterView:
     return world
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 def test_it_objects_to(case: Case) -> None:
     found = violations_of(world_of(case), with_uid(case.pod), case.node)

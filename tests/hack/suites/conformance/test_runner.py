@@ -101,6 +101,7 @@ def test_a_right_vector_is_equal_in_every_part_and_counted_per_pod_and_change(tm
     assert report.differences() == []
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("position", "fields", "parts"), FALSE_OUTCOMES.values(), ids=FALSE_OUTCOMES)
 def test_a_falsified_outcome_differs_in_its_part_alone(
     tmp_path: Path, position: int, fields: dict[str, Any], parts: set[str]

@@ -168,7 +168,7 @@ MALFORMED = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(all_slow=True)
 @pytest.mark.parametrize("case", MALFORMED)
 async def test_a_malformed_request_ends_its_connection_and_is_logged_once(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, case: str

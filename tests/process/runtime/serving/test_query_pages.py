@@ -55,6 +55,7 @@ def result_of(steps: Generator[None, None, T | None]) -> T:
     return result
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("cause", CAUSES.values(), ids=CAUSES)
 def test_repairs_tell_nothing_about_hidden_nodes(cause: PendingCause) -> None:
     found = result_of(asking(shown(GroupSimulation(), *cause.objects, cause.pod)))

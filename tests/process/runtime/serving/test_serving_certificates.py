@@ -160,6 +160,7 @@ SNI = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("case", SNI)
 async def test_the_certificate_follows_the_name_that_is_asked_for(tmp_path: Path, case: str) -> None:
     asked, names = SNI[case]

@@ -114,6 +114,7 @@ INVALID: dict[str, tuple[dict[str, Any], str]] = {
 }
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("spec", "told"), INVALID.values(), ids=INVALID)
 async def test_an_invalid_pod_is_refused(api: Client, spec: dict[str, Any], told: str) -> None:
     with pytest.raises(Refused) as refused:

@@ -44,6 +44,7 @@ async def some_pods(api: Client) -> None:
     await api.post(PODS, pod("c", schedulerName="mine"))
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("selector", "names"), LABEL_CASES.values(), ids=LABEL_CASES)
 async def test_labels_select(api: Client, selector: str, names: list[str]) -> None:
     await some_pods(api)

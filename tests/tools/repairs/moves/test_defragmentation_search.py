@@ -80,6 +80,7 @@ STAYING = [
 ]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(("reason", "objects"), STAYING, ids=[each[0] for each in STAYING])
 def test_a_pod_stays_if_it(reason: str, objects: list[JsonObject]) -> None:
     world = ended(*TWO_NODES, *objects, BIG)
@@ -88,6 +89,7 @@ def test_a_pod_stays_if_it(reason: str, objects: list[JsonObject]) -> None:
     assert list(search.staying.values()) == [reason]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     "pod",
     [
@@ -134,6 +136,7 @@ def test_a_large_cluster_gets_only_the_greedy_orders() -> None:
     assert _moves(_choosy_pod_beside_a_large_one(SMALL_CLUSTER)) is None
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize(
     ("module", "limit"),
     [
@@ -206,6 +209,7 @@ def test_a_move_frees_a_device(by_claim: bool) -> None:
     assert _moves(world) == ["w-0: a > b"]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @FORMS
 @pytest.mark.parametrize(("least", "is_ready", "moves"), [(2, True, None), (1, False, None), (1, True, ["w: a > b"])])
 def test_only_a_spare_member_of_a_gang_moves(form: GroupForm, least: int, is_ready: bool, moves: object) -> None:

@@ -47,6 +47,7 @@ def message_of(stage, job):
     return stage.pods_of(job)[0]["status"]["conditions"][0]["message"]
 
 
+@pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("queue", QUEUES.values(), ids=QUEUES)
 @pytest.mark.parametrize("image_s", [60, 10**6], ids=["it idles", "it never gets ready"])
 def test_a_driver_without_executors_blocks_the_next_for_half_an_hour(queue, image_s):

@@ -85,7 +85,7 @@ def loss(plan):
     return Counter(gangs=sum(job.startswith("gang") for job in jobs), pods=len(plan.awaited))
 
 
-@pytest.mark.sampled(all_in_ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["gang", "pod", "rack", "unequal", "volume", "driver"])
 def test_a_counted_plan_suffices_and_is_about_as_good_as_a_searched_one(kind, plans_for):
     of_counted = Counter()
