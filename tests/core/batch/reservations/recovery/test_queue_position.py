@@ -181,9 +181,11 @@ def test_which_gangs_a_gang_of_eight_nodes_evicts(size, annotations, is_spared):
     assert (later.works(), gang.works()) == (is_spared, not is_spared)
 
 
-def test_an_earlier_job_is_spared():
+@pytest.mark.parametrize("completions", [1, 9], ids=["a Job", "an array, which has no submission time"])
+def test_an_earlier_job_is_spared(completions):
     stage = a_stage(3, a=3)
-    submit(stage, "earlier")
+    earlier = submit(stage, "earlier")
+    stage.put(merge_patch(earlier._owned[0], {"spec": {"completions": completions}}))
     assert return_s(drained(submit(stage, "gang", 2))) == math.inf
     assert not stage.victims
 
