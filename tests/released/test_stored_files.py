@@ -33,6 +33,9 @@ suspended. Two of four drivers wait for their turn. The leader changes as above.
 `a4741c9` is 0.7.0. In its story, a drained gang passes a waiting one, and evicts a later Job. A node refuses two pods,
 and is closed to a third. The leader changes as above. The drain and a Job end, and the waiting gang starts.
 
+`2ebe407` is 0.8.0. In its story, a team reclaims the GPUs of a sibling queue's gang, and two later gangs wait. The
+leader changes as above. The reclaiming Job ends, and the evicted gang starts before the later gangs.
+
 `chart.tgz` is the Helm chart of the commit. Of `257346a`, only that is stored.
 """
 
@@ -73,7 +76,8 @@ WITH_MODELS = Path(__file__).with_name("245daa5")
 WITH_OPERATORS = Path(__file__).with_name("998333b")
 WITH_DRIVERS = Path(__file__).with_name("9356af2")
 WITH_FAILURES = Path(__file__).with_name("a4741c9")
-SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS, WITH_DRIVERS, WITH_FAILURES)
+WITH_REQUEUE = Path(__file__).with_name("2ebe407")
+SINCE_RACKS = (WITH_RACKS, WITH_AUTOSCALER, WITH_MODELS, WITH_OPERATORS, WITH_DRIVERS, WITH_FAILURES, WITH_REQUEUE)
 REPAIRED = ("cordoned", "elsewhere", "gated", "no-claim", "no-gpu", "tainted")
 INDEXER = {"kind": "pieces", "resource": "cpu", "asked": 2000, "largest": 1500, "free": 4500}
 
@@ -264,6 +268,14 @@ def test_the_recorded_decisions_after_failures_are_repeated(berth):
     assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(10, 0), (4, 0)]
 
 
+@pytest.mark.slow
+def test_the_recorded_return_of_a_reclaimed_gang_is_repeated(berth):
+    found = berth("replay", str(WITH_REQUEUE / "requeue"), "-o", "json")
+    assert (found["repeated"], found["different"], found["skipped"]) == ({"bind": 3, "preempt": 1, "wait": 21}, 0, {})
+    alone = [berth("replay", str(file), "-o", "json") for file in stored("requeue/*")]
+    assert [(sum(each["repeated"].values()), each["different"]) for each in alone] == [(21, 0), (4, 0)]
+
+
 @pytest.mark.sampled(all_in_ci=True)
 @pytest.mark.parametrize("file", stored("queues-*.json"), ids=with_release)
 def test_a_dump_gives_the_queues_that_were_stored(file, berth, monkeypatch):
@@ -329,7 +341,7 @@ def commands_for(folder, name):
     [(STORED, kind) for kind in ("plan", "replay", "simulate")]
     + [pytest.param(STORED, "explain", marks=pytest.mark.slow)]
     + [(WITH_QUOTAS, kind) for kind in ("plan", "queues", "size")]
-    + [(WITH_OPERATORS, "jobs"), (WITH_DRIVERS, "jobs"), (WITH_FAILURES, "jobs")]
+    + [(WITH_OPERATORS, "jobs"), (WITH_DRIVERS, "jobs"), (WITH_FAILURES, "jobs"), (WITH_REQUEUE, "jobs")]
     + [(folder, kind) for folder in SINCE_RACKS for kind in ("queues", "simulate")]
     + [
         pytest.param(folder, kind, marks=pytest.mark.slow)
