@@ -71,7 +71,7 @@ def bench_losses() -> str:
         if where
     ]
     weakest = min(scenes, key=lambda it: it.ratio(RATE))
-    lines.append(f"- Berth does worst in *{weakest.title}*, at {weakest.ratio(RATE):.1f} times kube-scheduler's rate.")
+    lines.append(f"- Berth's rate ÷ kube-scheduler's is lowest in *{weakest.title}*, at {weakest.ratio(RATE):.1f}.")
     return "\n".join(lines)
 
 
@@ -81,7 +81,7 @@ def bench_variation() -> str:
     if not repeated:
         return "Each scene had one round, so this run does not show how much the figures vary."
     spans = [f"{_span(scene.ratios(RATE), '.2f')} in *{scene.title}*" for scene in repeated]
-    return f"Between rounds, the ratio of the rates until the last event was {', '.join(spans)}."
+    return f"Across rounds, Berth's rate ÷ kube-scheduler's, until the last event, ranged from {', from '.join(spans)}."
 
 
 def bench_ceiling() -> str:

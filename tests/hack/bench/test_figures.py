@@ -62,7 +62,7 @@ def test_the_text_counts_the_events_and_names_losses_and_variation(monkeypatch):
     monkeypatch.setattr(results, "read", lambda: run)
     assert parts.headline().startswith("On 5000 nodes, Berth needs ")
     assert parts.bench_losses().splitlines()[0] == "- Berth takes longer to start in every scene."
-    assert "was 1.50 to 4.00 in *basic*." in parts.bench_variation()
+    assert "ranged from 1.50 to 4.00 in *basic*." in parts.bench_variation()
 
 
 @pytest.mark.slow
