@@ -66,17 +66,29 @@ def test_kube_scheduler_may_miss_a_new_service_but_not_the_owner_of_the_pod(caus
     assert getattr(script.report().total, verdict) == 1
 
 
+def resized(wanted_cpu, granted_cpu):
+    pod = a_pod("resized", cpu=wanted_cpu, on="n1")
+    amounts = {"cpu": granted_cpu}
+    status = ContainerStatus(pod.spec.containers[0].name, ResourceRequirements(amounts), amounts)
+    return replace(pod, status=replace(pod.status, container_statuses=(status,)))
+
+
 @pytest.mark.parametrize(("granted_cpu", "is_feasible"), [("1", True), ("3", False)], ids=["shrunk", "not yet shrunk"])
 def test_a_resize_frees_resources_when_the_kubelet_reports_it(granted_cpu, is_feasible):
-    def big(wanted, granted):
-        pod = a_pod("big", cpu=wanted, on="n1")
-        amounts = {"cpu": granted}
-        status = ContainerStatus(pod.spec.containers[0].name, ResourceRequirements(amounts), amounts)
-        return replace(pod, status=replace(pod.status, container_statuses=(status,)))
-
-    script = Script(a_node("n1", cpu="4"), big("3", "3"))
+    script = Script(a_node("n1", cpu="4"), resized("3", "3"))
     pod = a_pod("waiting", cpu="2")
     waiting = rejected(pod, "0/1 nodes are available: 1 Insufficient cpu.")
-    script.take(pod, waiting, big("1", "3"), big("1", granted_cpu), bound(waiting, "n1"))
+    script.take(pod, waiting, resized("1", "3"), resized("1", granted_cpu), bound(waiting, "n1"))
     bindings = script.report().decisions["binding"]
     assert (bindings.same, bindings.differs) == (is_feasible, not is_feasible)
+
+
+@pytest.mark.parametrize(("granted_cpu", "is_feasible"), [("1", True), ("3", False)], ids=["shrunk", "not yet shrunk"])
+def test_a_pod_may_use_the_room_of_a_resize_just_before_it_is_preempted(granted_cpu, is_feasible):
+    script = Script(a_node("n1", cpu="4"), resized("3", "3"))
+    victim, preemptor = a_pod("victim", cpu="3"), a_pod("preemptor", cpu="2", priority=10)
+    message = "0/1 nodes are available: 1 Insufficient cpu."
+    waiting = rejected(victim, message)
+    script.take(victim, waiting, preemptor, resized("1", "3"), resized("1", granted_cpu))
+    script.take(rejected(preemptor, message, "n1"), bound(waiting, "n1"))
+    assert script.report().decisions["binding"].differs == (not is_feasible)

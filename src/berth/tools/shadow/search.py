@@ -237,13 +237,14 @@ class Search:
     ) -> bool:
         """Compare in the extreme states, until one *agrees*.
 
-        Concurrent pods are absent from some nodes and present on the others. The events of other objects are all left
-        as they are, all applied, or all undone.
+        Concurrent pods are absent from some nodes and present on the others. The other events are all left as they are,
+        all applied, or all undone. They include the updates of a pod that stays on its node, because a resize can free
+        resources as well as take them.
         """
         for is_emptied, are_others_applied in product(nodes_to_empty, (None, True, False)):
             with self._timeline.trial() as set_applied:
                 for change in events:
-                    if change.kind is not POD:
+                    if change.kind is not POD or _stays_on_node(change):
                         set_applied(change, change.is_applied if are_others_applied is None else are_others_applied)
                     elif node_name := node_of(change.old) or node_of(change.new):
                         set_applied(change, is_emptied(node_name) != (node_of(change.new) == node_name))
@@ -290,6 +291,10 @@ def _next_to_toggle(
         if not names.isdisjoint(result.node_names) or (counts_nodes and change.kind is NODE)
     )
     return next(on_nodes, None) or next(filter(acts_across, untried), None)
+
+
+def _stays_on_node(change: Change) -> bool:
+    return bool(change.old and change.new and change.old.spec.node_name)
 
 
 def _reasons_of(evaluation: PodEvaluation) -> set[str]:
