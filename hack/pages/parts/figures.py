@@ -20,7 +20,7 @@ def headline() -> str:
     ceiling = ""
     if ceilings:
         ceiling = (
-            f" Berth's maximum rate is {_span(ceilings, '.0f')} pods a second, "
+            f" On {_count(large[0].nodes)} nodes, Berth's maximum rate is {_span(ceilings, '.0f')} pods a second, "
             "against a fake API server that responds at once. With a real API server, the rate is lower."
         )
     return (
