@@ -238,7 +238,7 @@ class Search:
         """Compare in the extreme states, until one *agrees*.
 
         Concurrent pods are absent from some nodes and present on the others. The other events are all left as they are,
-        all applied, or all undone. They include the updates of a pod that stays on its node, because a resize can free
+        all applied, or all undone. These other events include the updates of a bound pod, because a resize can free
         resources as well as take them.
         """
         for is_emptied, are_others_applied in product(nodes_to_empty, (None, True, False)):
