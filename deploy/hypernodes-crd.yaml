@@ -6,6 +6,8 @@ metadata:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
     app.kubernetes.io/version: 0.10.0
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false
 spec:
   group: topology.volcano.sh
   scope: Cluster
@@ -18,6 +20,7 @@ spec:
       additionalPrinterColumns:
         - {name: Tier, type: integer, jsonPath: .spec.tier}
         - {name: TierName, type: string, jsonPath: .spec.tierName}
+        - {name: NodeCount, type: integer, jsonPath: .status.nodeCount}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
       schema:
         openAPIV3Schema:
@@ -42,7 +45,44 @@ spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                         properties:
-                          exactMatch: {type: object, properties: {name: {type: string}}}
-                          regexMatch: {type: object, properties: {pattern: {type: string}}}
-                          labelMatch: {type: object, x-kubernetes-preserve-unknown-fields: true, description: A label selector for nodes.}
-            status: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                          exactMatch:
+                            type: object
+                            properties: {name: {type: string}}
+                          regexMatch:
+                            type: object
+                            properties: {pattern: {type: string}}
+                          labelMatch:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            description: A label selector for nodes.
+                            x-kubernetes-map-type: atomic
+                            properties:
+                              matchLabels: {type: object, additionalProperties: {type: string}}
+                              matchExpressions:
+                                type: array
+                                items:
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  required: [key, operator]
+                                  properties:
+                                    key: {type: string}
+                                    operator: {type: string}
+                                    values: {type: array, items: {type: string}}
+            status:
+              type: object
+              x-kubernetes-preserve-unknown-fields: true
+              description: Only Volcano's controller writes it.
+              properties:
+                nodeCount: {type: integer, format: int64}
+                conditions:
+                  type: array
+                  items:
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    properties:
+                      type: {type: string}
+                      status: {type: string}
+                      reason: {type: string}
+                      message: {type: string}
+                      observedGeneration: {type: integer, format: int64}
+                      lastTransitionTime: {type: string, format: date-time}

@@ -6,6 +6,8 @@ metadata:
     app.kubernetes.io/instance: berth
     app.kubernetes.io/name: berth
     app.kubernetes.io/version: 0.10.0
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false
 spec:
   group: scheduling.x-k8s.io
   scope: Namespaced

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from e2e.image import ROOT
 
-LAST = "0e849ed"
+LAST = "f713d47"
 """The commit of the last release."""
 _TEST_TOOLS = ("pytest", "hypothesis", "trustme")
 """How their names begin. The other tools of developers would double the size of an environment."""

@@ -22,6 +22,8 @@ RELEASES = {
     "hypernodes-crd.yaml": ("berth", "--set=topology.enabled=true", *_DEFINITIONS),
 }
 _OF_HELM = re.compile(r"^(# Source: .*| *(helm\.sh/chart|app\.kubernetes\.io/managed-by): .*)\n", re.MULTILINE)
+# These files are for clusters that lack the definitions, so kubectl may report misspelt fields. See templates/crd.yaml.
+_FOR_STAND_INS = re.compile(r".*# only without lookups\n")
 _BETWEEN = re.compile(r"\n+---\n")
 
 
@@ -29,6 +31,7 @@ def rendered(file: str) -> str:
     """The expected content of *file*."""
     release, *arguments = RELEASES[file]
     text = _OF_HELM.sub("", helm.render(helm.CHART, release, NAMESPACE, "--no-hooks", *arguments))
+    text = _FOR_STAND_INS.sub("", text)
     return _BETWEEN.sub("\n---\n", text).removeprefix("---\n").rstrip() + "\n"
 
 

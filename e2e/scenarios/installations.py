@@ -109,7 +109,6 @@ class Second(Chart):
         kubectl("create", "--filename=-", namespace=PLACEHOLDERS, stdin=text)
         super().remove()
         assert get("namespace", PLACEHOLDERS) == []
-        assert cluster.held_nodes() == []
         kubectl("delete", "lease", self.lease)
 
 

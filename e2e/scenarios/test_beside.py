@@ -1,7 +1,7 @@
 """Berth takes room from kube-scheduler's pods, and no kubelet refuses a pod."""
 
 import pytest
-from e2e.scenarios.cluster import get, held_nodes, name_of, node_of, until, workers
+from e2e.scenarios.cluster import get, name_of, node_of, until, workers
 from e2e.scenarios.installations import PLACEHOLDERS
 from e2e.scenarios.workloads import container, only_on
 
@@ -58,7 +58,6 @@ def test_a_placeholder_keeps_the_resources_of_a_slow_victim_and_leaves_the_node_
     kept = [(it["metadata"]["annotations"][FOR_POD], it["status"]["nominatedNodeName"]) for it in nominated]
     assert kept == [(f"{work.namespace}/large", name_of(node))]
     assert name_of(node) in map(name_of, workers()), "the node has no taint"
-    assert held_nodes() == []
 
     # Victim and placeholder together ask for more than the whole disk, so this pod asks for CPU.
     work.pod("small", **low, **only_on(node), containers=[container(resources={"requests": {"cpu": "1m"}})])

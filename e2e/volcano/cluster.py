@@ -136,7 +136,8 @@ class VolcanoCluster:
         config_file = self._logs / "berth.yaml"
         config_file.write_text(yaml.safe_dump(config), encoding="utf-8")
         kubeconfig = self.plane.kubeconfig_for(_user(OPERATOR))
-        self._spawn(OPERATOR, COMMAND, *charts.container_args(objects, OPERATOR), f"--kubeconfig={kubeconfig}")
+        args = *charts.container_args(objects, OPERATOR), "--unready-file="  # no file in the host's /dev/shm
+        self._spawn(OPERATOR, COMMAND, *args, f"--kubeconfig={kubeconfig}")
         flags = [flag for flag in charts.container_args(objects, BERTH) if not flag.startswith("--config=")]
         scheduler = self._spawn(BERTH, COMMAND, *flags, f"--config={config_file}", "--secure-port=0", "--v=2")
         self._wait("Berth's lease", lambda: LEADING in scheduler.log.read_text(encoding="utf-8"))

@@ -123,7 +123,7 @@ def algorithm_for(cluster: Cluster) -> NodeFinder:
     row = row_of(MINOR)
     features = features_of(row)
     handle = Handle(cluster=cluster, gates=features.gates, behaviours=features.behaviours)
-    [profile] = build_profiles(default_config(row, features.gates), row, handle, IN_TREE).values()
+    [profile] = build_profiles(default_config(row, features.gates), handle, IN_TREE).values()
     Subscriptions(cluster).update(profile.plugins.values())
     return NodeFinder(profile, cluster)
 

@@ -129,9 +129,7 @@ class CoreAlone(Observer):
             config = Path(folder, "scheduler.yaml")
             config.write_text(json.dumps(config_with(self._plugins)), encoding="utf-8")
             loaded = ConfigLoader(RunOptions(config=str(config)), IN_TREE, lambda _: plugins).for_server(None)
-        self._scheduler = Scheduler(
-            loaded.config, loaded.row, loaded.features, registry={**IN_TREE, **plugins}, observer=self
-        )
+        self._scheduler = Scheduler(loaded.config, loaded.features, registry={**IN_TREE, **plugins}, observer=self)
         self._informers = SimulatedInformers(self._scheduler)
         self._events.clear()
         for key in sorted(self._shown, key=lambda key: (key.plural == "pods", key.namespace)):

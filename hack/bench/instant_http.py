@@ -1,15 +1,15 @@
 """An HTTPS server that costs little CPU, for benchmarks of its client.
 
-It speaks HTTP/2 for requests and HTTP/1.1 for lists and watches, as Berth does with a real API server. The HTTP/2
-libraries for Python would need more CPU than the client under test. So this one knows only the frames that libcurl
-sends, and leaves the headers' compression to libcurl's nghttp2.
+It speaks HTTP/2, and HTTP/1.1 for the lists and watches of Berth 0.10.0. The HTTP/2 libraries for Python would need
+more CPU than the client under test. So this one knows only the frames that libcurl sends, and leaves the headers'
+compression to libcurl's nghttp2.
 """
 
 import asyncio
 import ctypes
 import struct
-from collections import deque
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Protocol, cast
 from urllib.parse import parse_qs, urlsplit
 
@@ -17,7 +17,7 @@ from pycurl import _pycurl
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 FRAME_HEAD = struct.Struct(">IBI")  # length and type, flags, stream
-DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
+DATA, HEADERS, RST_STREAM, SETTINGS, WINDOW_UPDATE = 0, 1, 3, 4, 8
 END_STREAM, END_HEADERS, ACK = 1, 4, 1
 INITIAL_WINDOW_SIZE = 4  # the number of this setting
 FIRST_WINDOW_BYTES = 65_535
@@ -110,7 +110,8 @@ class Connection(asyncio.Protocol):
         self._is_http2 = False
         self._headers = _HeaderReader()
         self._requests: dict[int, tuple[str, list[bytes]]] = {}  # by stream: the path, and the body so far
-        self._unsent: deque[tuple[int, memoryview]] = deque()  # streams and the rests of their answers
+        self._unsent: dict[int, memoryview] = {}  # by stream: the rest of its answer so far
+        self._watches: set[int] = set()  # the streams whose answers go on
         self._first_window = FIRST_WINDOW_BYTES
         self._windows = {0: FIRST_WINDOW_BYTES}  # the bytes that may be sent, by stream; 0 is the connection
 
@@ -136,17 +137,21 @@ class Connection(asyncio.Protocol):
         head = b"HTTP/1.1 %d \r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n"
         if "watch=1" in path:
             self._write(head % 200)
-            self._api.watch(path, lambda data: self._write(_chunk(data)))
-            timeout_s = int(parse_qs(urlsplit(path).query)["timeoutSeconds"][0])
-            asyncio.get_running_loop().call_later(timeout_s, self._end_watch, path)
+            self._watch(path, lambda data: self._write(_chunk(data)), lambda: self._write(_chunk(b"")))
         else:
             status, body = self._api.answer(path, b"")
             self._write(head % status + _chunk(body) + _chunk(b""))
 
-    def _end_watch(self, path: str) -> None:
-        """End a watch on time, or Berth would take the connection for frozen."""
-        self._api.end_watch(path)
-        self._write(_chunk(b""))
+    def _watch(self, path: str, send: Callable[[bytes], None], end: Callable[[], None]) -> None:
+        """Begin a watch, and end it on time, as Berth expects."""
+
+        def end_watch() -> None:
+            self._api.end_watch(path)
+            end()
+
+        self._api.watch(path, send)
+        timeout_s = int(parse_qs(urlsplit(path).query)["timeoutSeconds"][0])
+        asyncio.get_running_loop().call_later(timeout_s, end_watch)
 
     def _frames(self) -> Iterator[tuple[int, int, int, bytes]]:
         """The type, flags, stream and payload of each complete frame."""
@@ -171,23 +176,47 @@ class Connection(asyncio.Protocol):
         elif kind == SETTINGS and not flags & ACK:
             self._first_window = dict(struct.iter_unpack(">HI", payload)).get(INITIAL_WINDOW_SIZE, self._first_window)
             self._write(_frame(SETTINGS, ACK, 0))
+        elif kind == RST_STREAM:
+            self._windows.pop(stream, None)
+            self._unsent.pop(stream, None)
         if kind in (HEADERS, DATA) and flags & END_STREAM:
             path, parts = self._requests.pop(stream)
-            status, body = self._api.answer(path, b"".join(parts))
-            self._write(_frame(HEADERS, END_HEADERS, stream, _packed({":status": str(status)}) + _PACKED_HEADERS))
-            self._unsent.append((stream, memoryview(body)))
+            self._answer(stream, path, b"".join(parts))
+
+    def _answer(self, stream: int, path: str, request_body: bytes) -> None:
+        is_watch = "watch=1" in path
+        status, body = (200, b"") if is_watch else self._api.answer(path, request_body)
+        self._write(_frame(HEADERS, END_HEADERS, stream, _packed({":status": str(status)}) + _PACKED_HEADERS))
+        if is_watch:
+            self._watches.add(stream)
+            self._watch(path, partial(self._send, stream), partial(self._end_stream, stream))
+        else:
+            self._unsent[stream] = memoryview(body)
+
+    def _send(self, stream: int, data: bytes) -> None:
+        if stream in self._windows:
+            self._unsent[stream] = memoryview(bytes(self._unsent.get(stream, b"")) + data)
+            self._send_bodies()
+
+    def _end_stream(self, stream: int) -> None:
+        self._watches.remove(stream)
+        self._send(stream, b"")
 
     def _send_bodies(self) -> None:
         """Send as much as the client's windows allow."""
         windows = self._windows
-        for _ in range(len(self._unsent)):
-            stream, rest = self._unsent.popleft()
+        unsent, self._unsent = self._unsent, {}
+        for stream, body in unsent.items():
+            last_flags = 0 if stream in self._watches else END_STREAM
+            if not body:
+                self._write(_frame(DATA, last_flags, stream))
+            rest = body
             while rest and (size := min(len(rest), FRAME_BYTES, windows[0], windows[stream])) > 0:
-                self._write(_frame(DATA, END_STREAM if size == len(rest) else 0, stream, bytes(rest[:size])))
+                self._write(_frame(DATA, last_flags if size == len(rest) else 0, stream, bytes(rest[:size])))
                 rest = rest[size:]
                 windows[0] -= size
                 windows[stream] -= size
             if rest:
-                self._unsent.append((stream, rest))
-            else:
+                self._unsent[stream] = rest
+            elif last_flags:
                 del windows[stream]

@@ -1,9 +1,7 @@
-"""The interface for plugins. The names in `__all__` keep their arguments and their meaning; new ones may be added.
+"""The interface for plugins. The names in `__all__` are public, and a break needs an upgrade step in the changelog.
 
 A plugin runs in the scheduler's process, with its memory, credentials and permissions. Berth limits the damage
 from a plugin's bugs, but does not protect against a malicious plugin.
-
-A change that would break plugins goes into a new module ``berth.v2``, and this module stays.
 """
 
 from msgspec import Meta

@@ -50,7 +50,6 @@ def parts_of(
     features = features_of(row, gates)
     return assemble(
         config or decoded(a_document(), minor=minor, gates=gates),
-        row,
         features,
         settings or SchedulerSettings(),
         registry,

@@ -69,7 +69,6 @@ def a_process(api: ClusterApi, *, clock: Clock | None = None, election: Any = AL
         registry,
         ClientMetrics(registry),
         api,
-        api,
         clock or loop_clock(),
         files=ConfigFiles(RunOptions()),
     )

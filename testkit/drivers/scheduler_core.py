@@ -323,6 +323,7 @@ def parts_with(
         names += ["PrioritySort"] + ([] if any(hasattr(plugin, "bind") for plugin in plugins) else ["DefaultBinder"])
         sets = {
             "multiPoint": PluginSet(tuple(map(PluginEntry, names))),
+            "preFilter": PluginSet(),  # some plugins add another one there
             "preBind": PluginSet(disabled=() if pre_bind else (PluginEntry("*"),)),
         }
         configs.append(KubeSchedulerProfile(scheduler_name, plugins=sets))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import json
 from collections import defaultdict
 from collections.abc import AsyncIterator, Callable
@@ -11,11 +12,11 @@ from typing import Any
 from urllib.parse import parse_qs
 
 import msgspec
-from testkit.builders.kube import in_chunks
+from testkit.builders.kube import a_bookmark, in_chunks
 
 from berth.api.node import Node
 from berth.api.pod import Pod
-from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError
+from berth.kube.errors import ApiError, ConflictError, KubeError, NotFoundError, TransportError
 from berth.kube.transport import JSON, MaySend
 
 PODS = "/api/v1/pods"
@@ -36,6 +37,9 @@ class ClusterApi:
         hangs: returns the additional duration of a request (method, path).
         asked: method and path of each request, in order.
         bodies: the request bodies, by method and path.
+        lists: the paths of the full lists, in order.
+        sends_bookmarks: False for a server without the watch cache.
+        replay_s: the delay of each event that a new watch has missed.
     """
 
     def __init__(self) -> None:
@@ -44,9 +48,14 @@ class ClusterApi:
         self.hangs: Callable[[str, str], float] = lambda _method, _path: 0.0
         self.asked: list[tuple[str, str]] = []
         self.bodies: defaultdict[tuple[str, str], list[Any]] = defaultdict(list)
+        self.lists: list[str] = []
+        self.sends_bookmarks = True
+        self.replay_s = 0.001
+        self.outages = 0
+        self._listeners: list[Callable[[], None]] = []
         self.lease: dict[str, Any] | None = None
         self._objects: dict[str, dict[str, dict[str, Any]]] = {PODS: {}, NODES: {}}
-        self._watches: dict[str, list[asyncio.Queue[bytes]]] = {PODS: [], NODES: []}
+        self._watches: dict[str, list[asyncio.Queue[bytes | KubeError]]] = {PODS: [], NODES: []}
         self._history = defaultdict[str, list[tuple[int, bytes]]](list)  # watch events, with their versions
         self._version = 0
 
@@ -80,6 +89,28 @@ class ClusterApi:
         spec = {"holderIdentity": identity, "leaseDurationSeconds": 15, "leaseTransitions": 1}
         self._store_lease({"metadata": {"name": "kube-scheduler"}, "spec": spec})
 
+    def end_watches(self, path: str, error: KubeError | None = None) -> None:
+        """End each watch of *path* before its time, properly or with an *error*."""
+        for lines in self._watches[path]:
+            lines.put_nowait(error or b"")
+
+    def lose_connection(self, *, is_outage: bool = False) -> None:
+        """End all watches, as a session does if it has lost its connection."""
+        self.outages += is_outage
+        for listener in self._listeners:
+            listener()
+        for path in self._watches:
+            self.end_watches(path, TransportError("connection reset", may_be_applied=True))
+
+    def snapshot(self) -> Callable[[], None]:
+        """Return a function that restores the present objects and versions."""
+        saved = copy.deepcopy((self._objects, self._history, self._version))
+
+        def restore() -> None:
+            self._objects, self._history, self._version = saved
+
+        return restore
+
     def was_asked(self, method: str, path: str) -> bool:
         return (method, path) in self.asked
 
@@ -109,28 +140,53 @@ class ClusterApi:
 
     @asynccontextmanager
     async def stream(self, path: str, **_: object) -> AsyncIterator[AsyncIterator[bytes]]:
-        if "watch=1" not in path:
-            yield in_chunks(await self.request("GET", path))
+        path, _mark, text = path.partition("?")
+        query = {name: value for name, (value,) in parse_qs(text).items()}
+        if "watch" not in query:
+            yield in_chunks(await self._page(path, is_short=query.get("limit") == "1"))
             return
-        path, _mark, query = path.partition("?")
-        from_version = int(parse_qs(query)["resourceVersion"][0])
         self.asked.append(("WATCH", path))
-        await asyncio.sleep(0.001)
+        await asyncio.sleep(0.001 + self.hangs("WATCH", path))
         fault = self.fault("WATCH", path)
         if fault is not None:
             raise fault
-        lines: asyncio.Queue[bytes] = asyncio.Queue()
+        lines: asyncio.Queue[bytes | KubeError] = asyncio.Queue()
         self._watches[path].append(lines)
-        missed = [line for version, line in self._history[path] if version > from_version]
+        missed = [line for version, line in self._history[path] if version > int(query["resourceVersion"])]
+        timer = asyncio.create_task(self._end_on_time(lines, int(query["timeoutSeconds"])))
         try:
-            yield _each(missed, lines)
+            yield _each(missed, lines, self.replay_s)
         finally:
+            timer.cancel()
             self._watches[path].remove(lines)
 
-    def end_watches(self, path: str) -> None:
-        """Make every watch of *path* end, as a server does after a while."""
-        for lines in self._watches[path]:
-            lines.put_nowait(b"")
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        self._listeners.append(listener)
+
+    def unsubscribe(self, listener: Callable[[], None]) -> None:
+        self._listeners.remove(listener)
+
+    async def _page(self, path: str, *, is_short: bool) -> bytes:
+        body = await self.request("GET", path)
+        if not is_short:
+            self.lists.append(path)
+            return body
+        page = json.loads(body)
+        if len(page["items"]) > 1:
+            page["metadata"]["continue"] = "more"
+        return json.dumps({**page, "items": page["items"][:1]}).encode()
+
+    async def _end_on_time(self, lines: asyncio.Queue[bytes | KubeError], timeout_s: int) -> None:
+        """Send a bookmark each minute, and two seconds before the end."""
+        left_s = timeout_s
+        while left_s > 2:
+            step_s = min(60, left_s - 2)
+            await asyncio.sleep(step_s)
+            left_s -= step_s
+            if self.sends_bookmarks:
+                lines.put_nowait(a_bookmark(self._version))
+        await asyncio.sleep(left_s)
+        lines.put_nowait(b"")
 
     # -- the server's side ----------------------------------------------------------------------------------------
 
@@ -192,11 +248,13 @@ class ClusterApi:
         return self.lease
 
 
-async def _each(missed: list[bytes], lines: asyncio.Queue[bytes]) -> AsyncIterator[bytes]:
+async def _each(missed: list[bytes], lines: asyncio.Queue[bytes | KubeError], replay_s: float) -> AsyncIterator[bytes]:
     for line in missed:
-        await asyncio.sleep(0.001)  # so that the client can act before it has read them all
+        await asyncio.sleep(replay_s)  # so that the client can act before it has read them all
         yield line
     while line := await lines.get():
+        if isinstance(line, KubeError):
+            raise line
         yield line
 
 

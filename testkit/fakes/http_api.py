@@ -1,7 +1,7 @@
 """A fake API server on real HTTP. It sends scripted responses, and records the requests.
 
 Each method and path has a queue of responses, whose last one repeats. A response is a status with a body, a stream of
-chunks, a dropped connection, or a hang. Probes of new connections are answered, and not recorded.
+chunks, a dropped connection, or a hang. Probes of the connection are answered, and not recorded.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from aiohttp import web
 from multidict import CIMultiDict
 from testkit.servers.loop_thread import accept_waiting_connections
 
+from berth.kube.connection import PROBE_PATH
 from berth.kube.credentials import CredentialKeeper, Credentials, InCluster
-from berth.kube.request_pool import PROBE_PATH
 
 
 @dataclass(frozen=True)
@@ -105,7 +105,7 @@ class FakeServer:
         )
         self._note_client(request)
         if self.newest and dict(request.query) == {"limit": "1"}:
-            return _respond(Answer(body={"metadata": {"resourceVersion": self.newest}, "items": []}))
+            return _respond(Answer(body={"metadata": {"resourceVersion": self.newest, "continue": "x"}, "items": []}))
         queue = self._answers.get((request.method, request.path))
         if not queue:
             return _respond(status_answer(404, "NotFound"))

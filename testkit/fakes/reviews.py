@@ -34,6 +34,7 @@ class FakeApi:
     """An API server with one function per path. The function returns the response, or raises the error."""
 
     def __init__(self) -> None:
+        self.outages = 0
         self.answers: dict[str, Callable[[Any], Any]] = {}
         self.asked: dict[str, list[Any]] = defaultdict(list)
 
@@ -56,6 +57,12 @@ class FakeApi:
 
     def stream(self, path: str, *, idle_timeout_s: float) -> AbstractAsyncContextManager[AsyncIterator[bytes]]:
         raise NotImplementedError(path, idle_timeout_s)
+
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        """Do nothing, because the connection is never lost."""
+
+    def unsubscribe(self, listener: Callable[[], None]) -> None:
+        """Do nothing, as `subscribe`."""
 
     def knows_tokens(self, **users: dict[str, Any]) -> None:
         """Recognize these tokens as those of these users."""

@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
-from testkit.builders.config import row_of
 from testkit.builders.objects import a_cluster, a_handle
 from testkit.builders.versioned import configuration
 from testkit.generators.relation_clusters import PLAIN, PODS, SPREADING
@@ -46,7 +45,7 @@ class PreemptionCase:
     def algorithm(self, cluster: Cluster | None = None) -> NodeFinder:
         """The search of the default profile in the cluster, or in another one."""
         cluster = cluster or self.cluster
-        profiles = build_profiles(configuration(MINOR, None), row_of(MINOR), a_handle(cluster, minor=MINOR), IN_TREE)
+        profiles = build_profiles(configuration(MINOR, None), a_handle(cluster, minor=MINOR), IN_TREE)
         Subscriptions(cluster).update(plugin for each in profiles.values() for plugin in each.plugins.values())
         for name, pods in self.nominees.items():
             for pod in pods:

@@ -44,6 +44,12 @@ def a_device_claim(name: str, *, count: int = 1, device_class: str = "gpu", **ex
     return claim
 
 
+def a_taint_rule(name: str, version: str, **selector: Any) -> JsonObject:
+    """A rule in a *version* such as v1beta2, which keeps pods off the devices of the *selector*."""
+    spec = {"deviceSelector": selector, "taint": {"key": "example.com/broken", "effect": "NoSchedule"}}
+    return _object("DeviceTaintRule", name, spec) | {"apiVersion": f"resource.k8s.io/{version}"}
+
+
 def extended_resource_claim(pod: JsonObject, name: str) -> JsonObject:
     """A claim that was made for the extended resources of a pod."""
     meta = pod["metadata"]

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import msgspec
 from testkit.live.deployed import ACCOUNT, SLOW, DeployedScheduler
 from testkit.live.device_claims import (
     CLAIMS,
@@ -37,6 +38,8 @@ from testkit.servers.gates import is_on
 from testkit.servers.scheduler import LEADING
 
 from berth.api.json_objects import JsonObject
+from berth.kube.caller_tokens import UserInfo, audiences_of
+from berth.kube.leases import CONTACT_ANNOTATION, Contact
 
 OURS = "berth"
 FULL = "0/1 nodes are available: 1 Insufficient cpu."
@@ -57,6 +60,7 @@ EVICT = Permission("delete", "", "pods")
 HOLD = Permission("create", "", "pods")  # only in the namespace of placeholders
 REVIEW_TOKENS = Permission("create", "authentication.k8s.io", "tokenreviews")
 REVIEW_ACCESS = Permission("create", "authorization.k8s.io", "subjectaccessreviews")
+TRY_CALLER_POLICY = Permission("create", "", "serviceaccounts/token", "berth-caller")
 NEW_LEASE = Permission("create", "coordination.k8s.io", "leases")
 READ_LEASE = Permission("get", "coordination.k8s.io", "leases", "berth")
 RENEW_LEASE = Permission("update", "coordination.k8s.io", "leases", "berth")
@@ -91,6 +95,7 @@ ALL = [
     HOLD,
     REVIEW_TOKENS,
     REVIEW_ACCESS,
+    TRY_CALLER_POLICY,
     *FOR_LEADING,
     *READS,
 ]
@@ -242,6 +247,16 @@ def leader_events(scene: Scene, running: DeployedScheduler) -> list[JsonObject]:
     (identity,) = re.findall(f"{LEADING}: (\\S+)", running.process.log_text())
     events = scene.api.items(EVENTS.replace("/default/", "/kube-system/"))
     return [event for event in events if event["reason"] == "LeaderElection" and identity in event["note"]]
+
+
+def caller_token(api: ApiClient, running: DeployedScheduler) -> str:
+    """Return a new token that names the user of *api* to the leader, as a command would request it."""
+    annotation = api.get(running.lease)["metadata"]["annotations"][CONTACT_ANNOTATION]
+    digest = msgspec.json.decode(annotation, type=Contact).certificate_sha256
+    review = api.post("/apis/authentication.k8s.io/v1/selfsubjectreviews", {})
+    audiences = audiences_of(digest, msgspec.convert(review["status"]["userInfo"], UserInfo))
+    path = "/api/v1/namespaces/kube-system/serviceaccounts/berth-caller/token"
+    return str(api.post(path, {"spec": {"audiences": audiences, "expirationSeconds": 600}})["status"]["token"])
 
 
 def scrape(running: DeployedScheduler, token: str) -> str:

@@ -13,6 +13,7 @@ import itertools
 import json
 import os
 import random
+import shutil
 import signal
 import socket
 import subprocess
@@ -317,6 +318,22 @@ class ControlPlane:
         revision = int(etcd.post("/v3/maintenance/status", {})["header"]["revision"])
         etcd.post("/v3/kv/compaction", {"revision": str(revision), "physical": True})
         return revision
+
+    def back_up_etcd(self) -> None:
+        """Copies the data of a lone etcd, which is frozen meanwhile."""
+        etcd = self.process("etcd")
+        etcd.pause()
+        shutil.copytree(self.folder / "etcd", self.folder / "backup")
+        etcd.resume()
+
+    def restore_etcd(self) -> None:
+        """Restarts both servers from the backup. The revision goes back, as without etcdutl's `--bump-revision`."""
+        self.kill_apiserver()
+        self.process("etcd").kill()
+        shutil.rmtree(self.folder / "etcd")
+        (self.folder / "backup").rename(self.folder / "etcd")
+        self._start_etcd()
+        self.start_apiserver()
 
     def _spawn(self, name: str, flags: Sequence[str], program: str = "") -> None:
         command = [str(self.assets / (program or name)), *flags]

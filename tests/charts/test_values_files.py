@@ -17,7 +17,9 @@ FILES = sorted(Path(__file__).with_name("values").iterdir())
 def test_all_objects_pass_strict_validation(file: Path, real_api: ApiClient) -> None:
     with_hooks = ("--kube-version=1.37.0", "--api-versions=apps/v1/Deployment")
     manifests = list(yaml.safe_load_all(helm.render(CHART, "strict", "kube-system", f"--values={file}", *with_hooks)))
-    assert {"Deployment", "Job"} <= {each["kind"] for each in manifests}
+    kinds = {each["kind"] for each in manifests}
+    assert "Deployment" in kinds
+    assert ("Job" in kinds) == ("CronJob" in kinds)
     for each in manifests:
         if "namespace" in each["metadata"]:  # a dry run does not create that of placeholders
             each["metadata"]["namespace"] = "kube-system"

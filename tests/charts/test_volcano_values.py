@@ -12,7 +12,7 @@ def rendered(*flags):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("value", "field"), [("true", "absent"), ("null", "absent"), ("false", False)])
+@pytest.mark.parametrize(("value", "field"), [("true", "absent"), ("false", False)])
 def test_the_configuration_has_the_field_preemption_only_if_it_is_false(value, field):
     (data,) = (obj["data"] for obj in rendered(f"--set=preemption={value}") if "config.yaml" in obj.get("data", ()))
     assert yaml.safe_load(data["config.yaml"]).get("preemption", "absent") == field

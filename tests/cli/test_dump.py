@@ -14,7 +14,7 @@ from testkit.worlds import SIX_NODES, a_workload, world_of
 
 from berth.api.json_objects import JsonObject
 from berth.cli.main import main
-from berth.tools.records import hidden_names
+from berth.tools.records import hidden_fields
 from berth.tools.sources.files import read_files
 
 EXAMPLE = [str(SIX_NODES / "now.yaml"), str(SIX_NODES / "indexer.yaml")]
@@ -127,7 +127,7 @@ def test_names_that_change_a_decision_are_an_error(
     tmp_path: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     dumped(tmp_path, acme())
-    monkeypatch.setattr(hidden_names, "_LABELS", {"labels"})
+    monkeypatch.setattr(hidden_fields, "_TERM_FIELDS", {"key"})
     assert main(["dump", str(tmp_path / "dump"), "--hide-names", "-o", str(tmp_path / "hidden")]) == 1
     assert "would change the decision for the pod default/acme-db" in capsys.readouterr().err
     assert not (tmp_path / "hidden").exists()

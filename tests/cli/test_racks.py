@@ -204,7 +204,7 @@ def test_a_dump_keeps_the_racks_when_names_are_hidden(berth, tmp_path, profile, 
     berth("dump", "--hide-names", f"-o{dump}", *NODES, *tree, *gang(3), *gang(3, name="h"), profile=profile)
     (run,) = json.loads(berth("simulate", "-ojson", dump))["runs"]
     assert [(each["members"], each["racks"]) for each in run["gangs"]] == [(3, 1)]
-    assert "the best of 3 domains of rack" in run["waiting"][0]["sentence"]
+    assert "the best of 3 domains of " in run["waiting"][0]["sentence"]
     assert "east" not in str(list(RecordingFile("dump", dump.read_bytes()).lines()))
 
 

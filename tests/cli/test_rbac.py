@@ -33,8 +33,25 @@ def test_the_default_configuration_needs_the_rights_of_the_chart(
 ) -> None:
     # For the lookup, the chart binds an existing role.
     assert doctor(["--rbac", "--authentication-skip-lookup", "--leader-elect-resource-name=berth", *flags]) == 0
-    manifests = (DEPLOY / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler]", "[berth]")
+    manifests = (DEPLOY / mode / "berth.yaml").read_text("utf-8").replace("[kube-scheduler", "[berth")
     assert granted(capsys.readouterr().out) == granted(manifests)
+
+
+def test_the_caller_account_and_its_policy_are_those_of_the_chart(capsys: pytest.CaptureFixture[str]) -> None:
+    def caller_objects(manifests: str) -> dict[str, object]:
+        found = {}
+        for each in yaml.load_all(manifests, yaml.CSafeLoader):
+            metadata = each.pop("metadata")
+            if metadata["name"].endswith("caller"):
+                assert each.get("spec", {}).pop("policyName", metadata["name"]) == metadata["name"]
+                found[each["kind"]] = each, metadata.get("namespace") and (metadata["namespace"], metadata["name"])
+        return found
+
+    assert doctor(["--rbac"]) == 0
+    printed = caller_objects(capsys.readouterr().out)
+    assert printed["ServiceAccount"][1] == ("kube-system", "kube-scheduler-caller")
+    assert len(printed) == 3
+    assert printed == caller_objects((DEPLOY / "replacement" / "berth.yaml").read_text("utf-8"))
 
 
 WITH_GROUPS = {

@@ -67,7 +67,7 @@ def test_a_member_that_is_placed_without_its_group_gets_a_note(label: str, has_n
 
 
 def test_yaml_has_the_versioned_document() -> None:
-    assert yaml.safe_load(printed("indexer.yaml -o yaml"))["version"] == 1
+    assert yaml.safe_load(printed("indexer.yaml -o yaml"))["version"] == 2
 
 
 @pytest.mark.sampled(all_in_ci=True)

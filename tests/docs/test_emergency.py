@@ -158,7 +158,8 @@ def test_stop_all_evictions(operator):
     assert set(operator.disruptions().values()) == {("False", False)}
     assert "nominatedNodeName" not in operator.pod("due")["status"]
     operator.until("the placeholders are deleted", lambda: not operator.api.items(PLACEHOLDERS))
-    assert refusal(berth.delete, f"{PLACEHOLDERS}/{create_placeholder(operator)}") == ""
+    refused = refusal(berth.delete, f"{PLACEHOLDERS}/{create_placeholder(operator)}")
+    assert not refused or "404 NotFound" in refused  # the scheduler may delete the orphan first, with the same account
     assert STOPPED in refusal_to_evict(operator.client_of("berth-moves"), "first")
     assert STOPPED in refusal(operator.client_of("gpus-berth", "default").delete, f"{PODS}/first")
     assert refusal_to_evict(operator.api, "first") == ""

@@ -5,7 +5,6 @@ import re
 import yaml
 from hack.pages.parts.commands import PARSERS
 from hack.pages.parts.markdown import DOCS
-from testkit.builders.config import row_of
 from testkit.builders.versioned import configuration, features
 from testkit.shadow.replay import config
 
@@ -17,7 +16,7 @@ EXAMPLES = DOCS.parent / "examples" / "shadow"
 
 
 def watched_permissions(minor):
-    scheduler = Scheduler(configuration(minor, None), row_of(minor), features(minor))
+    scheduler = Scheduler(configuration(minor, None), features(minor))
     return {
         (verb, kind.group_version.rpartition("/")[0], kind.plural)
         for kind in (NODE, POD, *scheduler.kinds)

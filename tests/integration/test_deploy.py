@@ -19,6 +19,7 @@ from testkit.live.permissions import (
     OURS,
     READ_LEASE,
     RENEW_LEASE,
+    caller_token,
     contested_node,
     contested_pod,
     gpus,
@@ -95,6 +96,7 @@ def test_the_rights_suffice_and_every_one_is_used(deployed: Deployed, scene: Sce
     )
     assert posted is not None
     assert float(posted[1]) > 50, "at least a binding and an event for each pod"
+    assert "rest_client_requests_total" in scrape(running, caller_token(scene.api, running))
     scene.until("the leader is told", lambda: leader_events(scene, running))
     assert running.process.terminate() == 0
     assert scene.api.get(running.lease)["spec"]["holderIdentity"] == ""

@@ -26,7 +26,9 @@ from testkit.live.permissions import (
     SELECT,
     SERIES,
     STATUS,
+    TRY_CALLER_POLICY,
     UNCLAIM,
+    caller_token,
     contested_node,
     contested_pod,
     gpus,
@@ -227,6 +229,16 @@ def test_without_the_right_to_review_access_scraping_fails(
     with deployed.lacking(served, REVIEW_ACCESS), pytest.raises(ApiError) as refused:
         scrape(resident, deployed.token("scraper", "default"))
     assert refused.value.status in (403, 500)
+
+
+def test_without_the_right_to_try_the_policy_only_caller_tokens_are_refused(
+    deployed: Deployed, served: Scene, resident: DeployedScheduler
+) -> None:
+    with deployed.lacking(served, TRY_CALLER_POLICY):
+        assert scrape(resident, deployed.token("scraper", "default"))
+        with pytest.raises(ApiError) as refused:
+            scrape(resident, caller_token(served.api, resident))
+    assert refused.value.status == 401
 
 
 def test_the_probes_are_answered_without_credentials(

@@ -65,10 +65,12 @@ def test_the_printed_roles_grant_the_missing_permissions_and_suffice(
     assert "note   doctor could not check whether the lease has a FlowSchema" in printed
 
     assert doctor(["--rbac", *flags]) == 0
-    for role in yaml.safe_load_all(capsys.readouterr().out):
+    manifests = list(yaml.safe_load_all(capsys.readouterr().out))
+    for role in [each for each in manifests if "rules" in each]:
         binding = {**role, "kind": f"{role['kind']}Binding", "roleRef": {"kind": role["kind"], "name": "berth"}}
-        for each in scene.create(role, {**binding, "subjects": [{"kind": "User", "name": "patient"}]}):
-            request.addfinalizer(partial(scene.api.delete, object_path(each)))
+        manifests.append({**binding, "subjects": [{"kind": "User", "name": "patient"}]})
+    for each in scene.create(*manifests):
+        request.addfinalizer(partial(scene.api.delete, object_path(each)))
     scene.until("the rights are in force", lambda: doctor(flags) == 0)
     scene.launch(*flags, "--secure-port=0", config=None)
     scene.create(a_node("n1"), a_pod("p"))

@@ -71,7 +71,8 @@ def args_and_kubeconfig(scene: Scene, deployment: str) -> tuple[list[str], Path]
 
 def start_operator(scene: Scene) -> SchedulerProcess:
     args, kubeconfig = args_and_kubeconfig(scene, "berth-operator")
-    return scene.launch(*args, f"--kubeconfig={kubeconfig}", config=None)
+    # The check of readiness has its own tests. It needs no role, and would write to this machine's /dev/shm.
+    return scene.launch(*args, "--unready-file=", f"--kubeconfig={kubeconfig}", config=None)
 
 
 def until_status(scene: Scene, group: str, **wanted: object) -> None:

@@ -1,16 +1,20 @@
 """Questions reach the leader through a real API server: its port forwarding, its tokens, and the chart's roles."""
 
 import asyncio
+import hashlib
 import json
 import socket
-from collections.abc import Iterator
-from contextlib import redirect_stdout
+import ssl
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack, asynccontextmanager, redirect_stdout
 from dataclasses import dataclass
+from importlib import import_module
 from io import StringIO
 from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
+import msgspec
 import pytest
 import trustme
 import yaml
@@ -23,7 +27,7 @@ from testkit.fakes.proxies import FakeProxy
 from testkit.live.manifests import a_node, a_pod, a_taint
 from testkit.live.placeholder_scenes import a_placeholder
 from testkit.live.scene import Scene
-from testkit.servers.client import object_path
+from testkit.servers.client import ApiClient, ApiError, object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane, free_ports
 from testkit.servers.kubelet import forwarding_kubelet
@@ -32,7 +36,10 @@ from berth.api.json_objects import JsonObject, replaced
 from berth.cli.dump import dump
 from berth.cli.explain import explain
 from berth.cli.queues import queues
+from berth.kube.caller_tokens import POLICY_MESSAGE, UserInfo, audiences_of
 from berth.kube.credentials import CredentialKeeper, Kubeconfig
+from berth.kube.leases import CONTACT_ANNOTATION, Contact
+from berth.kube.port_forward import get_from_pod
 from berth.kube.session import ApiSession
 from berth.simulated.sandbox.certificates import make_identity
 from berth.simulated.sandbox.clock_and_random import utc_now
@@ -45,6 +52,8 @@ pytestmark = pytest.mark.real
 
 HOST = socket.gethostname().lower()
 RBAC = "rbac.authorization.k8s.io"
+TOKENS = "/api/v1/namespaces/berth/serviceaccounts/berth-caller/token"
+BINDING = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/berth.berth.caller"
 CLIENTS = trustme.CA()
 OWN_PODS = {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}
 LISTS = {"apiGroups": [""], "resources": ["pods", "nodes"], "verbs": ["list"]}
@@ -53,6 +62,10 @@ RIGHTS: dict[str, dict[str, list[JsonObject]]] = {  # by user and namespace, bes
     "neighbour": {"default": [OWN_PODS], "secret-team": [LISTS]},
     "lister": {"": [OWN_PODS, LISTS, {"nonResourceURLs": ["/dump", "/configz"], "verbs": ["get"]}]},
     "outsider": {"": [OWN_PODS, LISTS, {"apiGroups": ["*"], "resources": ["leases"], "verbs": ["list"]}]},
+}
+RIGHTS["token-only"] = {
+    **RIGHTS["outsider"],
+    "berth": [{"apiGroups": [""], "resources": ["serviceaccounts/token"], "verbs": ["create"]}],
 }
 
 
@@ -75,11 +88,38 @@ class Installed:
             leader = await find_leader(session, "berth")
             return await replace(leader, contact=replace(leader.contact, **contact)).get(path)
 
+    async def status_for(self, token: str) -> int:
+        """Send the real leader any token, as an impostor with access to its port could."""
+        keeper = await CredentialKeeper.open(Kubeconfig(str(self.plane.admin_kubeconfig)))
+        async with ApiSession(keeper) as session:
+            contact = (await find_leader(session, "berth")).contact
+            pod = f"/api/v1/namespaces/berth/pods/{HOST}"
+            return (await get_from_pod(session, pod, contact.port, contact.certificate_sha256, "/queues", token)).status
+
+    def digest(self) -> str:
+        lease = self.plane.client().get("/apis/coordination.k8s.io/v1/namespaces/berth/leases/berth")
+        return json.loads(lease["metadata"]["annotations"][CONTACT_ANNOTATION])["certificateSha256"]
+
     def kubeconfig_with(self, user: JsonObject, folder: Path) -> Path:
         config = yaml.safe_load(self.plane.admin_kubeconfig.read_text())
         config["users"][0]["user"] = user
         (folder / "kubeconfig").write_text(json.dumps(config))
         return folder / "kubeconfig"
+
+
+def token_or_refusal(api: ApiClient, audiences: list[str], lifetime_s: int = 600, path: str = TOKENS) -> str:
+    try:
+        return api.post(path, {"spec": {"audiences": audiences, "expirationSeconds": lifetime_s}})["status"]["token"]
+    except ApiError as error:
+        return error.message
+
+
+def has_policy(plane: ControlPlane) -> bool:
+    return POLICY_MESSAGE in token_or_refusal(plane.client(), [])
+
+
+def an_account(namespace: str, name: str) -> JsonObject:
+    return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name, "namespace": namespace}}
 
 
 def moved(obj: JsonObject, namespace: str) -> JsonObject:
@@ -88,7 +128,8 @@ def moved(obj: JsonObject, namespace: str) -> JsonObject:
 
 def roles() -> Iterator[JsonObject]:
     subjects = '--set-json=rbac.explainers=[{"kind": "Group", "name": "explainers"}]'
-    yield from yaml.safe_load_all(helm.render(CHART, "berth", "berth", subjects, "-s", "templates/explainers.yaml"))
+    templates = (f"--show-only=templates/{name}.yaml" for name in ("caller", "explainers"))
+    yield from yaml.safe_load_all(helm.render(CHART, "berth", "berth", subjects, *templates))
     for user, by_namespace in RIGHTS.items():
         for namespace, rules in by_namespace.items():
             kind = "Role" if namespace else "ClusterRole"
@@ -105,7 +146,7 @@ def installed(envtest_assets: Path, tmp_path_factory: pytest.TempPathFactory) ->
     CLIENTS.cert_pem.write_to_path(folder / "clients.crt")
     plane = ControlPlane(envtest_assets, apiserver_flags=[f"--client-ca-file={folder / 'clients.crt'}"])
     for user in RIGHTS:
-        plane.add_user(user, [] if user == "outsider" else ["explainers"])
+        plane.add_user(user, [] if user in ("outsider", "token-only") else ["explainers"])
     with plane, forwarding_kubelet("secret-master", forwarded) as master:
         scene = Scene(RealCluster(plane), folder)
         for name in ("berth", "secret-team"):
@@ -115,7 +156,7 @@ def installed(envtest_assets: Path, tmp_path_factory: pytest.TempPathFactory) ->
         scene.create(a_pod("indexer", cpu="2", schedulerName="second"), a_pod("plain", cpu="3"))
         scene.create(a_pod("exporter", host_port=9100, nodeSelector={"kubernetes.io/os": "x"}, schedulerName="second"))
         scene.api.patch("/api/v1/nodes/secret-node", {"metadata": {"labels": {"kubernetes.io/os": "x"}}})
-        election = {"resourceNamespace": "berth", "leaseDuration": "5m", "renewDeadline": "4m"}
+        election = {"resourceNamespace": "berth", "resourceName": "berth", "leaseDuration": "5m", "renewDeadline": "4m"}
         scene.start_scheduler(
             "--ui",
             "--bind-address=127.0.0.1",
@@ -126,6 +167,7 @@ def installed(envtest_assets: Path, tmp_path_factory: pytest.TempPathFactory) ->
         try:
             for name in ("indexer", "exporter"):
                 scene.unschedulable(name, "0/2")
+            scene.until("the policy is in force", lambda: has_policy(plane))
             yield Installed(plane, forwarded)
         finally:
             scene.close()
@@ -264,8 +306,8 @@ def test_a_copy_has_the_leaders_profile_beside_the_default_one(installed: Instal
 @pytest.mark.parametrize(
     ("user", "flags", "reason"),
     [
-        ("outsider", [], "you may not get and create pods/portforward in berth"),
-        ("admin", ["--as=lister", "--as-group=explainers"], "does not support impersonation"),
+        ("outsider", [], "you may not create tokens of the service account berth/berth-caller"),
+        ("token-only", [], "you may not get and create pods/portforward in berth"),
         ("lister", ["--leader-namespace=default"], "you may not list leases in default"),
         ("admin", ["--leader-namespace=kube-system"], 'no Berth with the profile "second" holds a Lease'),
         ("admin", ["--no-leader"], "the API server; "),
@@ -284,11 +326,145 @@ def test_a_planted_lease_cannot_lead_out_of_its_namespace(installed: Installed, 
     meta = {"name": "second", "namespace": "kube-system", "annotations": real["metadata"]["annotations"]}
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": real["spec"]}
     api.create(json.loads(json.dumps(lease).replace(f"{socket.gethostname()}_", f"{host}_")))
+    account = api.create(an_account("kube-system", "second-caller"))
     installed.forwarded.clear()
     source = installed.why("admin", "--leader-namespace=kube-system")["source"]
-    api.delete(object_path(lease))
+    for each in (lease, account):
+        api.delete(object_path(each))
     assert ("there is no pod kube-system/" if host == HOST else "no Berth") in source
     assert installed.forwarded == []
+
+
+@asynccontextmanager
+async def an_impostor(installed: Installed, *, has_account: bool) -> AsyncIterator[FakeServer]:
+    """A server that is not Berth, with a pod and a Lease in kube-system. No policy guards the Lease's account."""
+    identity = make_identity(utc_now())
+    digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(identity.certificate_pem.decode())).hexdigest()
+    (port,) = free_ports(1)
+    contact = Contact("impostor_1", port, digest, ("second", "default-scheduler"))
+    annotations = {CONTACT_ANNOTATION: msgspec.json.encode(contact).decode()}
+    metadata = {"name": "other", "namespace": "kube-system", "annotations": annotations}
+    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata}
+    objects = [
+        {**lease, "spec": {"holderIdentity": contact.holder}},
+        moved(a_pod("impostor", cpu="0", nodeName="secret-master", terminationGracePeriodSeconds=0), "kube-system"),
+        *([an_account("kube-system", "other-caller")] if has_account else []),
+    ]
+    api = installed.plane.client()
+    with ExitStack() as created:
+        for each in objects:
+            created.callback(api.delete, object_path(api.create(each)))
+        async with FakeServer().running(identity.ssl_context(), port) as server:
+            yield server
+
+
+def run_command(words: list[str]) -> str:
+    """Return the output of a command that must succeed, or the page's state for `berth ui`."""
+    name, *arguments = words
+    if name == "ui":
+        with berth_ui(*arguments) as url:
+            return read_json(f"{url}state")["source"]
+    with redirect_stdout(StringIO()) as output:
+        assert getattr(import_module(f"berth.cli.{name}"), name)(arguments) == 0
+    return output.getvalue()
+
+
+@pytest.mark.parametrize(
+    "command", ["explain indexer", "explain -A", "jobs -A", "queues", "simulate live", "ui", "dump -o dump"]
+)
+async def test_an_impostor_gets_nothing_that_the_api_server_or_the_leader_accepts(
+    installed: Installed, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    async with an_impostor(installed, has_account=True) as server:
+        await asyncio.to_thread(run_command, [*command.split(), f"--kubeconfig={installed.plane.admin_kubeconfig}"])
+        assert server.seen
+        assert installed.plane.token_of("admin") not in repr(server.seen)
+        for token in {each.headers["Authorization"].removeprefix("Bearer ") for each in server.seen}:
+            with pytest.raises(ApiError) as refusal:
+                ApiClient(installed.plane.server, token, ca_file=installed.plane.ca_file).get("/api")
+            assert (refusal.value.status, await installed.status_for(token)) == (401, 401)
+
+
+async def test_in_a_cluster_without_berth_an_impostor_gets_no_request(installed: Installed) -> None:
+    async with an_impostor(installed, has_account=False) as server:
+        found = await asyncio.to_thread(installed.why, "admin", "--leader-namespace=kube-system")
+    assert "(without the leader: there is no service account kube-system/other-caller; " in found["source"]
+    assert server.seen == []
+
+
+async def test_with_a_certificate_and_a_token_an_impostor_gets_no_token(installed: Installed, tmp_path: Path) -> None:
+    issued = CLIENTS.issue_cert("a.example", common_name="root", organization_name="system:masters")
+    issued.private_key_and_cert_chain_pem.write_to_path(pair := str(tmp_path / "pair.pem"))
+    user = {"client-certificate": pair, "client-key": pair, "token": installed.plane.token_of("admin")}
+    kubeconfig = installed.kubeconfig_with(user, tmp_path)
+    async with an_impostor(installed, has_account=True) as server:
+        await asyncio.to_thread(installed.why, kubeconfig, "--leader-namespace=kube-system")
+    assert {each.headers.get("Authorization") for each in server.seen} == {None}
+    assert "secret-pod" in (await asyncio.to_thread(installed.why, kubeconfig, pod="exporter"))["summary"]
+    flags = "--as=developer", "--as-group=explainers"
+    as_developer = await asyncio.to_thread(installed.why, kubeconfig, *flags, pod="exporter")
+    assert as_developer["source"].startswith("the leader")
+    assert "secret" not in json.dumps(as_developer)
+
+
+def own_user(api: ApiClient) -> UserInfo:
+    review = api.post("/apis/authentication.k8s.io/v1/selfsubjectreviews", {})
+    return msgspec.convert(review["status"]["userInfo"], UserInfo)
+
+
+async def test_the_leader_accepts_only_tokens_for_its_certificate_and_of_its_account(installed: Installed) -> None:
+    api = installed.plane.client()
+    own, foreign = (audiences_of(digest, own_user(api)) for digest in (installed.digest(), "0" * 64))
+    account = api.create(an_account("default", "berth-caller"))
+    of_tenant = token_or_refusal(api, own, path=f"{object_path(account)}/token")
+    tokens = token_or_refusal(api, own), token_or_refusal(api, foreign), of_tenant
+    assert [token.count(".") for token in tokens] == [2] * 3
+    assert [await installed.status_for(token) for token in tokens] == [200, 401, 401]
+    api.delete(object_path(account))
+
+
+def test_an_explainer_gets_a_token_only_for_a_leader_and_in_their_own_name(installed: Installed) -> None:
+    api = installed.plane.client("developer")
+    own = audiences_of("digest", own_user(api))
+    assert POLICY_MESSAGE not in token_or_refusal(api, own)
+    issuer = "https://kubernetes.default.svc"
+    added = issuer, "user:admin", "group:system:masters", "uid:other", "extra:scopes all", "berth.dev/leader/other"
+    forged = [[], [issuer, *own[1:]], *([*own, each] for each in added)]
+    forged += [[each for each in own if each != left_out] for left_out in own]
+    assert [each for each in forged if POLICY_MESSAGE not in token_or_refusal(api, each)] == []
+    assert POLICY_MESSAGE in token_or_refusal(api, own, lifetime_s=601)
+    other_account = TOKENS.replace("berth-caller", "berth")
+    assert "cannot create resource" in token_or_refusal(api, own, path=other_account)
+
+
+def test_a_user_with_extra_fields_must_name_all_of_them(installed: Installed, tmp_path: Path) -> None:
+    """The token of a service account has such a field, as the tokens of most cloud providers do."""
+    admin = installed.plane.client()
+    account = admin.create(an_account("default", "robot"))
+    subjects = [{"kind": "ServiceAccount", **an_account("default", "robot")["metadata"]}]
+    binding = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "robot"}}
+    admin.create({**binding, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}, "subjects": subjects})
+    token = token_or_refusal(admin, [], path=f"{object_path(account)}/token")
+    api = ApiClient(installed.plane.server, token, ca_file=installed.plane.ca_file)
+    *without_extra, extra = audiences_of("digest", own_user(api))
+    assert extra.startswith("extra:")
+    assert POLICY_MESSAGE in token_or_refusal(api, without_extra)
+    assert installed.why(installed.kubeconfig_with({"token": token}, tmp_path))["source"].startswith("the leader")
+
+
+async def test_without_the_policy_the_leader_accepts_no_forged_token(installed: Installed, tmp_path: Path) -> None:
+    scene = Scene(RealCluster(installed.plane), tmp_path)
+    forged = audiences_of(installed.digest(), UserInfo("admin", groups=["system:masters"]))
+    scene.api.patch(BINDING, {"spec": {"validationActions": ["Audit"]}})
+    try:
+        scene.until("the policy is lifted", lambda: not has_policy(installed.plane))
+        short, long = (token_or_refusal(installed.plane.client("developer"), forged, each) for each in (600, 86400))
+        assert (short.count("."), await installed.status_for(short)) == (2, 401)
+    finally:
+        scene.api.patch(BINDING, {"spec": {"validationActions": ["Deny"]}})
+        scene.until("the policy is in force", lambda: has_policy(installed.plane))
+    assert await installed.status_for(long) == 401
 
 
 async def test_another_server_on_the_port_gets_no_request(installed: Installed) -> None:

@@ -50,6 +50,7 @@ def install_and_start(scene):
 def test_a_gang_waits_for_one_rack_until_its_limit_is_widened(scene, capsys):
     install_and_start(scene)
     policy = {"name": "p", "matchLabelKeys": ["part"], "networkTopology": ONE_RACK, "topologyAffinity": {"a": "b"}}
+    policy |= {"subGroupSize": 1, "minSubGroups": 0}  # the CRD's defaults
     for path, obj in (
         (HYPER_NODES, a_hyper_node("r0", 1, "Node", {"regexMatch": {"pattern": "^a-r0-"}}, tierName="rack")),
         (HYPER_NODES, a_hyper_node("r1", 1, "Node", {"labelMatch": {"matchLabels": {"rack": "r1"}}})),

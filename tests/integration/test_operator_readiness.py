@@ -50,14 +50,13 @@ class Pod:
     def __init__(self, cluster, folder):
         deployment = cluster.api.get("/apis/apps/v1/namespaces/kube-system/deployments/berth-operator")
         (self.container,) = deployment["spec"]["template"]["spec"]["containers"]
-        (self.variable,) = self.container["env"]
         self.file = folder / "unready"
         self.kubeconfig = Deployed(cluster, folder).kubeconfig("berth-operator")
 
     def probe(self):
         """Returns the probe's output if it fails, and None if it passes."""
         _, *arguments, path = self.container["readinessProbe"]["exec"]["command"]
-        assert path == self.variable["value"]
+        assert f"--unready-file={path}" in self.container["args"]
         done = subprocess.run([sys.executable, *arguments, self.file], capture_output=True, text=True, check=False)
         return done.stderr if done.returncode else None
 
@@ -88,11 +87,10 @@ def pod(cluster, tmp_path):
 
 def test_the_container_runs_the_check_and_needs_no_optional_permission(pod, tmp_path):
     assert "livenessProbe" not in pod.container
-    assert pod.probe() is None  # an older image never creates the file
+    assert pod.probe() is None
     pod.file.write_text("not checked", "utf-8")
-    flags = *pod.container["args"], "--wait-for-resource-quotas"
-    environment = {pod.variable["name"]: str(pod.file)}
-    with SchedulerProcess(tmp_path, *flags, f"--kubeconfig={pod.kubeconfig}", environment=environment) as operator:
+    flags = *pod.container["args"], "--wait-for-resource-quotas", f"--unready-file={pod.file}"
+    with SchedulerProcess(tmp_path, *flags, f"--kubeconfig={pod.kubeconfig}") as operator:
         operator.wait_until("the operator is ready", lambda: not pod.file.exists())
 
 

@@ -50,7 +50,7 @@ def install_and_start(scene):
         return pod["containers"][0]["args"], Deployed(scene.cluster, scene.folder).kubeconfig(pod["serviceAccountName"])
 
     args, kubeconfig = args_and_kubeconfig("berth-operator")
-    scene.launch(*args, f"--kubeconfig={kubeconfig}", config=None)
+    scene.launch(*args, "--unready-file=", f"--kubeconfig={kubeconfig}", config=None)  # no file in /dev/shm
     args, kubeconfig = args_and_kubeconfig("berth")
     config = yaml.safe_load(scene.api.get("/api/v1/namespaces/kube-system/configmaps/berth")["data"]["config.yaml"])
     scene.watch_over(scene.start_scheduler(*args, config=config, kubeconfig=kubeconfig))
@@ -69,7 +69,7 @@ def columns(scene, kind):
 
 def test_a_gang_starts_when_its_queue_allows_it(scene, requests):
     install_and_start(scene)
-    queue = FORM.queue("team", parent="root", capability={"cpu": 2}, dequeueStrategy="traverse", type="kube")
+    queue = FORM.queue("team", parent="root", weight=1, capability={"cpu": 2}, dequeueStrategy="traverse", type="kube")
     group = FORM.group("g", 3, queue="team", minResources={"cpu": "3"}, networkTopology={"mode": "soft"})
     quota = {"apiVersion": "scheduling.x-k8s.io/v1alpha1", "kind": "ElasticQuota", "metadata": {"name": "q"}}
     quota["spec"] = {"min": {"cpu": 1}, "max": {"cpu": "1500m"}}

@@ -206,6 +206,23 @@ async def test_a_node_that_becomes_unsuitable_while_the_request_waits_for_its_co
     assert (outcome.result, str(outcome.error), server.seen) == (BindResult.FAILED, "cordoned", [])
 
 
+async def test_the_doubt_about_a_binding_lasts_from_the_time_at_which_it_left() -> None:
+    time = SkippedTime()
+    server = FakeServer()
+    server.on("POST", BINDING, Answer(drop=True))
+    server.on("GET", POD, a_pod())
+
+    class CrowdedSession(ApiSession):
+        async def request(self, method: str, *arguments: Any, **options: Any) -> bytes:
+            time.now_s += 20.0 if method == "POST" else 0.0
+            return await super().request(method, *arguments, **options)
+
+    async with server.running(), CrowdedSession(keeper_for(server.url)) as session:
+        dispatcher = Dispatcher(session, qps=-1, burst=0, clock=time.clock)
+        await dispatcher.bind_pod("ns", "web", "u1", "n1", recheck_node=lambda: "cordoned" if server.seen else "")
+    assert sum(time.slept_s) == pytest.approx(WRITE_TIMEOUT_S)
+
+
 async def test_a_hung_post_is_settled_by_a_read() -> None:
     server = FakeServer()
     server.on("POST", BINDING, Answer(hang=True))

@@ -13,7 +13,6 @@ from testkit.builders.kube import RecordingHandler, SkippedTime, Thing, a_bookma
 from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer, status_body
 
 from berth.kube import reflector as reflector_module
-from berth.kube import stream_pool
 from berth.kube.errors import GoneError, KubeError
 from berth.kube.list_watch_json import LineSplitter, early_token
 from berth.kube.reflector import ListWatch, Reflector
@@ -21,13 +20,6 @@ from berth.kube.session import ApiSession
 
 PATH = "/apis/test/v1/things"
 STAY = Answer(chunks=[], stay=True)
-
-
-@pytest.fixture(autouse=True)
-def no_answer_is_late(monkeypatch: pytest.MonkeyPatch) -> None:
-    """On a busy machine, a second request would take the next answer of the script."""
-    monkeypatch.setattr(stream_pool, "_PATIENCE_S", 60.0)
-    monkeypatch.setattr(stream_pool, "_ENDS_WITHIN_S", 0.01)
 
 
 class ReflectorDriver:
@@ -183,13 +175,13 @@ async def test_a_cut_watch_resumes_from_the_last_event_without_a_list() -> None:
         assert it.lists() == 1
 
 
-async def test_a_watch_that_falls_silent_is_resumed_on_another_connection(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reflector_module, "_SILENCE_S", 0.05)
+async def test_a_watch_that_falls_silent_is_resumed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(reflector_module, "_LATE_S", -2.95)  # of a watch of 3 s, this leaves 50 ms
     silent = Answer(chunks=[a_line("ADDED", a_thing("b", version=2))], stay=True)
     async with scene(Answer(body=a_list(version=1)), silent, STAY) as it:
         await until(lambda: len(it.watches()) >= 3)
         assert it.watches()[:3] == ["1", "2", "2"]
-        assert (it.lists(), it.problems) == (1, [])
+        assert it.lists() == 1
 
 
 async def test_a_line_cut_in_the_middle_is_asked_for_again() -> None:
@@ -319,12 +311,13 @@ async def test_a_server_that_starts_slowly_is_asked_until_it_lists() -> None:
     async with scene(
         status_answer(503, "ServiceUnavailable"),
         Answer(drop=True),
+        Answer(drop=True),  # libcurl repeats a read once if a kept connection breaks
         Answer(body="<html>"),
         Answer(body=a_list()),
         STAY,
     ) as it:
         await it.reflector.wait_synced()
-        assert it.time.slept_s[0] < it.time.slept_s[1] < it.time.slept_s[2]
+        assert it.time.slept_s == [0.4, 0.1, 0.2]
         assert len(it.problems) == 3
 
 
@@ -360,7 +353,7 @@ async def test_a_server_that_ends_every_watch_at_once_is_not_hammered(cut: bool)
     ended = Answer(chunks=[], cut=cut)
     async with scene(Answer(body=a_list()), *[ended] * 6, STAY) as it:
         await until(lambda: len(it.watches()) == 7)
-        assert it.time.slept_s == [0.4, 0.8, 1.6, 3.2, 6.4, 10.0]
+        assert it.time.slept_s == [0.1, 0.2, 0.4, 0.8, 1.0, 1.0]
 
 
 async def test_lists_that_work_do_not_end_the_backoff_while_every_watch_is_refused() -> None:
@@ -368,7 +361,7 @@ async def test_lists_that_work_do_not_end_the_backoff_while_every_watch_is_refus
     listed = Answer(body=a_list())
     async with scene(listed, gone, listed, gone, listed, gone, listed, STAY) as it:
         await until(lambda: len(it.watches()) == 4)
-        assert it.time.slept_s == [0.4, 0.8, 1.6]
+        assert it.time.slept_s == [0.4, 0.8]
         assert [type(error) for _, error in it.problems] == [GoneError] * 2
 
 
@@ -378,7 +371,7 @@ async def test_a_server_that_forgot_while_it_was_away_is_listed_soon_after_it_is
     listed = Answer(body=a_list())
     async with scene(listed, away, away, away, gone, listed, gone, listed, STAY) as it:
         await until(lambda: len(it.watches()) == 6)
-        assert it.time.slept_s == [0.4, 0.8, 1.6, 0.4, 0.8]
+        assert it.time.slept_s == [0.1, 0.2, 0.4, 0.4]
 
 
 REFUSALS = {

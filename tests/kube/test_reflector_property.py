@@ -111,6 +111,14 @@ class ModelServer:
         listed = a_list(*(self.things[name] for name in page), version=version, next_page=token)
         return json.dumps(listed, separators=(",", ":")).encode()  # as Go writes it, so that pages overlap
 
+    outages = 0
+
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        self.lose_connection = listener
+
+    def unsubscribe(self, _: Callable[[], None]) -> None:
+        del self.lose_connection
+
     @asynccontextmanager
     async def stream(self, path: str, *, idle_timeout_s: float, **_) -> AsyncIterator[AsyncIterator[bytes]]:
         assert idle_timeout_s > 0
@@ -178,6 +186,12 @@ def recreate_unseen(server: ModelServer, name: str) -> None:
     server.forget()
 
 
+def lose_connection(server: ModelServer, name: str) -> None:
+    server.outages += name == "a"
+    server.lose_connection()
+    server.send(CUT)
+
+
 def set_down(down: bool) -> Callable[[ModelServer, str], None]:
     return lambda server, _: setattr(server, "down", down)
 
@@ -189,6 +203,7 @@ STEPS: dict[str, Callable[[ModelServer, str], None]] = {
     "malform": malform,
     "wait": lambda *_: None,
     "cut": lambda server, _: server.send(CUT),
+    "lose the connection": lose_connection,
     "cut in a line": cut_in_a_line,
     "end": lambda server, _: server.send(None),
     "small pieces": lambda server, _: setattr(server, "piece", 7),
@@ -227,6 +242,7 @@ def test_a_reflector_converges_to_the_server(script: list[tuple[str, str, float]
             on_problem=lambda *_: None,
         )
         task = asyncio.create_task(reflector.run())
+        await asyncio.sleep(0)
         for step, name, pause_s in script:
             STEPS[step](server, name)
             await asyncio.sleep(pause_s)

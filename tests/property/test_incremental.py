@@ -12,7 +12,6 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from msgspec.structs import replace
-from testkit.builders.config import row_of
 from testkit.builders.objects import a_cluster, a_handle
 from testkit.builders.versioned import configuration
 from testkit.fakes.probe_plugins import LONELY, Busiest, Calm, Company, Lonely, Membership, Moody, Share
@@ -68,7 +67,7 @@ IN_PLACE = ("ImageLocality", "NodeAffinity", "TaintToleration")  # in-tree plugi
 def the_profile(cluster: Cluster, extras: Collection[str], missing: Collection[str]) -> Profile:
     """Most in-tree plugins, with the probe plugins in between."""
     config = configuration(MINOR, None)
-    (profile,) = build_profiles(config, row_of(MINOR), a_handle(cluster, minor=MINOR), IN_TREE).values()
+    (profile,) = build_profiles(config, a_handle(cluster, minor=MINOR), IN_TREE).values()
     Subscriptions(cluster).update(profile.plugins.values())
     more = [EXTRAS[name](cluster) for name in sorted(extras)]
 

@@ -14,10 +14,12 @@ versions:
     schema:
       openAPIV3Schema:
         type: object
+        x-kubernetes-preserve-unknown-fields: true  # only without lookups
         description: The guarantee and the limit for the pods of this namespace.
         properties:
           spec:
             type: object
+            x-kubernetes-preserve-unknown-fields: true  # only without lookups
             properties:
               min:
                 type: object
@@ -33,6 +35,7 @@ versions:
                   pattern: '^[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d+)?$'
           status:
             type: object
+            x-kubernetes-preserve-unknown-fields: true  # only without lookups
             properties:
               used:
                 type: object

@@ -9,10 +9,12 @@ versions:
     additionalPrinterColumns:
       - {name: Tier, type: integer, jsonPath: .spec.tier}
       - {name: TierName, type: string, jsonPath: .spec.tierName}
+      - {name: NodeCount, type: integer, jsonPath: .status.nodeCount}
       - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
     schema:
       openAPIV3Schema:
         type: object
+        x-kubernetes-preserve-unknown-fields: true  # only without lookups
         description: One domain of the network, such as a rack or a block.
         properties:
           spec:
@@ -26,6 +28,7 @@ versions:
                 type: array
                 items:
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true  # only without lookups
                   required: [type]
                   properties:
                     type: {type: string, enum: [Node, HyperNode], description: A HyperNode must have a lower tier than this one.}
@@ -33,7 +36,46 @@ versions:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       properties:
-                        exactMatch: {type: object, properties: {name: {type: string}}}
-                        regexMatch: {type: object, properties: {pattern: {type: string}}}
-                        labelMatch: {type: object, x-kubernetes-preserve-unknown-fields: true, description: A label selector for nodes.}
-          status: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                        exactMatch:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true  # only without lookups
+                          properties: {name: {type: string}}
+                        regexMatch:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true  # only without lookups
+                          properties: {pattern: {type: string}}
+                        labelMatch:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          description: A label selector for nodes.
+                          x-kubernetes-map-type: atomic
+                          properties:
+                            matchLabels: {type: object, additionalProperties: {type: string}}
+                            matchExpressions:
+                              type: array
+                              items:
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                                required: [key, operator]
+                                properties:
+                                  key: {type: string}
+                                  operator: {type: string}
+                                  values: {type: array, items: {type: string}}
+          status:
+            type: object
+            x-kubernetes-preserve-unknown-fields: true
+            description: Only Volcano's controller writes it.
+            properties:
+              nodeCount: {type: integer, format: int64}
+              conditions:
+                type: array
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    type: {type: string}
+                    status: {type: string}
+                    reason: {type: string}
+                    message: {type: string}
+                    observedGeneration: {type: integer, format: int64}
+                    lastTransitionTime: {type: string, format: date-time}

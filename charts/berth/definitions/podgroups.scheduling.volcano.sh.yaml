@@ -13,9 +13,9 @@ versions:
       - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
       - {name: Queue, type: string, jsonPath: .spec.queue, priority: 1}
     schema:
-      # Other fields are kept: controllers compare the stored spec with their own, and would update it for ever.
       openAPIV3Schema:
         type: object
+        x-kubernetes-preserve-unknown-fields: true  # only without lookups
         description: Pods that are scheduled together. Their annotation scheduling.k8s.io/group-name has the name of this object.
         properties:
           spec:
@@ -33,8 +33,58 @@ versions:
                 additionalProperties:
                   x-kubernetes-int-or-string: true
                   pattern: '^[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d+)?$'
-              queue: {type: string, description: "The Queue of the pods. Without one, it is the queue named default."}
+              queue:
+                type: string
+                description: The Queue of the pods. Without one, it is the queue named default.
+                {{- /* Volcano's admission relies on this default. Elsewhere it would override the queue in a pod's annotation. */}}
+                {{- if .hasVolcano }}
+                default: default
+                {{- end }}
               priorityClassName: {type: string, description: Orders the group among those that wait.}
+              networkTopology:
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+                description: The widest domain of the network that the group may span.
+                properties:
+                  mode: {type: string, default: hard, enum: [hard, soft]}
+                  highestTierAllowed: {type: integer}
+                  highestTierName: {type: string}
+              subGroupPolicy:
+                type: array
+                description: Divides the pods into subgroups that start whole.
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    name: {type: string}
+                    subGroupSize: {type: integer, format: int32, default: 1, minimum: 1}
+                    minSubGroups: {type: integer, format: int32, default: 0, minimum: 0}
+                    matchLabelKeys: {type: array, items: {type: string}}
+                    labelSelector:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      description: The pods to which the policy applies.
+                      x-kubernetes-map-type: atomic
+                      properties:
+                        matchLabels: {type: object, additionalProperties: {type: string}}
+                        matchExpressions:
+                          type: array
+                          items:
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            required: [key, operator]
+                            properties:
+                              key: {type: string}
+                              operator: {type: string}
+                              values: {type: array, items: {type: string}}
+                    networkTopology:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      description: The widest domain of the network that a subgroup may span.
+                      properties:
+                        mode: {type: string, default: hard, enum: [hard, soft]}
+                        highestTierAllowed: {type: integer}
+                        highestTierName: {type: string}
           status:
             type: object
             x-kubernetes-preserve-unknown-fields: true
@@ -43,3 +93,15 @@ versions:
               running: {type: integer, format: int32, description: Pods in the phase Running.}
               succeeded: {type: integer, format: int32, description: Pods in the phase Succeeded.}
               failed: {type: integer, format: int32, description: Pods in the phase Failed.}
+              conditions:
+                type: array
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    type: {type: string}
+                    status: {type: string}
+                    reason: {type: string}
+                    message: {type: string}
+                    transitionID: {type: string}
+                    lastTransitionTime: {type: string, format: date-time}

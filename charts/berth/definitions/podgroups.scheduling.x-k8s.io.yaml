@@ -17,10 +17,12 @@ versions:
       # No defaults: controllers compare the stored spec with their own, and would update it for ever.
       openAPIV3Schema:
         type: object
+        x-kubernetes-preserve-unknown-fields: true  # only without lookups
         description: Pods that are scheduled together. Their label scheduling.x-k8s.io/pod-group has the name of this object.
         properties:
           spec:
             type: object
+            x-kubernetes-preserve-unknown-fields: true  # only without lookups
             properties:
               minMember:
                 type: integer
@@ -39,6 +41,7 @@ versions:
                 description: Time limit for retrying the bindings of the group. 0 stands for the scheduler's default.
           status:
             type: object
+            x-kubernetes-preserve-unknown-fields: true  # only without lookups
             properties:
               phase: {type: string, description: "Pending, Scheduling, Running, Finished or Failed."}
               running: {type: integer, format: int32, description: Pods in the phase Running.}

@@ -9,12 +9,12 @@ v1beta1
 
 {{/* The value of namespaceLabel that installs the validating policy: enforce, warn, or empty for none. */}}
 {{- define "berth.labelValidation" -}}
-{{- if (.Values.namespaceLabel).enforce }}enforce{{ else if (.Values.namespaceLabel).warn }}warn{{ end -}}
+{{- if .Values.namespaceLabel.enforce }}enforce{{ else if .Values.namespaceLabel.warn }}warn{{ end -}}
 {{- end -}}
 
 {{/* Not empty if the label of a namespace sends its pods to Berth. Without the API, enforce and warn only validate. */}}
 {{- define "berth.labelSendsPods" -}}
-{{- if or (.Values.namespaceLabel).enabled (and (include "berth.labelValidation" .) (include "berth.mutatingPolicyVersion" .)) }}true{{ end -}}
+{{- if or .Values.namespaceLabel.enabled (and (include "berth.labelValidation" .) (include "berth.mutatingPolicyVersion" .)) }}true{{ end -}}
 {{- end -}}
 
 {{/*

@@ -1,6 +1,6 @@
 {{- $profiles := include "berth.profileNames" . | fromJsonArray }}
 {{- /* With the profile default-scheduler, Berth has these pods already. */}}
-{{- if and (.Values.claimPods).enabled (not (has "default-scheduler" $profiles)) }}
+{{- if and .Values.claimPods.enabled (not (has "default-scheduler" $profiles)) }}
 {{- $profile := first $profiles | quote }}
 {{- if include "berth.labelSendsPods" . }}
 {{- /* Policies run in no certain order, so both must choose the same profile. */}}

@@ -18,9 +18,6 @@
 {{- end }}
 {{- end }}
 {{- range $config.extenders }}{{ if .bindVerb }}{{ $overwriting = list }}{{ end }}{{ end }}
-{{- /* Neither does the binding of a release up to 0.9, whose tag reused values may keep. */}}
-{{- $tag := toString (.Values.image.tag | default "") }}
-{{- if regexMatch `^v?0\.[0-9]\.[0-9]+$` $tag }}{{ $overwriting = list }}{{ end }}
 # Tenants write the labels and owners of their pods, so this policy reads neither.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

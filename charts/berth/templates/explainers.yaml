@@ -20,6 +20,12 @@ rules:
   - nonResourceURLs: [/explain/*, /queues]
     verbs: [get]
   {{- end }}
+  {{- if and (eq $namespace $election.resourceNamespace) (include "berth.callerAccount" $) }}
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: [{{ include "berth.callerAccount" $ }}]
+    verbs: [create]
+  {{- end }}
   {{- /* This right reaches every pod of the namespace. In kube-system, that includes the control plane's loopback. */}}
   {{- if and (eq $namespace $.Release.Namespace) (ne $namespace "kube-system") }}
   - apiGroups: [""]

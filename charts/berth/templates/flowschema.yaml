@@ -1,5 +1,5 @@
 {{- $election := (include "berth.config" . | fromYaml).leaderElection }}
-{{- if and (.Values.flowSchema).enabled (ne (toString $election.leaderElect) "false") }}
+{{- if and .Values.flowSchema.enabled (ne (toString $election.leaderElect) "false") }}
 # Keeps the renewal of the lease out of the API server's queue for Berth's bindings. A rule cannot name a single lease.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema

@@ -1,5 +1,5 @@
 {{- $profiles := include "berth.profileNames" . | fromJsonArray }}
-{{- if or (.Values.namespaceLabel).enabled (include "berth.labelValidation" .) }}
+{{- if or .Values.namespaceLabel.enabled (include "berth.labelValidation" .) }}
 {{- range $profiles }}
 {{- if not (regexMatch "^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$" .) }}
 {{- fail (printf "namespaceLabel needs profiles whose names can be the value of a label, and %q cannot" .) }}

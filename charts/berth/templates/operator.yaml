@@ -33,14 +33,25 @@ spec:
         - name: operator
           image: {{ include "berth.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [operator{{ if $volcano }}, --api=volcano{{ if .Values.podGroups.coscheduling }}, --api=coscheduling{{ end }}{{ end }}{{ if .Values.podGroups.forOwners }}, --groups-for-owners{{ end }}{{ if .Values.podGroups.waitForResourceQuotas }}, --wait-for-resource-quotas{{ end }}]
-          env:
-            # Reused values can name an older image, which ignores this variable but would reject the flag.
-            - name: BERTH_UNREADY_FILE
-              value: {{ $unreadyFile }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
+          args:
+            - operator
+            - --unready-file={{ $unreadyFile }}
+            {{- if $volcano }}
+            - --api=volcano
+            {{- if .Values.podGroups.coscheduling }}
+            - --api=coscheduling
             {{- end }}
+            {{- end }}
+            {{- if .Values.podGroups.forOwners }}
+            - --groups-for-owners
+            {{- end }}
+            {{- if .Values.podGroups.waitForResourceQuotas }}
+            - --wait-for-resource-quotas
+            {{- end }}
+          {{- with .Values.extraEnv }}
+          env:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           # The pod has no liveness probe, because a restart restores no permission.
           readinessProbe:
             exec:

@@ -12,7 +12,7 @@ metadata:
   name: {{ quote $namespace }}
   labels:
     {{- /* Only the level privileged allows host ports. */}}
-    {{- $level := (.Values.placeholders).hostPorts | empty | ternary "restricted" "privileged" }}
+    {{- $level := .Values.placeholders.hostPorts | empty | ternary "restricted" "privileged" }}
     {{- merge (dict "pod-security.kubernetes.io/enforce" $level) (include "berth.labels" . | fromYaml) | toYaml | nindent 4 }}
 ---
 # A pod with a scheduling gate cannot be bound. So with this policy, the right to create pods here runs nothing.

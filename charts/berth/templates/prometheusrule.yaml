@@ -47,8 +47,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: The leader cannot watch nodes or pods, and schedules with a stale cache.
-            description: New pods may wait, or go to cordoned or deleted nodes. The log names the error - "{{ $log }}".
+            summary: The leader cannot watch nodes or pods, so new pods wait.
+            description: If a permission is missing, pods may instead go to cordoned or deleted nodes. The log names the error - "{{ $log }}".
         - alert: BerthErrors
           expr: >-
             sum(rate(scheduler_schedule_attempts_total{ {{- $job }},result="error"}[5m]))

@@ -208,6 +208,13 @@ rules:
     resourceNames: [{{ $election.resourceName }}]
     verbs: [get, update]
   {{- end }}
+  {{- with include "berth.callerAccount" . }}
+  # Checking, by a dry run, that nobody can get a caller token in another user's name.
+  - apiGroups: [""]
+    resources: [serviceaccounts/token]
+    resourceNames: [{{ . }}]
+    verbs: [create]
+  {{- end }}
   {{- if include "berth.keepsPastUse" . }}
   # Only with quotas: the past use of teams, for the next leader.
   - apiGroups: [""]

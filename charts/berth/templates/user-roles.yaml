@@ -1,4 +1,4 @@
-{{- $users := (.Values.rbac).podGroupUsers | default dict }}
+{{- $users := .Values.rbac.podGroupUsers }}
 {{- $roles := dict }}
 {{- if or $users.read $users.write }}{{ $_ := set $roles "view" (list "get" "list" "watch") }}{{ end }}
 {{- if $users.write }}{{ $_ := set $roles "edit" (list "create" "update" "patch" "delete") }}{{ end }}

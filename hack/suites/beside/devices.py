@@ -1,5 +1,6 @@
 """The scenes with the devices of ResourceClaims, by their names."""
 
+from hack.suites.beside import backlogs
 from hack.suites.beside.stage import CASTS, TITLES, Faults, MultiSchedulerStage, clear
 from testkit.live import shared_devices
 from testkit.live.scene import FAST
@@ -14,15 +15,17 @@ SCENES = {
     "device-burst": (shared_devices.in_a_burst, 10),
     "device-slow": (shared_devices.slow_allocation, 2),
     "device-forced": (shared_devices.forced, 2),
+    "device-backlog": (backlogs.device, 1),
+    "device-stuck-rival": (backlogs.stuck_rival, 3),
 }
-ONLY_FOR_PAIR = ("device-forced",)
-_WITH_DEFAULT_RATE_LIMIT = {"device-burst"}
+ONLY_FOR_PAIR = ("device-forced", "device-backlog", "device-stuck-rival")
+_RATE_LIMITS = {"device-burst": {}, "device-backlog": backlogs.SLOW}  # an empty one is kube-scheduler's default
 
 
 def play(stage: MultiSchedulerStage, name: str, cast: str, rounds: int | None) -> Faults:
     """Play a scene on a stage that has the controllers, and print its figures."""
     play_rounds, usual_rounds = SCENES[name]
-    with stage.play(cast, {} if name in _WITH_DEFAULT_RATE_LIMIT else FAST) as scene:
+    with stage.play(cast, _RATE_LIMITS.get(name, FAST)) as scene:
         contest = shared_devices.Contest(scene, CASTS[cast])
         remark = play_rounds(contest, rounds or usual_rounds)
         faults = Faults(len(contest.used_twice), clear(scene))

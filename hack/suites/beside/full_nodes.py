@@ -4,6 +4,7 @@ import statistics
 import time
 from collections.abc import Callable
 
+from hack.suites.beside import backlogs
 from hack.suites.beside.stage import Faults, MultiSchedulerStage, clear
 from testkit.live import shared_nodes
 from testkit.live.background import Watch
@@ -88,6 +89,14 @@ def upgrade(stage: MultiSchedulerStage, _rounds: int) -> list[Faults]:
         return [Faults(int(not is_kept), clear(scene))]
 
 
+def cpu_backlog(stage: MultiSchedulerStage, _rounds: int) -> list[Faults]:
+    with stage.play("pair", backlogs.SLOW) as scene:
+        with Kubelets(scene.api) as kubelets:
+            remark = backlogs.cpu(scene, kubelets)
+        print(f"the last CPUs of two nodes, behind a backlog: {len(kubelets.refused)} refused; {remark}")
+        return [Faults(len(kubelets.refused), clear(scene))]
+
+
 SCENES: dict[str, Callable[[MultiSchedulerStage, int], list[Faults]]] = {
     "freed-slots": freed_slots,
     "victims": victims,
@@ -96,4 +105,5 @@ SCENES: dict[str, Callable[[MultiSchedulerStage, int], list[Faults]]] = {
     "slow-victims": slow_victims,
     "restart": restart,
     "upgrade": upgrade,
+    "cpu-backlog": cpu_backlog,
 }

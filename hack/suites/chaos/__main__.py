@@ -48,9 +48,13 @@ def main(words: Sequence[str] | None = None) -> int:
     arguments = _parser().parse_args(words)
     began_s = time.monotonic()
     totals: list[Figures] = []
-    with tempfile.TemporaryDirectory(prefix="berth-chaos-") as folder:
+    with tempfile.TemporaryDirectory(prefix="berth-chaos-") as temporary:
+        folder = Path(temporary)
+        if arguments.logs:
+            folder = arguments.logs.resolve()
+            folder.mkdir(parents=True)
         for server in arguments.server or SUITES_BY_SERVER:
-            for name, figures in _run_on(server, Path(folder), arguments):
+            for name, figures in _run_on(server, folder, arguments):
                 totals.append(figures)
                 _tell(name, server, arguments.seed, figures)
     if not totals:
@@ -75,7 +79,8 @@ def _run_on(server: str, folder: Path, arguments: argparse.Namespace) -> Iterato
         for name, path in logs.items():
             yield name, run_production_suite(name, arguments.kubernetes, path, arguments.release)
     elif server == "network" and logs:
-        yield from play_table(logs, build.ensure(arguments.kubernetes), arguments.beside).items()
+        assets = build.ensure(arguments.kubernetes)
+        yield from play_table(logs, assets, arguments.release, arguments.beside, arguments.at_once).items()
     elif logs:
         with cluster_named(server, folder, arguments.kubernetes, groups=True) as cluster:
             for name, path in logs.items():
@@ -112,11 +117,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--kubernetes", default=build.DEFAULT_MINOR, help="minor version of the real API server")
     parser.add_argument(
-        "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, to run on the production server"
+        "--release", type=Path, default=CHECKOUT, help="a folder of `make released`, for `production` and `network`"
     )
     parser.add_argument(
         "--beside", type=Path, nargs="+", default=[], help="such folders, for more columns in the network's table"
     )
+    parser.add_argument("--at-once", type=int, default=1, metavar="N", help="play N scenes of the network at a time")
+    parser.add_argument("--logs", type=Path, help="a new folder, in which the logs stay")
     return parser
 
 

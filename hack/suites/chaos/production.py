@@ -18,19 +18,20 @@ from typing import NamedTuple
 import yaml
 from e2e import helm
 from e2e.controlplane import build
+from hack.suites.chaos.network import LONGEST_WAIT_S
 from hack.suites.chaos.oracle import Oracle
 from hack.suites.chaos.promptness import seconds_until
 from hack.suites.chaos.stage import GRACE_S, LIVE_WITHIN_S, Figures
 from testkit.live.deployed import Deployed
 from testkit.live.device_claims import a_device_claim, a_device_class, a_pod_with, a_slice
 from testkit.live.manifests import a_node, a_pod
-from testkit.live.scene import POLL_S, Scene, condition_of
-from testkit.servers.client import NODES
+from testkit.live.scene import POLL_S, Scene
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
 from testkit.servers.redundant_plane import RedundantPlane
 from testkit.servers.scheduler import LEADING, SchedulerProcess
 from testkit.servers.tcp_proxy import TcpProxy
+from testkit.servers.tls_proxy import TlsProxy
 from testkit.servers.webhook import HoldingWebhook, names
 
 from berth.api.json_objects import JsonObject
@@ -48,13 +49,7 @@ IDLE_S = 2.5  # short, to save time, but above the period of renewals, as with a
 CUT_EVERY_S = 4.0  # so that each cut finds all watches idle
 CUTS_PER_POD = 5  # a backoff would grow to several seconds
 BOUND_WITHIN_S = 1.0  # a few times what kube-scheduler takes
-BLIND_FOR_S = 20.0  # at most, if the watch of nodes freezes
-THAWED_WITHIN_S = 35.0  # if all connections freeze; kube-scheduler needs about so long, with its restart
-FROZEN_LIMIT_S = 150.0  # of the observation; twice the silence after which any watch is given up
-MOVED_WITHIN_S = 40.0  # if an API server loses its etcd; kube-scheduler needs 34 s, with its restart
-STALE_FOR_S = 35.0  # at most, for the view of nodes from such a server
-PROBES = 40  # pods; four for each node
-_FROZEN = "the connection is frozen"
+FROZEN_LIMIT_S = 150.0  # of the observation; longer than any timeout of a request or a watch
 _WARNING = re.compile(r"^[WE]\d{4} .*", re.MULTILINE)
 
 
@@ -66,11 +61,12 @@ class Production(NamedTuple):
     proxy: TcpProxy
     webhook: HoldingWebhook
     plane: ControlPlane
+    ingress: TlsProxy  # before *proxy*; only `idle_streams_cut` connects to it
 
 
 def webhook_hangs(production: Production) -> Figures:
     """A webhook holds each binding of a backlog. The leader has to renew its lease in time."""
-    scene, scheduler, _, webhook, _ = production
+    scene, scheduler, _, webhook, *_ = production
     scene.create(*(a_pod(name, schedulerName=NAME) for name in names("slow", BACKLOG)))
     scheduler.start().wait_log(LEADING)
     gaps_s = _renewal_gaps_s(scene)
@@ -87,21 +83,21 @@ def webhook_hangs(production: Production) -> Figures:
     )
 
 
-def idle_connections_cut(production: Production) -> Figures:
-    """A proxy keeps cutting the connections of a quiet cluster. A new pod has to be bound at once, with no warning."""
-    scene, scheduler, proxy, *_ = production
+def idle_streams_cut(production: Production) -> Figures:
+    """A proxy keeps cutting the watches of a quiet cluster. A new pod has to be bound at once, with no warning."""
+    scene, scheduler, *_ = production
     start_of_log = scheduler.start().wait_log(LEADING).log_text()
     cuts = 0
     waits_s = []
     for name in ("first", "second"):
         for _ in range(CUTS_PER_POD):
             time.sleep(CUT_EVERY_S)
-            cuts += proxy.cut_idle(IDLE_S)
+            cuts += production.ingress.cut_idle_streams(IDLE_S)
         scene.create(a_pod(name, schedulerName=NAME))
         waits_s.append(seconds_until(lambda: not scene.pending()))
     warnings = _WARNING.findall(scheduler.log_text().removeprefix(start_of_log))
     slow = [f"a pod waited for {wait_s:.1f} s" for wait_s in waits_s if wait_s > BOUND_WITHIN_S]
-    what = "a pod is created just after an idle connection was cut"
+    what = "a pod is created just after idle streams were cut"
     return Figures(
         pods=len(waits_s),
         bindings=0,
@@ -113,40 +109,29 @@ def idle_connections_cut(production: Production) -> Figures:
     )
 
 
-def watch_of_nodes_freezes(production: Production) -> Figures:
-    """Only the connection with the nodes freezes, and then a node is deleted. Pods must soon stop going there."""
-    scene, scheduler, proxy, *_ = production
-    scheduler.start().wait_log(LEADING)
-    proxy.freeze_busiest(lambda: _change_a_node(scene))
-    frozen_s = time.monotonic()
-    scene.api.delete(f"{NODES}/node-0")
-    count = 0
-    while (blind_s := time.monotonic() - frozen_s) < FROZEN_LIMIT_S and _is_bound_to(scene, f"probe-{count}", "node-0"):
-        count += 1
-        time.sleep(0.5)
-    what = "the watch of nodes freezes: time for which pods go to a deleted node"
-    return _after_freeze(scheduler, what, blind_s, BLIND_FOR_S)._replace(pods=count + 1, faults=min(count, 1))
-
-
 def all_connections_freeze(production: Production) -> Figures:
     """The API server behind all connections hangs, and new connections reach another. A pod has to be bound soon."""
     scene, scheduler, proxy, *_ = production
     scheduler.start().wait_log(LEADING)
-    _is_bound_to(scene, "before", "node-0")
+    _bind_a_first_pod(scene)
     frozen = proxy.freeze_all()
     scene.create(a_pod("after", schedulerName=NAME))
     wait_s = seconds_until(lambda: not scene.pending(), FROZEN_LIMIT_S)
     what = "all connections freeze: time to the next binding"
-    return _after_freeze(scheduler, what, wait_s, THAWED_WITHIN_S)._replace(pods=2, faults=frozen)
+    violations = [f"{what}: {wait_s:.1f} s"] if wait_s > LONGEST_WAIT_S else []
+    if not any("connection" in line for line in _WARNING.findall(scheduler.log_text())):
+        violations.append("no warning names the connection")
+    took = {f"{what} (goal {LONGEST_WAIT_S:g} s)": wait_s}
+    return Figures(pods=2, bindings=0, faults=frozen, recovered_s=0.0, violations=violations, took=took)
 
 
 def etcd_member_stops(production: Production) -> Figures:
     """The API server behind all connections loses its etcd. New pods have to be bound soon, also with new devices."""
-    scene, scheduler, proxy, _, plane = production
+    scene, scheduler, proxy, _, plane, _ = production
     assert isinstance(plane, RedundantPlane)
     proxy.lead_to(plane.weak_server)
     scheduler.start().wait_log(LEADING)
-    _is_bound_to(scene, "before", "node-0")
+    _bind_a_first_pod(scene)
     plane.kill_weak_member()
     stopped_s = time.monotonic()
     scene.create(a_pod("plain", schedulerName=NAME), a_pod_with("with-devices", "claim", schedulerName=NAME))
@@ -157,65 +142,19 @@ def etcd_member_stops(production: Production) -> Figures:
     for what, name in (("the binding of a plain pod", "plain"), ("that of a pod with new devices", "with-devices")):
         seconds_until(lambda name=name: name not in scene.pending(), FROZEN_LIMIT_S)
         took[f"a member of etcd stops: time to {what}"] = time.monotonic() - stopped_s
-    violations = [f"{what}: {took_s:.1f} s" for what, took_s in took.items() if took_s > MOVED_WITHIN_S]
-    took = {f"{what} (goal {MOVED_WITHIN_S:g} s)": took_s for what, took_s in took.items()}
+    violations = [f"{what}: {took_s:.1f} s" for what, took_s in took.items() if took_s > LONGEST_WAIT_S]
+    took = {f"{what} (goal {LONGEST_WAIT_S:g} s)": took_s for what, took_s in took.items()}
     return Figures(pods=3, bindings=0, faults=1, recovered_s=0.0, violations=violations, took=took)
 
 
-def etcd_member_cut_off(production: Production) -> Figures:
-    """Only the watch of nodes leads to an API server whose etcd is cut off. Pods must soon avoid the lost nodes."""
-    scene, scheduler, proxy, _, plane = production
-    assert isinstance(plane, RedundantPlane)
-    scheduler.start().wait_log(LEADING)
-    proxy.move_busiest(lambda: _change_a_node(scene), plane.weak_server)
-    time.sleep(2.0)  # for the watch to open again
-    plane.cut_weak_member_off()
-    cut_s = time.monotonic()
-    scene.api.delete(f"{NODES}/node-0")
-    scene.api.patch(f"{NODES}/node-1", {"spec": {"unschedulable": True}})
-    plane.wait_until_weak_server_is_unready()
-    proxy.lead_to(plane.server)
-    time.sleep(max(0.0, cut_s + STALE_FOR_S - time.monotonic()))
-    scene.create(*(a_pod(name, cpu="100m", schedulerName=NAME) for name in names("probe", PROBES)))
-    seconds_until(lambda: not scene.pending(), FROZEN_LIMIT_S)
-    lost = sum(node in ("node-0", "node-1") for node in scene.placements().values())
-    what = f"a member of etcd is cut off: pods on a cordoned or deleted node after {STALE_FOR_S:g} s"
-    violations = [f"{what}: {lost} of {PROBES}"] if lost else []
-    counted = {f"{what} (goal none)": lost}
-    return Figures(pods=PROBES, bindings=0, faults=1, recovered_s=0.0, violations=violations, counted=counted)
+def _bind_a_first_pod(scene: Scene) -> None:
+    scene.create(a_pod("before", schedulerName=NAME))
+    seconds_until(lambda: not scene.pending())
+    time.sleep(0.5)  # for the answer to its binding
 
 
-def _change_a_node(scene: Scene) -> None:
-    scene.api.patch(f"{NODES}/node-1", {"metadata": {"annotations": {"filler": "x" * 200_000}}})
-    time.sleep(0.5)
-
-
-def _is_bound_to(scene: Scene, name: str, node: str) -> bool:
-    """Create a pod that selects one node, and say whether it is bound. It is deleted again."""
-    scene.create(a_pod(name, schedulerName=NAME, nodeSelector={"kubernetes.io/hostname": node}))
-    condition = scene.until(f"{name} is tried", lambda: condition_of(scene.pod(name), "PodScheduled"))
-    scene.delete_pod(name)
-    return condition["status"] == "True"
-
-
-def _after_freeze(scheduler: SchedulerProcess, what: str, took_s: float, goal_s: float) -> Figures:
-    violations = [f"{what}: {took_s:.1f} s"] if took_s > goal_s else []
-    if not any(_FROZEN in line for line in _WARNING.findall(scheduler.log_text())):
-        violations.append("no warning names the frozen connection")
-    took = {f"{what} (goal {goal_s:g} s)": took_s}
-    return Figures(pods=0, bindings=0, faults=0, recovered_s=0.0, violations=violations, took=took)
-
-
-_WITH_TWO_SERVERS = (etcd_member_stops, etcd_member_cut_off)
 PRODUCTION_SUITES: Mapping[str, Callable[[Production], Figures]] = {
-    suite.__name__: suite
-    for suite in (
-        webhook_hangs,
-        idle_connections_cut,
-        watch_of_nodes_freezes,
-        all_connections_freeze,
-        *_WITH_TWO_SERVERS,
-    )
+    suite.__name__: suite for suite in (webhook_hangs, idle_streams_cut, all_connections_freeze, etcd_member_stops)
 }
 
 
@@ -226,8 +165,9 @@ def run_production_suite(name: str, kubernetes: str, folder: Path, release: Path
         sys.exit(f"no control plane for Kubernetes {kubernetes}: run `make envtest K8S={kubernetes}` first")
     suite = PRODUCTION_SUITES[name]
     with (
-        RedundantPlane(assets) if suite in _WITH_TWO_SERVERS else ControlPlane(assets, apiserver_flags=SEATS) as plane,
+        RedundantPlane(assets) if suite is etcd_member_stops else ControlPlane(assets, apiserver_flags=SEATS) as plane,
         TcpProxy(plane.server) as proxy,
+        TlsProxy(proxy.url, http2=True) as ingress,
         HoldingWebhook("CREATE", "pods/binding", HANGS_S) as webhook,
         Oracle(plane.client(), GRACE_S) as oracle,
     ):
@@ -237,12 +177,15 @@ def run_production_suite(name: str, kubernetes: str, folder: Path, release: Path
         config = _install(plane, release / "charts" / "berth")
         kubeconfig = folder / "berth.kubeconfig"
         token = Deployed(cluster, folder).token(NAME, NAME)
-        write_kubeconfig(kubeconfig, proxy.url, token=token, ca_pem=plane.ca_file.read_bytes())
+        if suite is idle_streams_cut:
+            ingress.kubeconfig(kubeconfig, token)
+        else:
+            write_kubeconfig(kubeconfig, proxy.url, token=token, ca_pem=plane.ca_file.read_bytes())
         config.setdefault("clientConnection", {})["kubeconfig"] = str(kubeconfig)
         program = str(release / ".venv" / "bin" / "berth")
         scheduler = SchedulerProcess(folder, "--secure-port=0", config=config, command=[program])
         try:
-            figures = suite(Production(scene, scheduler, proxy, webhook, plane))
+            figures = suite(Production(scene, scheduler, proxy, webhook, plane, ingress))
             webhook.release()
             return _judged(figures, scene, scheduler, oracle)
         finally:

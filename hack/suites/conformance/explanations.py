@@ -11,7 +11,6 @@ from itertools import islice
 from hack.suites.conformance.records import VECTORS, Outcome, Scenario, read_vectors
 from hack.suites.conformance.scenario import POD, ScenarioCluster
 from hack.suites.conformance.settings import NOW_S, recorded_configuration, recorded_features
-from testkit.builders.config import row_of
 from testkit.twins.event_twin import added_up
 
 from berth.core.config.releases import MINORS
@@ -29,7 +28,7 @@ def explained(every: int = 1) -> Iterator[tuple[str, Outcome, Explanation]]:
             version = scenario.version
             own = recorded_features(scenario)
             world = ScenarioCluster(scenario.objects, own)
-            scheduler = Scheduler(recorded_configuration(scenario), row_of(version), own, cluster=world.cluster)
+            scheduler = Scheduler(recorded_configuration(scenario), own, cluster=world.cluster)
             scheduler.handle(Tick(), NOW_S)
             for raw, recorded in zip(scenario.pods, scenario.expect, strict=True):
                 info = world.arrive(POD.decode(raw))

@@ -40,6 +40,6 @@ def profiles(vector: Vector, world: ScenarioCluster) -> Mapping[str, Profile]:
     """
     own = recorded_features(vector)
     handle = Handle(cluster=world.cluster, gates=own.gates, behaviours=own.behaviours, clock=lambda: NOW_S)
-    built = build_profiles(recorded_configuration(vector), row_of(vector.version), handle, IN_TREE)
+    built = build_profiles(recorded_configuration(vector), handle, IN_TREE)
     Subscriptions(world.cluster).update(plugin for each in built.values() for plugin in each.plugins.values())
     return built

@@ -170,11 +170,16 @@ class DeviceClass(ApiStruct, frozen=True):
 
 
 class DeviceTaintSelector(ApiStruct, frozen=True):
-    """Selects the devices that a taint rule applies to. A field that is None matches every device."""
+    """Selects the devices that a taint rule applies to. A field that is None matches every device.
+
+    Only Kubernetes 1.34 has *device_class_name* and *selectors*.
+    """
 
     driver: str | None = None
     pool: str | None = None
     device: str | None = None
+    device_class_name: str | None = None
+    selectors: tuple[DeviceSelector, ...] = ()
 
 
 class DeviceTaintRuleSpec(ApiStruct, frozen=True):

@@ -1,4 +1,7 @@
-"""Parses and formats Go durations, such as ``15s``, ``1m30s`` and ``1.5h``, exactly to the nanosecond."""
+"""Parses and formats Go durations, such as ``15s``, ``1m30s`` and ``1.5h``, exactly to the nanosecond.
+
+`parse_with_days` reads the wider grammar of the commands' flags and of the annotations for simulations.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +22,13 @@ _UNIT_NS = {
 }
 _MAX_NS = 2**63 - 1
 _PART = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)")
+_BARE_NUMBER = re.compile(r"[0-9]+(\.[0-9]+)?")
+_DAYS = re.compile(r"([0-9]+(?:\.[0-9]+)?)d([0-9].*)?")
+_DAY_NS = 24 * _UNIT_NS["h"]
+_MAX_DAYS = 3650  # a longer time is a mistake, such as a timestamp
+
+MAX_DAYS_NS = _MAX_DAYS * _DAY_NS
+DAYS_RULE = f"want a duration from 0s to {_MAX_DAYS}d, such as 90s, 1h30m or 2d"
 
 
 class Duration(msgspec.Struct, frozen=True, order=True):
@@ -73,6 +83,27 @@ class Duration(msgspec.Struct, frozen=True, order=True):
         if hours or minutes:
             text = f"{minutes}m{text}"
         return f"{sign}{hours}h{text}" if hours else sign + text
+
+
+def parse_with_days(text: str) -> Duration:
+    """Read a Go duration, which may begin with days, or a bare number of seconds.
+
+    Raises:
+        ValueError: *text* is neither, or it has days and exceeds `MAX_DAYS_NS`.
+    """
+    stripped = text.strip()
+    days = _DAYS.fullmatch(stripped)
+    rest = (days[2] or "0") if days else stripped
+    try:
+        duration = Duration.parse(f"{rest}s" if _BARE_NUMBER.fullmatch(stripped) else rest)
+    except ValueError:
+        raise ValueError(f"want a duration such as 30s or 5m, got {text!r}") from None
+    if not days:
+        return duration
+    total_ns = int(Fraction(days[1]) * _DAY_NS) + duration.ns
+    if total_ns > MAX_DAYS_NS:
+        raise ValueError(f"{DAYS_RULE}, got {text!r:.80}")
+    return Duration(total_ns)
 
 
 def _below_a_second(ns: int) -> str:

@@ -1,6 +1,6 @@
 """Helpers for decoded JSON objects. These are shared, so never change them in place.
 
-Used by the controllers, the sandbox and `berth.testing`. `replaced` copies only the dicts along one path.
+`replaced` copies only the dicts along one path. `rfc3339` and its variants write all of Berth's RFC 3339 times.
 """
 
 from __future__ import annotations
@@ -9,7 +9,11 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
+import msgspec
+
 JsonObject = dict[str, Any]
+
+_WHOLE_SECONDS = len("1970-01-01T00:00:00")
 
 
 def section(obj: Mapping[str, Any], name: str) -> JsonObject:
@@ -65,16 +69,24 @@ def merge_patch(original: Any, patch: Any) -> Any:
 
 def rfc3339(moment: datetime) -> str:
     """Format a time as Kubernetes writes `Time`: in UTC, with whole seconds."""
-    return _in_utc(moment).isoformat(timespec="seconds").removesuffix("+00:00") + "Z"
+    return _utc_text(moment)[:_WHOLE_SECONDS] + "Z"
+
+
+def rfc3339_at(time_s: float) -> str:
+    """Format seconds since 1970 like `rfc3339`."""
+    return rfc3339(datetime.fromtimestamp(time_s, UTC))
 
 
 def rfc3339_micro(moment: datetime) -> str:
     """Format a time as Kubernetes writes `MicroTime`: in UTC, with six decimals."""
-    return _in_utc(moment).isoformat(timespec="microseconds").removesuffix("+00:00") + "Z"
+    text = _utc_text(moment)
+    return text if moment.microsecond else text[:_WHOLE_SECONDS] + ".000000Z"
 
 
-def _in_utc(moment: datetime) -> datetime:
-    return moment if moment.tzinfo is UTC else moment.astimezone(UTC)
+def _utc_text(moment: datetime) -> str:
+    """Return the time with six decimals, or with none at a whole second. msgspec is faster than `isoformat`."""
+    text: str = msgspec.to_builtins(moment if moment.tzinfo is UTC else moment.astimezone(UTC))
+    return text
 
 
 def parse_time(text: str) -> datetime:

@@ -13,7 +13,7 @@ from berth.cli.admission_policies import Policy, read_policies
 from berth.cli.doctor_report import Finding, Level
 from berth.cli.namespace_label_check import labelled_namespaces
 from berth.kube.session import Api
-from berth.tools.explain.formatting import listed
+from berth.tools.explain.formatting import listed, plural
 from berth.tools.explain.scheduler_name_policy import NAMESPACE_LABEL
 
 _STOP_POLICY: Final = "berth-stop-evictions"  # the name in docs/operate/emergency.md
@@ -87,4 +87,4 @@ def _coverage(
 
 
 def _named(namespaces: Sequence[str]) -> str:
-    return f"the namespace{'s' if len(namespaces) > 1 else ''} {listed(namespaces)}"
+    return f"the {plural(len(namespaces), 'namespace')} {listed(namespaces)}"

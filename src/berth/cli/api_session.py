@@ -7,7 +7,8 @@ from contextlib import asynccontextmanager
 from berth.cli.connection_flags import credential_source, default_namespace
 from berth.kube.credentials import CredentialKeeper, Credentials, CredentialSource, load_credentials
 from berth.kube.errors import CredentialsError
-from berth.kube.session import LONGEST_REQUEST_S, ApiSession
+from berth.kube.session import ApiSession
+from berth.kube.transport import LONGEST_REQUEST_S
 from berth.kube.urls import without_login
 
 

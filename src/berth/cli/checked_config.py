@@ -22,13 +22,9 @@ def check_config(loader: ConfigLoader, server_version: str | None = None) -> Che
     effective = loader.for_server(server_version)
     check_extenders(loader, effective)
     try:
-        scheduler = Scheduler(effective.config, effective.row, effective.features, registry=registry_of(effective))
+        scheduler = Scheduler(effective.config, effective.features, registry=registry_of(effective))
     except ConfigError as error:
         raise loader.locate(error) from error
     warnings = [f"warning: {line}" for line in effective.warnings]
     warnings += config_warnings(loader, effective.config, scheduler.profiles)
     return CheckedConfig(effective, scheduler, warnings)
-
-
-def counted(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"

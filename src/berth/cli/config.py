@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from berth.cli.checked_config import check_config, counted
+from berth.cli.checked_config import check_config
 from berth.cli.flag_table import FLAGS
 from berth.cli.flags import EarlyExit, parse_flags
 from berth.cli.kube_scheduler_compat import refused_by_kube_scheduler
@@ -18,6 +18,7 @@ from berth.core.config.field_errors import ConfigError, show
 from berth.core.config.redaction import redacted
 from berth.core.framework.profile import GROUP_POINTS, Profile
 from berth.process.runtime.config_loading import load_config
+from berth.tools.explain.formatting import counted
 
 _POINTS_IN_ORDER: Final = (
     *("preEnqueue", "queueSort", "preFilter", "filter", "postFilter", "preScore", "score"),

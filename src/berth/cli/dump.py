@@ -17,14 +17,21 @@ from berth.cli.leader_query import is_what_if
 from berth.cli.parsers.dump import dump_parser
 from berth.cli.shared_flags import LIVE
 from berth.cli.source_options import config_for, read_sources
+from berth.contrib import PLUGINS
+from berth.core.config.effective import EffectiveConfig
+from berth.core.config.field_errors import ConfigError
+from berth.core.config.load import ConfigFile
+from berth.core.registry import IN_TREE
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.simulated.worlds.snapshot import InputError, Snapshot
-from berth.tools.explain.formatting import counted
+from berth.tools.explain.formatting import counted, listed
 from berth.tools.records.capture import capture, recorded_config
+from berth.tools.records.config_variants import configs_without
 from berth.tools.records.dumps import dump_lines
+from berth.tools.records.encoding import LineEncoder
 from berth.tools.records.hidden_names import HiddenDump
-from berth.tools.records.lines import Line
-from berth.tools.records.recording_files import RecordingFile, compress, open_private
+from berth.tools.records.lines import Header, Line
+from berth.tools.records.recording_files import RecordingError, RecordingFile, compress, open_private
 from berth.tools.reports.terminal import safe
 from berth.tools.sources.leader import NoLeaderError
 from berth.tools.sources.recorded import scheduler_facts
@@ -54,14 +61,51 @@ def _run(args: argparse.Namespace) -> int:
     notes += [f"The dump lacks the pods' real use: {snapshot.metrics.error}."] * bool(snapshot.metrics.error)
     notes += version_notes(config_for(args, snapshot), snapshot, args.emulated_version)
     if args.hide_names:
-        hidden = HiddenDump(lines)
-        keys = hidden.check(lambda header: config_for(args, scheduler_facts(header, "the dump")))
+        hidden, keys, left_out = _hide(args, lines)
+        if left_out:
+            notes.append(
+                f"The dump leaves out your own plugins, which do not load or decide alike here with hidden names: "
+                f"{listed(left_out)}."
+            )
         notes.append(f"Names are hidden. The decision is the same for {counted(len(keys), 'waiting pod')}.")
         notes += [f"  {key} is now {hidden.rename(key)}" for key in keys[:_NAMED]]
         lines = [hidden.data]
     _write(args.output, compress(b"".join(lines)))
     print(*map(safe, notes), sep="\n", file=sys.stderr)
     return 0
+
+
+def _hide(args: argparse.Namespace, lines: Sequence[bytes]) -> tuple[HiddenDump, list[str], list[str]]:
+    """Return the hidden dump, the keys of the checked pods, and the users' plugins that the dump leaves out.
+
+    A plugin may parse an argument, or have a label's key in its code, and the leader's plugins may not be at hand.
+    The dump then has none of the users' plugins, and the check covers the rest of the configuration.
+    """
+    header = RecordingFile("the dump", lines[0]).header()
+    own = sorted(ConfigFile("the dump", header.config).enabled_names().difference(IN_TREE, PLUGINS))
+    try:
+        return *_checked(args, lines), []
+    except (ConfigError, RecordingError):
+        if not own:
+            raise
+    plain, with_defaults = (
+        [LineEncoder().encode(replace(header, config=each)), *lines[1:]] for each in configs_without(header.config, own)
+    )
+    try:
+        return *_checked(args, plain), own
+    except ConfigError:
+        return *_checked(args, with_defaults), own
+
+
+def _checked(args: argparse.Namespace, lines: Sequence[bytes]) -> tuple[HiddenDump, list[str]]:
+    config_of = partial(_recorded_config, args)
+    hidden = HiddenDump(lines, config_of(RecordingFile("the dump", lines[0]).header()).user_plugins)
+    return hidden, hidden.check(config_of)
+
+
+def _recorded_config(args: argparse.Namespace, header: Header) -> EffectiveConfig:
+    """Load the configuration in a dump's *header*, as its reader will. The file of ``--config`` has the real names."""
+    return config_for(argparse.Namespace(**vars(args) | {"config": []}), scheduler_facts(header, "the dump"))
 
 
 async def _from_leader(args: argparse.Namespace) -> tuple[list[Line], str]:

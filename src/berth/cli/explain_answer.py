@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from berth.cli.api_session import namespace_of
 from berth.cli.cluster_copy_answers import CopyAnswers, answers_on
-from berth.cli.html_output import explanation_html
+from berth.cli.html_output import overview_html, pod_html
 from berth.cli.leader_answers import explain_live, with_leaders_causes
 from berth.cli.leader_query import LeaderReply, may_ask_leader
 from berth.cli.new_workloads import has_untested_replicas, named_manifests, without_note_on_checked_quotas
@@ -74,7 +74,7 @@ def answer_text(
             found = with_leaders_causes(args, found)
     else:
         found = answers.about_namespace("" if args.all_namespaces else namespace, is_selected)
-    return explanation_html(answers, found) if args.output == "html" else _rendered(args, found)
+    return _page(args, answers, found) if args.output == "html" else _rendered(args, found)
 
 
 def _read(args: Namespace, sources: list[str], namespace: str, asked: Id | None) -> Snapshot:
@@ -87,6 +87,10 @@ def _read(args: Namespace, sources: list[str], namespace: str, asked: Id | None)
         if args.filename or len(sources) > 1:
             raise
     return read_own_namespace(args, namespace, pod_name, asked)
+
+
+def _page(args: Namespace, answers: CopyAnswers, found: Explanation | Overview) -> str:
+    return pod_html(found, _rendered(args, found)) if isinstance(found, Explanation) else overview_html(answers, found)
 
 
 def _rendered(args: Namespace, found: Explanation | Overview) -> str:

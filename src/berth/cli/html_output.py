@@ -29,8 +29,13 @@ def page_state(answers: CopyAnswers) -> PageState:
     return state_of(world, answers.source, answers.now_s, answers.decisions or last_bindings(world), found)
 
 
-def explanation_html(answers: CopyAnswers, found: Explanation | Overview) -> str:
-    examples = [found] if isinstance(found, Explanation) else [each.example for each in found.causes]
+def pod_html(found: Explanation, text: str) -> str:
+    """Build the page of one pod from the *text* of its answer alone, so that sharing the page reveals no more."""
+    return page_html(SavedPage((), opened=found.pod.partition("/")[2], summary=text))
+
+
+def overview_html(answers: CopyAnswers, found: Overview) -> str:
+    examples = [each.example for each in found.causes]
     state = page_state(answers)
     return page_html(SavedPage([_saved(answers, state, examples)], examples[0].pod if len(examples) == 1 else ""))
 

@@ -15,8 +15,7 @@ def add_leader_options(parser: ArgumentParser) -> None:
         "--leader-namespace",
         default=os.environ.get("BERTH_LEADER_NAMESPACE") or SYSTEM,
         metavar="NAME",
-        help="Berth's namespace; your token is sent to the leader pod there. "
-        f"Default: $BERTH_LEADER_NAMESPACE, then {SYSTEM}",
+        help=f"the namespace of Berth's pods. Default: $BERTH_LEADER_NAMESPACE, then {SYSTEM}",
     )
     add(
         "--scheduler-name",

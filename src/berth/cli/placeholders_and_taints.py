@@ -1,10 +1,9 @@
 """The placeholders and the taints of Berth that a cluster has, for `berth doctor` and `berth release-holds`."""
 
-from collections.abc import Collection
-
 import msgspec
 
 from berth.api.meta import ObjectMeta
+from berth.api.move_taints import MOVE_TAINT_KEY
 from berth.api.node import NodeSpec, Taint
 from berth.api.placeholders import FOR_POD, PLACEHOLDER, is_placeholder
 from berth.api.pod import Pod
@@ -32,10 +31,10 @@ def described(placeholder: Pod) -> str:
     return f"the placeholder {placeholder.key} for {pod} on {placeholder.status.nominated_node_name or 'no node'}"
 
 
-async def taints_by_node(session: Api, keys: Collection[str]) -> dict[str, list[Taint]]:
-    """List the taints with one of *keys*, for the nodes that have any. Raises `KubeError` and `InputError`."""
+async def move_taints_by_node(session: Api) -> dict[str, list[Taint]]:
+    """List the taints of `berth move`, for the nodes that have any. Raises `KubeError` and `InputError`."""
     return {
         node.metadata.name: taints
         async for node in list_objects(session, NODES, Page[_Node])
-        if (taints := [taint for taint in node.spec.taints if taint.key in keys])
+        if (taints := [taint for taint in node.spec.taints if taint.key == MOVE_TAINT_KEY])
     }

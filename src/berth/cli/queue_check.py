@@ -12,7 +12,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.stores.kinds import DEVICE_CLASS, RESOURCE_CLAIM
 from berth.kube.discovery import discover
 from berth.kube.session import Api
-from berth.tools.explain.formatting import listed
+from berth.tools.explain.formatting import listed, plural
 
 
 async def queue_findings(session: Api, queues_from: str) -> AsyncIterator[Finding]:
@@ -25,7 +25,7 @@ async def queue_findings(session: Api, queues_from: str) -> AsyncIterator[Findin
     if not named:  # Volcano creates the Queue "default" even where nobody uses quotas
         return
     if stopped := [each.name for each in queues if not each.is_reclaimable]:
-        fact = f"reclaim is stopped for the queue{'s' if len(stopped) > 1 else ''} {listed(stopped)}"
+        fact = f"reclaim is stopped for the {plural(len(stopped), 'queue')} {listed(stopped)}"
         harm = "other queues may wait below their guarantees"
         yield Level.PROTECTION_OFF, f"{fact}, so {harm}; to resume it, set spec.reclaimable to true"
     for name in await _unnamed_classes(session, named):

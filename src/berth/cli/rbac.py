@@ -11,6 +11,7 @@ from berth.core.config.options import RunOptions
 from berth.core.config.types import LeaderElection
 from berth.core.framework.interface import Lookups
 from berth.core.scheduler import Scheduler
+from berth.kube.caller_tokens import CallerAccount
 from berth.kube.usage_history_configmap import map_name
 
 
@@ -103,12 +104,22 @@ def _rights_to_lead(election: LeaderElection) -> Iterator[Right]:
         yield create._replace(verbs=("get", "update"), name=election.resource_name)
 
 
-def permissions_to_serve(options: RunOptions) -> Iterator[Right]:
+def caller_account(options: RunOptions, election: LeaderElection) -> CallerAccount | None:
+    """Return the account whose tokens commands send to the leader, or None if commands cannot reach a leader."""
+    if options.secure_port and election.leader_elect:
+        return CallerAccount.of_lease(election.resource_namespace, election.resource_name)
+    return None
+
+
+def permissions_to_serve(options: RunOptions, election: LeaderElection) -> Iterator[Right]:
     if not options.secure_port:
         return
     purpose = "the HTTPS port"
     yield Right(("create",), "authentication.k8s.io", "tokenreviews", purpose)
     yield Right(("create",), "authorization.k8s.io", "subjectaccessreviews", purpose)
+    if account := caller_account(options, election):
+        answers = "answering commands of users who log in with a token"
+        yield Right(("create",), "", "serviceaccounts/token", answers, *account, is_optional=True)
     if not options.authentication_skip_lookup:
         name = "extension-apiserver-authentication"
         yield Right(("get", "list", "watch"), "", "configmaps", purpose, "kube-system", name)

@@ -42,6 +42,7 @@ class Watches:
         self._warnings = RepeatedWarnings(_LOG)
         self._unreadable: Counter[str] = Counter()
         self._left_out = LeftOut(lambda resource: self._unreadable.update([resource]), time.monotonic)
+        self._lists: dict[Kind[Any], ListWatch[Any]] = {}
         self._forbidden: set[Kind[Any]] = set()
         self._problem = "no answer from the API server"
         self._is_started = False
@@ -54,9 +55,9 @@ class Watches:
             InputError: a permission is missing, or the lists take too long.
         """
         kinds = self._shadow.kinds
-        discovery = await discover(self._session, tuple(dict.fromkeys(kind.group_version for kind in kinds)))
-        served = (kind for kind in kinds if discovery.serves(kind.group_version, kind.plural))
-        self._reflectors = {kind: self._reflector(kind) for kind in served}
+        discovery = await discover(self._session, dict.fromkeys(each for kind in kinds for each in kind.group_versions))
+        self._lists = {kind: _list_watch(served) for kind in kinds if (served := kind.as_served(discovery.serves))}
+        self._reflectors = {kind: self._reflector(kind) for kind in self._lists}
         await self._check_permissions()
         tasks = [asyncio.create_task(each.run()) for each in self._reflectors.values()]
         try:
@@ -69,11 +70,11 @@ class Watches:
                 await end(task)
 
     def check_outage(self) -> None:
-        """Tell the shadow whether a watch is interrupted. Only the start of an outage has a callback."""
+        """Tell the shadow whether a watch is interrupted."""
         if not self._is_started:
             return
         for kind, reflector in self._reflectors.items():
-            if reflector.is_interrupted:
+            if not reflector.is_fresh:
                 cause = f"the watch of {_resource(kind)}, with {quoted(reflector.interruption_reason)}"
                 self._shadow.outages.begin(time.monotonic(), cause)
                 return
@@ -95,7 +96,7 @@ class Watches:
             del self._reflectors[kind]
 
     async def _may_read(self, kind: Kind[Any]) -> bool:
-        resource = _list_watch(kind)
+        resource = self._lists[kind]
         try:
             page = decode_raw_page(await self._session.request("GET", resource.list_path(1, "")))
             async with self._session.stream(
@@ -116,12 +117,12 @@ class Watches:
     def _reflector(self, kind: Kind[Any]) -> Reflector[Any]:
         reflector = Reflector(
             self._session,
-            _list_watch(kind),
+            self._lists[kind],
             _Handler(kind, self._shadow),
             on_left_out=self._left_out,
             on_problem=self._failed,
             on_recovery=self._warnings.recovered,
-            on_interruption=self.check_outage,
+            on_freshness=self.check_outage,
         )
         if kind in (NODE, POD) and any(each.needs_raw_json for each in self._shadow.schedulers):
             reflector.decode_with(RawJsonDecoders(kind.type))
@@ -145,8 +146,7 @@ class _Handler:
 
 
 def _list_watch(kind: Kind[Any]) -> ListWatch[Any]:
-    is_urgent = kind in (NODE, POD)
-    return ListWatch(path=kind.watched_path, kind=kind.type, field_selector=kind.field_selector, is_urgent=is_urgent)
+    return ListWatch(path=kind.watched_path, kind=kind.type, field_selector=kind.field_selector)
 
 
 def _resource(kind: Kind[Any]) -> str:

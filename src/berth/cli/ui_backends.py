@@ -79,7 +79,7 @@ class CopySite:
 
 
 class LeaderSite:
-    """Passes requests to the leader with the caller's credentials. Remedies are searched here, on a copy.
+    """Passes requests to the leader in the user's name. Remedies are searched here, on a copy.
 
     Raises:
         NoLeaderError: the leader does not show its page to the caller.

@@ -3,11 +3,11 @@
 Read the modules in this order:
 
 1. `credentials`: a `CredentialKeeper` loads and renews the credentials.
-2. `session`: an `ApiSession` sends requests through a `Transport`, which uses libcurl or aiohttp.
+2. `session`: an `ApiSession` sends requests and streams over libcurl.
 3. `reflector`: a `Reflector` keeps a local copy of one kind up to date, by list and watch.
 4. `dispatcher`: a `Dispatcher` sends bindings and other writes, with a rate limit and retries.
 5. `event_recorder` and `leases`: events and leader election.
 
-Sessions share a keeper, but not their connections, so a burst of writes does not delay a lease renewal. This package
-makes no scheduling decisions, and never imports `berth.core`.
+Sessions share a keeper, but not their connections. The scheduler's watches, writes and lease use one session. This
+package makes no scheduling decisions, and never imports `berth.core`.
 """

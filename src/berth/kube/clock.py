@@ -10,12 +10,13 @@ import asyncio
 import random
 import time
 from collections.abc import Awaitable, Callable
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 import msgspec
-from msgspec.structs import replace
 
-_EPOCH = datetime(1970, 1, 1)  # noqa: DTZ001 - UTC; without a zone, `isoformat` writes no offset
+from berth.api.json_objects import rfc3339, rfc3339_micro
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class Clock(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,22 +38,12 @@ class Clock(msgspec.Struct, frozen=True, kw_only=True):
 SYSTEM_CLOCK = Clock()
 
 
-def steady(clock: Clock) -> Clock:
-    """A copy of *clock* whose wall time does not jump if the machine's clock is set.
-
-    Use it for durations. Time stamps in API objects need the original clock.
-    """
-    began_s = clock.monotonic()
-    began_ns = clock.wall_ns()
-    return replace(clock, wall_ns=lambda: began_ns + round((clock.monotonic() - began_s) * 1e9))
-
-
 def micro_time(wall_ns: int) -> str:
     """Format a time as the API's MicroTime: RFC 3339 in UTC, with six fractional digits.
 
     Source: k8s apimachinery pkg/apis/meta/v1/micro_time.go.
     """
-    return (_EPOCH + timedelta(microseconds=wall_ns // 1000)).isoformat(timespec="microseconds") + "Z"
+    return rfc3339_micro(_EPOCH + timedelta(microseconds=wall_ns // 1000))
 
 
 def second_time(wall_ns: int) -> str:
@@ -60,7 +51,7 @@ def second_time(wall_ns: int) -> str:
 
     Source: k8s apimachinery pkg/apis/meta/v1/time.go.
     """
-    return (_EPOCH + timedelta(seconds=wall_ns // 1_000_000_000)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return rfc3339(_EPOCH + timedelta(seconds=wall_ns // 1_000_000_000))
 
 
 class Backoff:

@@ -1,9 +1,17 @@
 """Reads the certificates, keys and tokens that a kubeconfig or a service account names. No error quotes them."""
 
 import base64
+import logging
+import re
+import ssl
 from pathlib import Path
+from typing import Final
 
 from berth.kube.errors import CredentialsError, CredentialsPendingError
+
+_LOG = logging.getLogger(__name__)
+
+_CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)")
 
 
 def read_pem(path: str, data: str = "") -> str:
@@ -14,6 +22,25 @@ def read_pem(path: str, data: str = "") -> str:
         raise CredentialsError("certificate or key data is not base64") from None
     # `ssl` takes only ASCII, but the comments between certificates may be in any language and encoding.
     return content.decode("utf-8-sig", "replace").encode("ascii", "replace").decode()
+
+
+def read_authorities(path: str, data: str = "") -> str:
+    """Like `read_pem`, for a bundle of CAs. As in Go, a broken certificate does not spoil the others.
+
+    A bundle without any valid certificate is returned as it is, because an empty text stands for the system's CAs.
+    """
+    bundle = read_pem(path, data)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    valid = []
+    for number, body in enumerate(_CERTIFICATE.findall(bundle), 1):
+        try:
+            certificate = base64.b64decode(body)
+            context.load_verify_locations(cadata=certificate)
+        except (ValueError, ssl.SSLError):
+            _LOG.warning("%s: certificate %d is malformed", "certificate-authority-data" if data else path, number)
+        else:
+            valid.append(ssl.DER_cert_to_PEM_cert(certificate))
+    return "".join(valid) or bundle
 
 
 def read_bearer(token_file: str) -> str:

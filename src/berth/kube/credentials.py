@@ -23,10 +23,10 @@ import msgspec
 
 from berth.kube.auth_provider import provided_token
 from berth.kube.clock import SYSTEM_CLOCK, Backoff, Clock
-from berth.kube.credential_files import bearer, expiry_of, header_value, read_bearer, read_pem
+from berth.kube.credential_files import bearer, expiry_of, header_value, read_authorities, read_bearer, read_pem
 from berth.kube.errors import CredentialsError, CredentialsPendingError
 from berth.kube.exec_plugin import run_plugin
-from berth.kube.file_stamps import FILE_CHECK_INTERVAL_S, stamp
+from berth.kube.file_stamps import FILE_CHECK_INTERVAL_S, has_content, stamp
 from berth.kube.key_pairs import load_pair
 from berth.kube.kubeconfig_reader import (
     PLUGIN_EXTENSION,
@@ -232,7 +232,7 @@ def _of_service_account(source: InCluster) -> Credentials:
     return Credentials(
         server=_service_address(),
         authorization=read_bearer(source.token_file),
-        ca_pem=read_pem(source.ca_file),
+        ca_pem=read_authorities(source.ca_file),
         token_file=source.token_file,
         watched_files=(source.ca_file,),
     )
@@ -250,7 +250,7 @@ async def _of_kubeconfig(source: Kubeconfig) -> Credentials:
     )
     found = Credentials(
         server=server,
-        ca_pem=read_pem(*files[0]),
+        ca_pem=read_authorities(*files[0]),
         verify=not cluster.insecure_skip_tls_verify,
         tls_server_name=cluster.tls_server_name,
         proxy=cluster.proxy_url,
@@ -272,7 +272,7 @@ async def _with_identity(found: Credentials, access: CurrentContext, *, is_atten
     key_pem = read_pem(user.client_key, user.client_key_data) if cert_pem else ""
     authorization = ""
     expires_at = None
-    if user.token_file and (not user.token or stamp(user.token_file) is not None):
+    if user.token_file and (not user.token or has_content(user.token_file)):
         authorization = read_bearer(user.token_file)
     elif user.token:
         authorization = bearer(user.token)

@@ -36,6 +36,13 @@ class TransportError(KubeError):
         self.may_be_applied = may_be_applied
 
 
+class StreamMovedError(TransportError):
+    """A healthy stream must reopen on the connection that requests use: after a GOAWAY, or new certificates."""
+
+    def __init__(self, message: str = "the stream moves to another connection") -> None:
+        super().__init__(message, may_be_applied=False)
+
+
 class _StatusDetails(msgspec.Struct, frozen=True, rename="camel"):
     retry_after_seconds: int = 0
 

@@ -12,13 +12,13 @@ import asyncio
 import datetime as dt
 import logging
 import os
+import shutil
 import subprocess
 from typing import Any
 
 import msgspec
-import yaml
 
-from berth.api.json_objects import without_nulls
+from berth.api.documents import TextError
 from berth.kube.errors import CredentialsError, CredentialsPendingError
 from berth.kube.kubeconfig_reader import ExecConfig, load_yaml
 
@@ -99,7 +99,7 @@ async def _output_of(
     try:
         process, child = await asyncio.get_running_loop().subprocess_exec(
             _Child,
-            plugin.command,
+            shutil.which(plugin.command) or plugin.command,  # Berth's PATH counts, even if the plugin gets another
             *plugin.args,
             env=environment,
             stdin=None if is_interactive else subprocess.DEVNULL,
@@ -127,9 +127,8 @@ async def _output_of(
 
 def _status_of(plugin: ExecConfig, output: bytes) -> PluginStatus:
     try:
-        is_json = output.lstrip().startswith(b"{")
-        answer = msgspec.convert(without_nulls(msgspec.json.decode(output)) if is_json else load_yaml(output), _Answer)
-    except (ValueError, yaml.YAMLError, RecursionError):
+        answer = msgspec.convert(load_yaml(output), _Answer)
+    except (msgspec.ValidationError, TextError):
         raise CredentialsPendingError(f"exec {plugin.command}: printed no ExecCredential") from None
     status = answer.status
     if answer.api_version != plugin.api_version:

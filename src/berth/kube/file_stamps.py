@@ -13,3 +13,9 @@ def stamp(path: str) -> tuple[int, int, int] | None:
     except OSError:
         return None
     return stat.st_mtime_ns, stat.st_size, stat.st_ino
+
+
+def has_content(path: str) -> bool:
+    """False if the file is missing or empty."""
+    _, size, _ = stamp(path) or (0, 0, 0)
+    return size > 0

@@ -3,7 +3,8 @@
 A group is one operation on the objects of one workload, such as binding the pods of a Deployment. A call is slow if it
 takes longer than `SLOW_AFTER_S` or is retried. A slow call gives back its slot in the caller's semaphore, so other
 groups go on at full speed. While a group has slow calls, its new calls bypass the semaphore too. Instead, all slow
-groups share `SLOW_AT_ONCE` calls equally. This bounds connections and memory.
+groups share `SLOW_AT_ONCE` calls equally. This bounds memory, and connections over HTTP/1.1. Over HTTP/2,
+`RequestSlots` lets fewer run at once.
 
 It does not protect the lease. Priority and fairness may give the account only a dozen seats, and calls fill these
 before any is known to be slow. Renewals need another priority level: accounts in kube-system have one, and the chart's

@@ -15,18 +15,16 @@ from pathlib import Path
 from typing import Any, Literal, TypeVar
 
 import msgspec
-import yaml
+from msgspec import inspect
 from msgspec.structs import asdict, replace
 
+from berth.api.documents import DocumentReader, TextError, text_of
 from berth.api.json_objects import without_nulls
+from berth.api.yaml_scalars import LETTERS
 from berth.kube.errors import CredentialsError
 
 PLUGIN_EXTENSION = "client.authentication.k8s.io/exec"
 """The cluster extension that is passed to exec plugins."""
-
-_Loader: Any = type("_Loader", (getattr(yaml, "CSafeLoader", yaml.SafeLoader),), {})
-for _tag in ("timestamp", "value"):  # for kubectl, 2026-01-01 and = are texts
-    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.construct_yaml_str)
 
 T = TypeVar("T", bound=msgspec.Struct)
 
@@ -34,7 +32,7 @@ T = TypeVar("T", bound=msgspec.Struct)
 class Extension(msgspec.Struct, frozen=True):
     """An entry of a kubeconfig's ``extensions``, which hold data for other programs such as exec plugins."""
 
-    name: str
+    name: str = ""
     extension: Any = None
 
 
@@ -148,9 +146,9 @@ def read_kubeconfig(paths: Sequence[str], overrides: Overrides) -> CurrentContex
     """
     files = [(Path(path).absolute(), _parsed(path)) for path in paths]
     name = overrides.context_name or next(filter(None, (config.get("current-context") for _, config in files)), "")
-    if not (name or overrides.cluster_name or overrides.cluster.server):
-        raise CredentialsError("names no current-context" if any(it for _, it in files) else "holds no configuration")
     context, _ = _entry(files, "context", name, _Context, is_required=bool(name))
+    if not (name or context.cluster or overrides.cluster_name or overrides.cluster.server):
+        raise CredentialsError("names no current-context" if any(it for _, it in files) else "holds no configuration")
     context = _merged(context, _Context(overrides.cluster_name, overrides.user_name))
     is_required = bool(overrides.cluster_name) or not overrides.cluster.server
     cluster, file = _entry(files, "cluster", context.cluster, ClusterEntry, is_required=is_required)
@@ -165,9 +163,21 @@ def read_kubeconfig(paths: Sequence[str], overrides: Overrides) -> CurrentContex
     return CurrentContext(cluster, user, context.namespace, name, context.user, file)
 
 
-def load_yaml(text: bytes) -> Any:
-    """YAML or JSON as client-go reads it: a field that is null counts as absent."""
-    return without_nulls(yaml.load(text, _Loader))  # noqa: S506 - one of the safe loaders
+class _Reader(DocumentReader):
+    """Accepts a second ``kind``, as kubectl does in a kubeconfig that was appended to another."""
+
+    def _put(self, mapping: dict[str, Any], key: Any, value: Any, depth: int) -> None:
+        del depth
+        mapping[key.value] = value
+
+
+def load_yaml(data: bytes) -> Any:
+    """YAML or JSON as client-go reads it: only the first document counts, and a field that is null is absent.
+
+    Raises:
+        TextError: its text may quote *data*.
+    """
+    return next((without_nulls(value) for _, value in _Reader(text_of(data))), None)
 
 
 def _parsed(path: str) -> dict[str, Any]:
@@ -175,13 +185,8 @@ def _parsed(path: str) -> dict[str, Any]:
         config = load_yaml(_piped(path) if Path(path).is_fifo() else Path(path).read_bytes())
     except OSError as error:
         raise CredentialsError(error.strerror or str(error)) from error
-    except yaml.MarkedYAMLError as error:
-        place = f" at line {error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise CredentialsError(f"not valid YAML{place}") from None
-    except (yaml.YAMLError, ValueError):
-        raise CredentialsError("not valid YAML") from None
-    except RecursionError:
-        raise CredentialsError("values are nested too deep") from None
+    except TextError as error:
+        raise CredentialsError(f"not valid YAML at line {error.line}") from None
     if not isinstance(config, dict | None):
         raise CredentialsError("holds no configuration")
     return config or {}
@@ -200,14 +205,32 @@ def _entry(
     for file, config in files:
         entries = config.get(f"{kind}s", [])
         for entry in entries if isinstance(entries, list) else []:
-            if isinstance(entry, dict) and entry.get("name") == name:
+            if isinstance(entry, dict) and entry.get("name", "") == name:
                 try:
-                    return msgspec.convert(entry.get(kind, {}), type_), file
+                    return msgspec.convert(_as_in_go(entry.get(kind, {}), inspect.type_info(type_)), type_), file
                 except msgspec.ValidationError as error:
                     raise CredentialsError(f"{kind} {name!r}: {error}") from None
     if is_required:
         raise CredentialsError(f"there is no {kind} {name!r}")
     return type_(), Path()
+
+
+def _as_in_go(value: Any, wanted: inspect.Type) -> Any:
+    """Convert the values whose meaning depends on the *wanted* type: ``y`` and ``n``, and a null in a list."""
+    match wanted, value:
+        case inspect.BoolType(), str():
+            return LETTERS.get(value, value)
+        case inspect.StrType() | inspect.StructType(), None:
+            return "" if isinstance(wanted, inspect.StrType) else {}
+        case inspect.StructType(fields=fields), dict():
+            types = {field.encode_name: field.type for field in fields}
+            return {key: _as_in_go(each, types[key]) for key, each in value.items() if key in types}
+        case inspect.UnionType(types=(optional, inspect.NoneType())), _:
+            return _as_in_go(value, optional)
+        case inspect.ListType(item_type=item_type), list():
+            return [_as_in_go(each, item_type) for each in value]
+        case _:
+            return value
 
 
 def _check(context: _Context, cluster: ClusterEntry, user: UserEntry) -> None:

@@ -103,6 +103,14 @@ _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(Lease).decode
 
 
+def lease_path(namespace: str, name: str) -> str:
+    return f"{_leases_path(namespace)}/{name}"
+
+
+def _leases_path(namespace: str) -> str:
+    return f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+
+
 def new_identity() -> str:
     """This replica's name in the election: `<hostname>_<uuid>`, new for every process."""
     return f"{socket.gethostname()}_{uuid.uuid4()}"
@@ -133,7 +141,7 @@ class LeaderElector:
         """Make an elector; nothing happens until `run`.
 
         Args:
-            session: should be separate, so that a burst of writes cannot delay a renewal.
+            session: the API server. See `ApiSession.judge_by_lease`.
             config: the lease and the times.
             identity: this replica's unique name.
             on_started_leading: the work. It is cancelled when leading ends.
@@ -160,7 +168,7 @@ class LeaderElector:
         self._contact = contact
         self._slowed = slowed
         self._clock = clock
-        self._path = f"/apis/coordination.k8s.io/v1/namespaces/{config.namespace}/leases"
+        self._path = _leases_path(config.namespace)
         self._observed: Lease | None = None
         self._observed_at_s = 0.0  # when the observed record was first seen, by our clock
         self._valid_until_s = 0.0

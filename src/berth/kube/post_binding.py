@@ -120,6 +120,7 @@ class PostBinding(msgspec.Struct):
     recheck_node: Callable[[], str]
     on_interruption: Callable[[], None]
     posts: int = 0
+    sent_s: float = 0.0  # when the last POST left, which can be long after it was handed to the session
     in_doubt_until_s: float | None = None  # until then, the server may still apply an earlier POST
 
     async def run(self) -> BindOutcome:
@@ -150,24 +151,26 @@ class PostBinding(msgspec.Struct):
         body = _encode(_Binding("v1", "Binding", self.pod, _Target("Node", self.node)))
         await self.pace.acquire(aside=self.call.is_aside)
         while not self.may_bind():
+            self.call.slow()  # a held binding must not take a slot from the pods that need no stale kind
             await self.clock.sleep(_HOLD_S)
         if message := self.recheck_node():
             return UnsuitableNodeError(message)
         self.call.sent()
         self.posts += 1
-        sent_s = self.clock.monotonic()
+        self.sent_s = self.clock.monotonic()
         try:
-            await self.session.request("POST", self.pod_path + "/binding", body, may_send=self._may_send)
+            await self.session.request("POST", self.pod_path + "/binding", body, may_send=self._check_departure)
         except KubeError as error:
             if _is_in_doubt(error):
-                self.in_doubt_until_s = sent_s + WRITE_TIMEOUT_S
+                self.in_doubt_until_s = self.sent_s + WRITE_TIMEOUT_S
             if isinstance(error, TransportError | ServerError):
                 self.on_interruption()
             return error
         return None
 
-    def _may_send(self) -> bool:
-        """Repeat the checks, because a request can wait for its connection during a whole outage."""
+    def _check_departure(self) -> bool:
+        """Note the time and repeat the checks, because a request can wait long for its connection or its slot."""
+        self.sent_s = self.clock.monotonic()
         return self.may_bind() and not self.recheck_node()
 
     async def _give_up(self, error: KubeError, backoff: Backoff) -> BindOutcome:

@@ -3,17 +3,11 @@
 A `Reflector` lists in pages and then watches, with bookmarks. If the watch breaks, it resumes at the same version. If
 the server no longer has that version (410), it lists again and delivers only the differences to its copy.
 
-Proxies cut idle connections. So a watch that breaks after it has been open for a while is no failure, and opens again
-at once. If the server is away, that attempt fails, and is reported.
+After an interruption, the copy is stale until it is proven fresh (see `berth.kube.freshness`). The reflector also lists
+again after an outage of the session, because etcd may have been restored meanwhile. Versions can then repeat with other
+contents, so that list compares whole objects.
 
-Watches are short, and each prefers a new connection. An API server that has lost its etcd sends no events and no error.
-The next watch leaves it behind, as soon as the balancer has noticed: within 10 s for an *urgent* kind, and else 30 s.
-
-A connection can also freeze: it stays open, and passes nothing. A quiet server is just as silent, but it ends a watch
-on time. So for an urgent kind, 15 s of silence mean a frozen connection. The session then replaces all its connections,
-and the watch resumes at the same version. The server may only be slow, so the allowed silence doubles until a watch
-ends on time again. A frozen watch of another kind is renewed after 35 s, without a warning. Meanwhile, a pod may be
-allocated a device that another scheduler has taken, but it is not bound.
+A kind that is forbidden or absent does not count as stale, because waiting cannot help (see `berth.kube.refusal`).
 
 Objects are decoded from the watch's bytes into a msgspec type. If an object cannot be decoded, it is reported and left
 out. If the handler raises, the error is reported. The store keeps the object even then.
@@ -41,12 +35,14 @@ from berth.kube.errors import (
     KubeError,
     NotFoundError,
     ServerError,
+    StreamMovedError,
     TooManyRequestsError,
     TransportError,
     UnauthorizedError,
 )
+from berth.kube.freshness import Freshness
 from berth.kube.json_repair import TOO_DEEP
-from berth.kube.list_pages import ListPages
+from berth.kube.list_pages import LIST_TIMEOUT_S, ListPages
 from berth.kube.list_watch_json import (
     UNREADABLE,
     Decoders,
@@ -60,23 +56,25 @@ from berth.kube.list_watch_json import (
     error_of,
     partial_metadata,
 )
+from berth.kube.refusal import Refusal
 from berth.kube.session import Api
-from berth.kube.stream_pool import Resend
 
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
-_WATCH_TIMEOUT_S = 30  # kube-scheduler leaves a bad server about as fast, by losing its lease
-_WATCH_JITTER_S = 5  # a watch is shorter by up to this, so that watches do not end together
-_SILENCE_S = 35.0  # a loaded server gets five more seconds to end the watch
-_URGENT_WATCH_TIMEOUT_S = 10  # six requests a minute
-_URGENT_SILENCE_S = 15.0  # as for `_SILENCE_S`
-_LONGEST_SILENCE_S = 75.0  # for a slow server, which itself gives up a request after a minute
-_CONFIRM_EVERY_S = 75.0  # a busy server sends a bookmark every minute; without one, it is asked for its version
+_BOOKMARK_EVERY_S = 60.0  # if the server sends any
+_LATE_S = 30.0  # a stream is frozen if a bookmark or its end is this late
+_REOPEN_S = 1.0  # a routine renewal that takes longer is an interruption
+_SETTLE_STEP_S = 0.1  # etcd serves new watchers at this interval
+_SETTLE_STEPS = 2  # two sleeps, so that the loop reads the stream in between even if the process has stalled
+_ON_TIME = 0.98  # of a watch's timeout; the server's clock may run a little faster
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
 _SHORT_WATCH_S = 1.0  # a server sends what we missed, or its rejection, within this time; a longer watch has worked
-_BACKOFF_FIRST_S = 0.4  # short, because the scheduler's view is stale meanwhile
-_BACKOFF_CAP_S = 10.0  # so that watches resume soon after a long outage
+_BACKOFF_FIRST_S = 0.4  # short, because pods wait meanwhile
+_BACKOFF_CAP_S = 10.0  # for attempts that are costly or hopeless
+_QUICK_FIRST_S = 0.1  # for cheap attempts while the server is away or starting
+_QUICK_CAP_S = 1.0  # so that scheduling resumes soon after a long outage
+_CONNECTION_LOST = "the connection to the API server was lost"
 _INITIALIZING = "storage is (re)initializing"  # the server fills its cache: for a new CRD, and after its start
 _INITIALIZING_S = 30.0  # that takes a moment, or seconds in a large cluster; after this time it is a problem
 
@@ -132,7 +130,6 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
         field_selector: as the API takes it, such as `status.phase!=Succeeded`.
         label_selector: likewise, such as `app=web`.
         is_optional: if True, a missing permission ends the wait for the first list. The list is still repeated.
-        is_urgent: if True, a frozen connection is noticed within seconds, at the price of more requests.
     """
 
     path: str
@@ -140,7 +137,6 @@ class ListWatch(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
     field_selector: str = ""
     label_selector: str = ""
     is_optional: bool = False
-    is_urgent: bool = False
 
     def list_path(self, limit: int, token: str) -> str:
         """Path and query of one page; *limit* 0 asks for everything at once."""
@@ -190,7 +186,7 @@ class Reflector(Generic[T]):
         on_left_out: LeftOut | None = None,
         on_problem: Problem | None = None,
         on_recovery: Recovery | None = None,
-        on_interruption: Callable[[], None] | None = None,
+        on_freshness: Callable[[], None] = lambda: None,
         page_limit: int = PAGE_LIMIT,
     ) -> None:
         """Make a reflector. It starts with `run`.
@@ -205,7 +201,7 @@ class Reflector(Generic[T]):
             on_problem: called with the name and the error of each failed list or watch. If not given, it is logged.
                 A server that fills its cache is no problem, unless that takes long. Neither is a single 410.
             on_recovery: called with the name of a list or watch that works again.
-            on_interruption: called when a watch ends early, or a list or watch fails. See `is_interrupted`.
+            on_freshness: called at once when `is_fresh` or `is_stale` may have changed.
             page_limit: the most objects of a list's first page.
         """
         self.store: dict[Key, T] = {}
@@ -217,65 +213,58 @@ class Reflector(Generic[T]):
         self._on_left_out = on_left_out or _log_left_out
         self._on_problem = on_problem or self._log_problem
         self._on_recovery = on_recovery
-        self._on_interruption = on_interruption
+        self._on_freshness = on_freshness
+        self._freshness = Freshness(self._freshness_changed)
         self._failing: set[str] = set()  # the lists and watches that did not work when last tried
         self._initializing_since_s: float | None = None  # None since a watch has worked
         self._page_limit = page_limit
         self._backoff = Backoff(initial_s=_BACKOFF_FIRST_S, cap_s=_BACKOFF_CAP_S, clock=clock)
+        self._quick_backoff = Backoff(initial_s=_QUICK_FIRST_S, cap_s=_QUICK_CAP_S, clock=clock)
         self._was_gone = False  # True if the last error was a 410, and no watch has worked since
         self._resource_version = ""  # where to watch from; empty when a list is due
-        self._in_doubt = False  # True if the server may have lost versions that it had sent us
-        self._confirmed_s = 0.0  # when the server last showed that it has our version
-        self._has_ended_on_time = False  # the last watch; then the next one only continues it
-        self._usual_silence_s = _URGENT_SILENCE_S if resource.is_urgent else _SILENCE_S
-        self._silence_s = self._usual_silence_s  # allowed in the next watch
+        self._has_listed = False
+        self._outages = 0  # of the session, when the last list began
+        self._lost_connections = 0
+        self._bookmarks = 0
+        self._heard_s = 0.0  # when the running watch opened, or last delivered something
+        self._reopen_s = _REOPEN_S  # longer while the server is slow, or no long watch would ever open
+        self._is_settled = False  # True once the running watch has had time for its replay
+        self._refusal = Refusal(session, clock, on_freshness)
         self._synced = asyncio.Event()
         self._decode = self._wanted_decode = Decoders(resource.kind)
-        self._is_decoding_again = False  # True until the whole store has gone through the new decoders
+        self._compares_contents = False  # True until the end of a list in which equal versions prove nothing
         self._interrupt: asyncio.Timeout | None = None
         self._pause: asyncio.Timeout | None = None  # ends the running backoff
-        self._behind_until_s = math.inf
+        self._attempt: asyncio.Timeout | None = None  # ends the running watch
         self._failing_since_s = math.inf
-        self._interrupted_since_s = -math.inf
-        self._interrupted_until_s = -math.inf
 
     @property
     def failing_for_s(self) -> float:
-        """The time for which each attempt to watch has failed. It is 0 once a watch has worked."""
+        """The time for which each attempt to watch has failed. It is 0 once the store is fresh."""
         return max(0.0, self._clock.monotonic() - self._failing_since_s)
 
     @property
-    def is_behind(self) -> bool:
-        """True if the store may lack changes, and waiting can help. It cannot if the kind is forbidden or gone."""
-        return self._clock.monotonic() < self._behind_until_s
+    def is_fresh(self) -> bool:
+        """True if the store is known to follow the server."""
+        return self._freshness.is_fresh
 
     @property
-    def is_interrupted(self) -> bool:
-        """True from a failure or an early end of a watch until the missed changes have had time to arrive.
-
-        Unlike `is_behind`, this excludes the routine check between two healthy watches. It includes a 403 or 404, which
-        a starting server returns too.
-        """
-        return self._clock.monotonic() < self._interrupted_until_s
-
-    @property
-    def interrupted_for_s(self) -> float:
-        """The time for which `is_interrupted` has been True, or 0."""
-        return self._clock.monotonic() - self._interrupted_since_s if self.is_interrupted else 0.0
+    def is_stale(self) -> bool:
+        """True if the store was listed, may lack changes, and waiting can help."""
+        return self._has_listed and not self.is_fresh and not self._refusal.is_final
 
     def retry_now(self) -> None:
-        """End the backoff, because the server is known to answer again."""
+        """End the backoff, because the server is known to answer again. A refused kind is stale until it answers."""
         self._backoff.reset()
-        if self._pause is not None and not self._pause.expired():
-            self._behind_until_s = math.inf  # even after a 403 or 404, which a starting server gives too
-            self._pause.reschedule(0)
+        if self._has_listed:
+            self._refusal.doubt()
+        _expire(self._pause)
 
     def decode_with(self, decoders: Decoders[T]) -> None:
         """Switch to other *decoders*: list again, and deliver each object that they read differently."""
         self._wanted_decode = decoders
         self._synced.clear()
-        if self._interrupt is not None and not self._interrupt.expired():
-            self._interrupt.reschedule(0)
+        _expire(self._interrupt)
 
     async def wait_synced(self) -> None:
         """Wait until the handler has received the whole first list, or an optional one is forbidden."""
@@ -291,11 +280,24 @@ class Reflector(Generic[T]):
 
     async def run(self) -> None:
         """List and watch until cancelled. All errors are retried."""
+        self._session.subscribe(self._connection_lost)
+        try:
+            await self._run_with_wanted_decoders()
+        finally:
+            self._session.unsubscribe(self._connection_lost)
+
+    def _connection_lost(self) -> None:
+        self._lost_connections += 1
+        self._note_interruption(_CONNECTION_LOST)
+        _expire(self._attempt)  # it could otherwise open on the next connection, without a new revision
+
+    async def _run_with_wanted_decoders(self) -> None:
         while True:
             if self._decode is not self._wanted_decode:
                 self._decode = self._wanted_decode
                 self._resource_version = ""
-                self._is_decoding_again = True
+                self._compares_contents = True
+                self._note_interruption("the objects are read again for another configuration")
             try:
                 async with asyncio.timeout(None) as self._interrupt:
                     await self._list_and_watch()
@@ -312,23 +314,22 @@ class Reflector(Generic[T]):
                 if not watching:
                     await self._list()
                     self._report_recovery("list")
-                elif not await self._watch():
-                    await self._back_off()
-                elif not self._has_ended_on_time:
-                    self._note_interruption()
+                else:
+                    await self._follow()
             except KubeError as error:
-                self.interruption_reason = str(error)
+                self._note_interruption(str(error))
                 self._report_problem("watch" if watching else "list", error)
-                if self._resource.is_optional and isinstance(error, ForbiddenError):
+                await self._refusal.note_error(error, was_served=self._has_listed)
+                if self._refusal.is_final and self._resource.is_optional and isinstance(error, ForbiddenError):
                     self._synced.set()
-                await self._recover_from(error)
+                await self._recover_from(error, was_watching=watching)
 
     def _report_problem(self, verb: str, error: KubeError) -> None:
         what = f"{verb} {self._resource.path}"
         if isinstance(error, GoneError) and not self._was_gone and not isinstance(error, _RestoredError):
             _LOG.info("%s: listing again: %s", what, error)
             return
-        if isinstance(error, TooManyRequestsError) and _INITIALIZING in error.message:
+        if _is_initializing(error):
             if self._initializing_since_s is None:
                 self._initializing_since_s = self._clock.monotonic()
                 _LOG.info("%s: waiting for the API server to fill its cache", what)
@@ -337,28 +338,21 @@ class Reflector(Generic[T]):
         self._failing.add(what)
         self._on_problem(what, error)
 
-    def _note_interruption(self) -> None:
-        if not self.is_interrupted:
-            self._interrupted_since_s = self._clock.monotonic()
-        self._interrupted_until_s = math.inf
-        if self._on_interruption is not None:
-            self._on_interruption()
+    def _note_interruption(self, reason: str, *, may_resume: bool = False) -> None:
+        self.interruption_reason = reason
+        self._freshness.interrupt(may_resume=may_resume)
 
-    def _note_watch_opened(self, attempted_s: float) -> None:
-        """Allow time for the missed events, whose end the server does not mark.
-
-        A watch that was cut and has reopened within 20 ms has missed little, so it gets only another 20 ms.
-        """
-        now_s = self._clock.monotonic()
-        replay_s = _SHORT_WATCH_S if self.failing_for_s else min(now_s - attempted_s, _SHORT_WATCH_S)
-        self._interrupted_until_s = min(self._interrupted_until_s, now_s + replay_s)
+    def _freshness_changed(self) -> None:
+        if self.is_fresh:
+            self._failing_since_s = math.inf
+            self._report_recovery("watch")
+        self._on_freshness()
 
     def _watch_worked(self) -> None:
         self._backoff.reset()
-        self._was_gone = False
+        self._quick_backoff.reset()
         self._initializing_since_s = None
-        self._failing_since_s = math.inf
-        self._report_recovery("watch")
+        self._was_gone = False
 
     def _report_recovery(self, verb: str) -> None:
         """Report that a list or watch works again, if a problem was reported."""
@@ -367,27 +361,32 @@ class Reflector(Generic[T]):
             if self._on_recovery is not None:
                 self._on_recovery(what)
 
-    async def _recover_from(self, error: KubeError) -> None:
-        """Choose between a new watch and a new list, and back off.
-
-        The first 410 resets the backoff: the server is reachable again, and the cache is stale until the list is read.
-        """
-        if isinstance(error, GoneError) and not self._was_gone:
-            self._backoff.reset()
+    async def _recover_from(self, error: KubeError, *, was_watching: bool) -> None:
+        """Choose between a new watch and a new list, and back off. After a single 410, the list begins at once."""
+        is_first_gone = isinstance(error, GoneError) and not self._was_gone
         self._was_gone = isinstance(error, GoneError)
+        self._compares_contents |= isinstance(error, _RestoredError)
         if isinstance(error, ApiError) and not isinstance(error, _KEEPS_POSITION):
             self._resource_version = ""
-        await self._back_off(error)
+        if not is_first_gone:
+            is_quick = self._may_pass_soon(error, was_watching=was_watching)
+            await self._back_off(self._quick_backoff if is_quick else self._backoff, error.retry_after_s)
 
-    async def _back_off(self, error: KubeError | None = None) -> None:
+    def _may_pass_soon(self, error: KubeError, *, was_watching: bool) -> bool:
+        """True if frequent attempts are worth their load. Lists would burden a server that is in trouble."""
+        if isinstance(error, ForbiddenError | NotFoundError):
+            return not self._refusal.is_final
+        if isinstance(error, ServerError | TooManyRequestsError):
+            return was_watching or _is_initializing(error)
+        return isinstance(error, TransportError)
+
+    async def _back_off(self, backoff: Backoff, at_least_s: float | None = None) -> None:
         """Wait before the next attempt, at most until `retry_now` is called."""
-        self._note_interruption()
         self._failing_since_s = min(self._failing_since_s, self._clock.monotonic())
-        self._behind_until_s = -math.inf if isinstance(error, ForbiddenError | NotFoundError) else math.inf
         try:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(None) as self._pause:
-                    await self._backoff.wait(None if error is None else error.retry_after_s)
+                    await backoff.wait(at_least_s)
         finally:
             self._pause = None
 
@@ -398,6 +397,7 @@ class Reflector(Generic[T]):
 
         Success does not reset the backoff. Otherwise a server that rejects every watch would be listed without a break.
         """
+        lost_connections = self._lost_connections
         seen: set[Key] = set()
         try:
             meta = await self._take_pages(self._page_limit, seen)
@@ -407,10 +407,15 @@ class Reflector(Generic[T]):
         for key in [key for key in self.store if key not in seen]:
             self._drop(key)
         self._resource_version = meta.resource_version
-        self._behind_until_s = -math.inf
-        self._interrupted_until_s = -math.inf
-        self._confirm_version()
-        self._is_decoding_again = False
+        self._compares_contents = False
+        self._freshness.note_list(meta.resource_version if lost_connections == self._lost_connections else "")
+        if not self._has_listed:
+            self._refusal.note_success()
+            self._has_listed = True
+            if self._freshness.revision:
+                self._freshness.confirm()
+            else:
+                self._on_freshness()
         if self._decode is self._wanted_decode:
             self._synced.set()
 
@@ -418,7 +423,10 @@ class Reflector(Generic[T]):
         report = partial(self._report_problem, "list")
         path_of = self._resource.list_path
         async with ListPages(self._session, path_of, limit, clock=self._clock, on_retry=report) as pages:
-            meta = await self._take_page(await pages.next(""), seen)
+            first_page = await pages.next("")
+            self._compares_contents |= self._outages != self._session.outages
+            self._outages = self._session.outages
+            meta = await self._take_page(first_page, seen)
             while meta.continue_:
                 meta = await self._take_page(await pages.next(meta.continue_), seen)
         return meta
@@ -462,103 +470,129 @@ class Reflector(Generic[T]):
 
     # -- watch --------------------------------------------------------------------------------------------------
 
-    async def _watch(self) -> bool:
-        """Watch until the stream ends, is cut or falls silent. False if it ended at once without events."""
-        attempted_s = self._clock.monotonic()
-        behind_until_s = self._behind_until_s
-        timeout_s = self._next_timeout_s()
-        started_from = self._resource_version
-        path = self._resource.watch_path(started_from, timeout_s)
-        trial_s = 0.0 if self._has_ended_on_time else _SHORT_WATCH_S
-        resend = Resend.IF_REFUSED if self._has_ended_on_time else Resend.IF_LATE
-        self._has_ended_on_time = False
-        works_from_s = math.inf
+    async def _follow(self) -> None:
+        """Watch once, after a read of the revision if a proof needs it, or find that a list is due."""
+        has_worked = self.is_fresh
         try:
-            if self._in_doubt:
-                self._behind_until_s = math.inf  # until the stream is open, since the server may hang
-                await self._check_server_version(resend)
-            started_s = self._clock.monotonic()
-            self._in_doubt = True  # until the stream ends properly
-            async with self._session.stream(path, idle_timeout_s=self._silence_s, resend=resend) as chunks:
-                works_from_s = self._clock.monotonic() + trial_s
-                self._behind_until_s = min(behind_until_s, works_from_s)
-                self._note_watch_opened(attempted_s)
-                await self._take_stream(chunks)
-        except TransportError as error:
-            self.interruption_reason = str(error)
-            self._check_broken_watch(error, works_from_s)
-            return True
-        now_s = self._clock.monotonic()
-        lasted_s = now_s - started_s
-        self._has_ended_on_time = lasted_s >= timeout_s - _SHORT_WATCH_S  # the server's clock may run a little faster
-        if not self._has_ended_on_time:
-            self.interruption_reason = "the server ended the watch early, as it does if a client reads too slowly"
-        self._in_doubt = not self._has_ended_on_time or now_s >= self._confirmed_s + _CONFIRM_EVERY_S
-        if lasted_s < self._usual_silence_s:
-            self._silence_s = self._usual_silence_s
-        if lasted_s >= _SHORT_WATCH_S:
-            self._watch_worked()
-            return True
-        return self._resource_version != started_from
+            async with asyncio.timeout(None) as self._attempt:
+                if not self.is_fresh and not self._freshness.revision:
+                    await self._read_revision()
+                if self._needs_list():
+                    self._resource_version = ""
+                    return
+                has_worked = await self._watch()
+        except TimeoutError as error:
+            if self.failing_for_s:  # a single reset is no problem, also if the watch broke just before it
+                raise TransportError(_CONNECTION_LOST, may_be_applied=False) from error
+        finally:
+            self._attempt = None
+        if not has_worked:
+            await self._back_off(self._quick_backoff)
 
-    def _next_timeout_s(self) -> int:
-        if self._resource.is_urgent:
-            return _URGENT_WATCH_TIMEOUT_S
-        return _WATCH_TIMEOUT_S - round(_WATCH_JITTER_S * self._clock.chance())
+    def _needs_list(self) -> bool:
+        if self._outages != self._session.outages:
+            return True
+        if self._refusal.is_final or self._freshness.has_reached(self._resource_version):
+            return False
+        return self._freshness.needs_list(fits_one_page=len(self.store) <= self._page_limit)
+
+    async def _read_revision(self) -> None:
+        """Read the revision that the store has to reach. A kind with at most one object may prove to be there.
+
+        Raises:
+            _RestoredError: the revision is older than ours. A watch would stay silent until the server has caught up.
+        """
+        lost_connections = self._lost_connections
+        async with self._session.stream(self._resource.list_path(1, ""), idle_timeout_s=LIST_TIMEOUT_S) as chunks:
+            page = self._raw_page(b"".join([chunk async for chunk in chunks]))
+        if lost_connections != self._lost_connections:
+            raise TransportError(_CONNECTION_LOST, may_be_applied=False)
+        revision = page.metadata.resource_version
+        if is_older(revision, self._resource_version):
+            text = f"the server is at {revision}, which lies before {self._resource_version}"
+            raise _RestoredError(410, "Expired", text)
+        self._freshness.revision = revision
+        if self._equals_store(page):
+            self._resource_version = revision
+
+    def _equals_store(self, page: ObjectList[msgspec.Raw]) -> bool:
+        items = page.items or ()
+        if page.metadata.continue_ or len(items) != len(self.store):
+            return False
+        listed = {(meta.uid, meta.resource_version) for meta in map(partial_metadata, items)}
+        return listed == {(obj.metadata.uid, obj.metadata.resource_version) for obj in self.store.values()}
+
+    async def _watch(self) -> bool:
+        """Watch until the stream ends, is cut or falls silent. False if it ended at once without events.
+
+        A watch that breaks after it has been open for a while is no failure, because proxies cut streams. If the server
+        is away, the next attempt fails, and is reported.
+        """
+        started_from = self._resource_version
+        bookmarks = self._bookmarks
+        timeout_s = self._freshness.watch_timeout_s(self._clock.chance())
+        silence_s = _LATE_S + (min(timeout_s, _BOOKMARK_EVERY_S) if self._freshness.has_bookmarks else timeout_s)
+        stream = self._session.stream(self._resource.watch_path(started_from, timeout_s), idle_timeout_s=silence_s)
+        asked_s = self._clock.monotonic()
+        opened_s = math.inf
+        cut: TransportError | None = None
+        try:
+            async with asyncio.timeout(self._reopen_s if self.is_fresh else None) as opening, stream as chunks:
+                opening.reschedule(None)
+                opened_s = self._heard_s = self._clock.monotonic()
+                self._reopen_s = max(_REOPEN_S, 2 * (opened_s - asked_s))
+                await self._take_stream(chunks)
+        except TimeoutError:
+            self._note_interruption("the API server is slow to renew the watch", may_resume=True)
+            return True
+        except StreamMovedError:  # like a routine renewal: a balancing server sends a GOAWAY every second of a burst
+            return True
+        except TransportError as error:
+            if self._clock.monotonic() - opened_s < _SHORT_WATCH_S:
+                raise
+            cut = error
+        finally:
+            if self._clock.monotonic() - opened_s >= _SHORT_WATCH_S or self._resource_version != started_from:
+                self._watch_worked()
+        now_s = self._clock.monotonic()
+        is_on_time = cut is None and now_s - asked_s >= timeout_s * _ON_TIME
+        has_worked = is_on_time or now_s - opened_s >= _SHORT_WATCH_S
+        if has_worked:
+            self._freshness.note_watch_ended(timeout_s, has_missed_bookmark=is_on_time and bookmarks == self._bookmarks)
+        if not is_on_time:
+            reason = "the server ended the watch early, as it does if a client reads too slowly"
+            was_idle = _SHORT_WATCH_S <= now_s - self._heard_s < silence_s
+            self._note_interruption(str(cut or reason), may_resume=was_idle)
+        return has_worked or self._resource_version != started_from
 
     async def _take_stream(self, chunks: AsyncIterator[bytes]) -> None:
         started_from = self._resource_version
+        self._refusal.note_success()
+        self._is_settled = False
+        settling = asyncio.create_task(self._settle(started_from))
         lines = 0
         splitter = LineSplitter()
-        async for chunk in chunks:
-            for line in splitter.feed(chunk):
-                self._take_line(line)
-                lines += 1
-                if lines % _YIELD_AFTER_LINES == 0:
-                    await asyncio.sleep(0)
-            self._confirmed_s = self._clock.monotonic()
-            if self._resource_version != started_from:
-                self._watch_worked()
+        try:
+            async for chunk in chunks:
+                for line in splitter.feed(chunk):
+                    self._take_line(line)
+                    lines += 1
+                    if lines % _YIELD_AFTER_LINES == 0:
+                        await asyncio.sleep(0)
+                self._heard_s = self._clock.monotonic()
+                if not self._freshness.is_fresh and self._is_settled:
+                    self._freshness.check(started_from, self._resource_version)
+        finally:
+            settling.cancel()
 
-    def _check_broken_watch(self, error: TransportError, works_from_s: float) -> None:
-        """Return if a broken watch may open again at once, and raise if it has failed.
-
-        From *works_from_s* on, the watch counts as one that worked. That is infinite if it never opened.
-        """
-        fell_silent = isinstance(error.__cause__, TimeoutError)
-        if fell_silent and self._resource.is_urgent:
-            text = f"the connection is frozen, or the API server is very slow; opening new connections: {error}"
-            self._silence_s = min(2 * self._silence_s, _LONGEST_SILENCE_S)
-            self._session.reconnect()  # the other watches and the writes probably lead to the same server
-            raise TransportError(text, may_be_applied=False) from error
-        if fell_silent and works_from_s < math.inf:  # the watches of urgent kinds warn of frozen connections
+    async def _settle(self, started_from: str) -> None:
+        """Give a new watch time for its replay or its rejection, and then look for a proof."""
+        if self.is_fresh:
             return
-        if self._clock.monotonic() < works_from_s:
-            raise error
-        self._watch_worked()
-
-    async def _check_server_version(self, resend: Resend) -> None:
-        """Detect a server whose version is older than ours, which requires a new list.
-
-        This happens after etcd was restored from an older snapshot. A watch from our version would then stay open and
-        silent, without bookmarks, until the server has caught up.
-
-        Raises:
-            _RestoredError: the server's version is older.
-        """
-        path = self._resource.list_path(1, "")
-        async with self._session.stream(path, idle_timeout_s=self._silence_s, resend=resend) as chunks:
-            body = b"".join([chunk async for chunk in chunks])
-        version = self._raw_page(body).metadata.resource_version
-        if is_older(version, self._resource_version):
-            raise _RestoredError(
-                410, "Expired", f"the server is at {version}, which lies before {self._resource_version}"
-            )
-        self._confirm_version()
-
-    def _confirm_version(self) -> None:
-        self._in_doubt = False
-        self._confirmed_s = self._clock.monotonic()
+        for _ in range(_SETTLE_STEPS):
+            await asyncio.sleep(_SETTLE_STEP_S)
+        self._is_settled = True
+        self._freshness.check(started_from, self._resource_version)
 
     def _take_line(self, line: bytes) -> None:
         try:
@@ -609,6 +643,8 @@ class Reflector(Generic[T]):
         if is_older(resource_version, self._resource_version):
             raise _RestoredError(410, "Expired", f"bookmark {resource_version} lies before {self._resource_version}")
         self._resource_version = resource_version or self._resource_version
+        self._bookmarks += 1
+        self._freshness.has_bookmarks = True
 
     # -- store --------------------------------------------------------------------------------------------------
 
@@ -620,7 +656,7 @@ class Reflector(Generic[T]):
         if old is not None:
             if old.metadata.uid != meta.uid:
                 self._drop(key)
-            elif old.metadata.resource_version == meta.resource_version and (not self._is_decoding_again or old == obj):
+            elif old.metadata.resource_version == meta.resource_version and (not self._compares_contents or old == obj):
                 return
         self.store[key] = obj
         self._notify(self._handler.updated, obj)
@@ -655,6 +691,15 @@ class Reflector(Generic[T]):
 
 # After these the position in the stream is still good; after any other answer the list is read again.
 _KEEPS_POSITION = (ServerError, TooManyRequestsError, UnauthorizedError, ForbiddenError, NotFoundError)
+
+
+def _is_initializing(error: KubeError) -> bool:
+    return isinstance(error, TooManyRequestsError) and _INITIALIZING in error.message
+
+
+def _expire(timeout: asyncio.Timeout | None) -> None:
+    if timeout is not None and not timeout.expired():
+        timeout.reschedule(0)
 
 
 def _log_left_out(path: str, name: str, error: Exception) -> None:

@@ -95,7 +95,6 @@ class World:
         cluster.attached(KubeletRejections).is_on = False  # no kubelet starts the pods that a test deletes
         self._scheduler = Scheduler(
             effective.config,
-            effective.row,
             effective.features,
             registry=registry_of(effective),
             cluster=cluster,

@@ -2,13 +2,12 @@
 
 import re
 from collections.abc import Callable, Mapping
-from datetime import UTC, datetime
 from itertools import count
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from berth.api.json_objects import JsonObject, items, merge_patch, rfc3339, section, with_condition
+from berth.api.json_objects import JsonObject, items, merge_patch, rfc3339_at, section, with_condition
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.core.messages.core_events import Answered, WriteResult
@@ -166,7 +165,7 @@ class ObjectStore:
             self.put(key, patched)
 
     def _now(self) -> str:
-        return rfc3339(datetime.fromtimestamp(self._clock(), UTC))
+        return rfc3339_at(self._clock())
 
 
 class WorldApi:

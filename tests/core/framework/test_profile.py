@@ -79,12 +79,11 @@ def built(
     sets: Mapping[str, PluginSet],
     *plugins: FrameworkPlugin,
     percentage_of_nodes_to_score: int | None = None,
-    **options: Any,
 ) -> Profile:
     config = KubeSchedulerProfile(
         "mine", percentage_of_nodes_to_score, plugins={"queueSort": on("Sort"), "bind": on("Binder"), **sets}
     )
-    return build_profile(config, registry_of(*plugins, Sort(), Binder()), a_handle(), **options)
+    return build_profile(config, registry_of(*plugins, Sort(), Binder()), a_handle())
 
 
 def names_at(profile: Profile, point: str) -> list[str]:
@@ -336,16 +335,9 @@ def test_a_plugin_that_is_nowhere_enabled_is_not_built() -> None:
     assert builder.args == []
 
 
-def test_plugins_of_upstream_that_are_missing_here_are_left_out_and_named() -> None:
-    sets = {MULTI_POINT: on("Theirs", "P1"), "score": on(PluginEntry("Other", 2), "Theirs")}
-    profile = built(sets, *scores("P1"), upstream_plugins=frozenset({"Theirs", "Other", "P1"}))
-    assert profile.absent == ("Theirs", "Other")
-    assert names_at(profile, "score") == ["P1"]
-
-
-def test_a_missing_plugin_that_upstream_does_not_have_either_is_a_error() -> None:
+def test_a_missing_plugin_is_an_error() -> None:
     with pytest.raises(ProfileError, match=r'^PreFilterPlugin "Typo" does not exist$'):
-        built({MULTI_POINT: on("Theirs", "Typo")}, upstream_plugins=frozenset({"Theirs"}))
+        built({MULTI_POINT: on("Typo")})
 
 
 @pytest.mark.parametrize("percentage", [None, 0, 10])

@@ -131,7 +131,7 @@ def test_a_replay_closes_only_the_recorded_nodes(stage, pods):
     world.scheduler.record(stage)
     stage.play(55, job("a", "x", pods=pods))
     effective = world.effective
-    past = Scheduler(effective.config, effective.row, effective.features, registry=registry_of(effective))
+    past = Scheduler(effective.config, effective.features, registry=registry_of(effective))
     without_field = set()
     for line in stage.lines:
         if not isinstance(line, DecisionLine):

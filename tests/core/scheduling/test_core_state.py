@@ -9,10 +9,9 @@ import pytest
 from testkit.builders.config import a_document, decoded, features_of, names, row_of, with_profile
 from testkit.drivers.core_driver import parts_of
 from testkit.drivers.scheduler_core import DrivenCluster, Report
-from testkit.drivers.scheduler_runtime import BindingCyclePlugin
-from testkit.fakes.plugins import Sort, registry_of
 
 from berth.core.config.field_errors import ConfigError
+from berth.core.config.releases import MINORS
 from berth.core.registry import IN_TREE
 from berth.core.scheduling.binding_cycle import AssumedPod
 from berth.core.scheduling.core_state import SchedulerSettings, request_rules
@@ -38,27 +37,24 @@ def refusal(document: Mapping[str, Any], **options: Any) -> str:
 
 
 @pytest.mark.parametrize("minor", ["1.36", "1.37"])
-def test_the_default_profile_runs_the_plugins_that_exist_in_the_order_of_the_reference(minor: str) -> None:
+def test_the_default_profile_runs_the_plugins_in_the_order_of_the_reference(minor: str) -> None:
     profile = assembled(a_document(), minor=minor).scheduler.profiles["default-scheduler"]
     row = row_of(minor)
     known = [name for name, _ in row.default_multi_point(features_of(row).gates)]
-    assert [*profile.plugins] == [name for name in known if name in IN_TREE]
-    assert [*profile.absent] == [name for name in known if name not in IN_TREE]
+    assert [*profile.plugins] == known
     assert profile.weights["TaintToleration"] == 3
 
 
-def test_plugins_of_the_reference_that_do_not_exist_here_are_left_out_and_named() -> None:
-    registry = registry_of(BindingCyclePlugin("DefaultBinder"), Sort("PrioritySort"))
-    profile = assembled(a_document(), registry=registry).scheduler.profiles["default-scheduler"]
-    assert [*profile.plugins] == ["PrioritySort", "DefaultBinder"]
-    assert "NodeResourcesFit" in profile.absent
+@pytest.mark.parametrize("minor", MINORS)
+def test_every_plugin_of_the_reference_exists(minor: str) -> None:
+    assert {plugin.name for plugin in row_of(minor).multi_point} <= IN_TREE.keys()
 
 
 def test_a_plugin_of_the_reference_may_be_named_while_its_gate_is_off() -> None:
     document = with_profile(plugins={"placementScore": {"enabled": names("PodGroupPodsCount")}})
     profile = assembled(document).scheduler.profiles["default-scheduler"]
     assert not features_of(row_of("1.37")).enabled("TopologyAwareWorkloadScheduling")
-    assert "PodGroupPodsCount" in (*profile.absent, *profile.plugins)
+    assert "PodGroupPodsCount" in profile.plugins
 
 
 def test_two_profiles_serve_pods_by_their_scheduler_names() -> None:

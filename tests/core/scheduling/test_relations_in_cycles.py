@@ -36,7 +36,7 @@ def an_algorithm(cluster: Cluster, nominated: dict[str, list[Pod]] | None = None
     row = row_of(MINOR)
     features = features_of(row)
     handle = Handle(cluster=cluster, gates=features.gates, behaviours=features.behaviours)
-    [profile] = build_profiles(default_config(row, features.gates), row, handle, IN_TREE).values()
+    [profile] = build_profiles(default_config(row, features.gates), handle, IN_TREE).values()
     Subscriptions(cluster).update(profile.plugins.values())
     for name, pods in (nominated or {}).items():
         for pod in pods:

@@ -1,4 +1,4 @@
-"""A leader whose watch of nodes or pods keeps failing says so, and goes on; in virtual time."""
+"""A leader whose watch of nodes or pods keeps failing says so; in virtual time."""
 
 import asyncio
 
@@ -7,7 +7,7 @@ from testkit.drivers.running_process import running
 from testkit.fakes.cluster_api import NODES, PODS, ClusterApi, refusing
 from testkit.fakes.virtual_time import in_virtual_time
 
-from berth.kube.errors import ServerError
+from berth.kube.errors import ForbiddenError, ServerError
 from berth.testing.builders import a_node, a_pod
 
 
@@ -38,22 +38,24 @@ async def test_log_and_metric_show_it_until_the_watch_works(path, resource, othe
         await asyncio.sleep(20)
         (warning,) = warnings(caplog)
         assert f"watch of {resource}: it has failed for 3" in warning
+        assert "all pods wait" in warning
         assert failing_s(it) == {resource: pytest.approx(40, abs=1), other: 0}
         it.api.fault = lambda _method, _path: None
-        await asyncio.sleep(15)
-        it.api.end_watches(path)
-        await asyncio.sleep(1)
+        await asyncio.sleep(4)
         assert failing_s(it) == {"nodes": 0, "pods": 0}
 
 
 @in_virtual_time
-async def test_the_leader_goes_on_scheduling():
+async def test_without_the_permission_the_leader_goes_on_and_names_the_risk(caplog):
     api = ClusterApi()
     api.add(a_node())
     async with running(api):
         await asyncio.sleep(5)
-        break_watch(api, NODES)
-        await asyncio.sleep(120)
+        api.fault = refusing(ForbiddenError(403, "Forbidden"), ("WATCH", NODES))
+        api.end_watches(NODES)
+        await asyncio.sleep(40)
         api.add(a_pod())
         await asyncio.sleep(1)
         assert api.placements() == {"web": "n1"}
+        (warning,) = warnings(caplog)
+        assert "pods may go to nodes that are cordoned" in warning

@@ -21,7 +21,9 @@ from berth.testing.builders import a_node, a_pod
 def informers_of(api: ClusterApi, events: list[CoreEvent]) -> Informers:
     """Informers whose events never reach their scheduler."""
     clock = loop_clock()
-    return Informers(api, a_scheduler({DEFAULT: ()}), events.append, LeftOut(print, clock.monotonic), clock)
+    return Informers(
+        api, a_scheduler({DEFAULT: ()}), events.append, lambda _: None, LeftOut(print, clock.monotonic), clock
+    )
 
 
 @in_virtual_time
@@ -76,7 +78,7 @@ async def test_a_missing_crd_is_logged_once_and_read_when_it_comes(caplog: pytes
     events = list[CoreEvent]()
     clock = loop_clock()
     scheduler = a_scheduler({DEFAULT: [ReadsGroups()]})
-    informers = Informers(api, scheduler, events.append, LeftOut(print, clock.monotonic), clock)
+    informers = Informers(api, scheduler, events.append, lambda _: None, LeftOut(print, clock.monotonic), clock)
     informers._wanted.set()
     task = asyncio.create_task(informers.run())
     await asyncio.sleep(30.0)
@@ -137,7 +139,9 @@ async def test_the_start_passes_only_a_missing_optional_right(kind, error, goes_
     clock = loop_clock()
     plugin = ReadsGroups()
     plugin.kinds = lambda: [kind]
-    informers = Informers(api, a_scheduler({DEFAULT: [plugin]}), events.append, LeftOut(print, clock.monotonic), clock)
+    informers = Informers(
+        api, a_scheduler({DEFAULT: [plugin]}), events.append, lambda _: None, LeftOut(print, clock.monotonic), clock
+    )
     task = asyncio.create_task(run_together(informers.run(), informers.sync(), informers.audit(3600.0)))
     await asyncio.sleep(30.0)
     assert (informers.synced, caplog.text.count("Berth goes on without jobs"), events) == (goes_on, int(goes_on), [])

@@ -79,10 +79,10 @@ async def test_a_standby_ends_its_backoff_and_lists_before_it_leads(error):
         api.add(a_pod())
         api.has_forgotten = True
         api.fault = lambda _method, _path: None
-        api.hangs = lambda _method, path: 2.0 if path == PODS else 0.0
+        api.hangs = lambda method, path: 2.0 if (method, path) == ("GET", PODS) else 0.0
         await asyncio.sleep(4)
         assert not leadership.is_leader()
-        await asyncio.sleep(2)
+        await asyncio.sleep(3)
         assert api.placements() == {"web": "n1"}
 
 
@@ -92,18 +92,19 @@ async def test_a_watch_that_resumes_without_events_is_current():
     api = ClusterApi()
     async with standby(api, NODES, BROKEN) as leadership:
         api.fault = lambda _method, _path: None
-        await asyncio.sleep(CHECK_S + 1)
+        await asyncio.sleep(CHECK_S + 1.5)
         assert leadership.is_leader()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_rival", [False, True], ids=["it leads in the end", "another replica goes first"])
 @in_virtual_time
-async def test_a_standby_waits_for_a_watch_that_keeps_failing(has_rival, caplog):
+async def test_a_standby_whose_watch_keeps_failing_lets_others_go_first_and_never_binds(has_rival):
     api = ClusterApi()
     async with standby(api, NODES, BROKEN) as leadership:
-        await asyncio.sleep(25)
+        api.add(a_pod())
+        await asyncio.sleep(4)
         assert not leadership.is_leader()
-        await (another_leads(api, 10) if has_rival else asyncio.sleep(10))
+        await (another_leads(api, 60) if has_rival else asyncio.sleep(60))
         assert leadership.is_leader() != has_rival
-        assert "an old view of nodes" in caplog.text
+        assert not api.placements()

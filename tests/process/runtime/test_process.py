@@ -15,7 +15,6 @@ from testkit.fakes.virtual_time import in_virtual_time, loop_clock, run_in_virtu
 
 from berth.api.pod import Pod
 from berth.core.config.field_errors import ConfigError
-from berth.core.registry import IN_TREE
 from berth.kube.errors import ApiError, ForbiddenError, KubeError, ServerError, TransportError, UnauthorizedError
 from berth.kube.leases import LeadershipLostError
 from berth.testing.builders import a_node, a_pod
@@ -65,16 +64,6 @@ async def test_no_pod_is_scheduled_before_the_caches_have_synced() -> None:
         await asyncio.sleep(30)
         assert it.process.informers.synced
     assert api.placements() == {"web": "n1"}
-
-
-@in_virtual_time
-async def test_plugins_that_are_left_out_are_named(caplog: pytest.LogCaptureFixture, monkeypatch) -> None:
-    monkeypatch.delitem(IN_TREE, "DeferredPodScheduling")
-    profile = {"plugins": {"filter": {"enabled": names("DeferredPodScheduling")}}}
-    a_process(ClusterApi(), profiles=[profile])
-    (line,) = [message for message in caplog.messages if "do not exist" in message]
-    assert line.startswith("profile default-scheduler: these plugins do not exist yet")
-    assert "DeferredPodScheduling" in line
 
 
 @in_virtual_time

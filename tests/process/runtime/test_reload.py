@@ -56,7 +56,7 @@ class Reloading(RunningProcess):
         api = ApiWithSeats()
         registry = MetricRegistry()
         effective = load_config(options).for_server(None)
-        process = Process(options, effective, registry, ClientMetrics(registry), api, api, files=self.files)
+        process = Process(options, effective, registry, ClientMetrics(registry), api, files=self.files)
         super().__init__(api, process, registry)
         self.scheduler = process.scheduler
 

@@ -5,13 +5,16 @@ import gc
 import logging
 import os
 import signal
+import time
 from contextlib import asynccontextmanager
+from functools import partial
 
 import pytest
 from testkit.builders.kube import a_list, until
 from testkit.fakes.http_api import Answer, FakeServer, status_answer
 
 from berth.cli.flags import parse_flags
+from berth.kube.clock import Clock
 from berth.process.runtime import app, upgrades
 from berth.process.runtime.logs import LogControl
 from berth.process.runtime.process import Process
@@ -103,3 +106,41 @@ async def test_the_old_rules_stay_if_the_new_version_refuses_a_flag(running, cap
     (error,) = [text for text in caplog.messages if "refuses" in text]
     assert error.startswith("still deciding as Kubernetes 1.36, because 1.37 refuses the configuration: ")
     assert "DRAExtendedResource" in error
+
+
+@pytest.fixture
+def set_clock(monkeypatch):
+    """Sets the machine's clock an hour back."""
+    hours = []
+    machine = Clock(wall_ns=lambda: time.time_ns() - len(hours) * 3600 * 10**9)
+    monkeypatch.setattr(app, "Process", partial(Process, clock=machine))
+    return lambda: hours.append(1)
+
+
+@pytest.mark.slow
+async def test_the_scheduler_restarts_for_a_new_time_but_not_without_end(running, set_clock, caplog):
+    async with running([NEW]):
+        for count in (2, 3, 4):
+            set_clock()
+            await until(lambda count=count: caplog.text.count("; deciding as Kubernetes") == count)
+        set_clock()
+        await until(lambda: "once the clock has been stable for an hour" in caplog.text)
+    assert caplog.text.count("starting again") == 3
+
+
+@pytest.mark.slow
+async def test_a_restart_for_a_new_time_waits_for_a_valid_configuration(running, set_clock, tmp_path, caplog):
+    config = tmp_path / "config.yaml"
+    valid = (
+        "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+        f"clientConnection: {{kubeconfig: {tmp_path / 'kubeconfig'}}}\n"
+    )
+    config.write_text(valid)
+    async with running([NEW], f"--config={config}"):
+        config.write_text(valid + "parallelism: -1\n")
+        set_clock()
+        await until(lambda: "keeping the old time" in caplog.text)
+        assert "starting again" not in caplog.text
+        config.write_text(valid + "parallelism: 4\n")
+        os.kill(os.getpid(), signal.SIGHUP)
+        await until(lambda: "starting again" in caplog.text)

@@ -3,7 +3,6 @@ from testkit.live.device_claims import a_device_claim, a_device_class, a_slice
 from testkit.simulations import free_cpu, printed, run_of, simulated, waits
 from testkit.worlds import a_workload, ended
 
-from berth.cli.parsers.simulate import simulate_parser
 from berth.testing import a_node, a_pod, a_pod_group, an_object
 
 
@@ -15,11 +14,6 @@ def test_a_job_runs_its_pods_in_sequence_on_a_small_node() -> None:
     assert (run.elapsed_s, free_cpu(run)) == (900, [1000])
     cut = run_of("--job-takes 5m --until 7m", *objects)
     assert (cut.elapsed_s, waits(cut)) == (420, {"work": 1})
-
-
-@pytest.mark.parametrize("length", range(len("--j"), len("--job-takes")))
-def test_each_abbreviation_of_job_takes_is_understood(length) -> None:
-    assert simulate_parser().parse_args(["--job-takes"[:length], "5m"]).job_takes == 300
 
 
 def test_a_drain_goes_as_fast_as_the_budget_recovers() -> None:

@@ -38,7 +38,8 @@ def starts(run):
 
 
 def sizes(run):
-    return {each.amount: (each.jobs, each.started, each.dropped, each.longest_wait_s) for each in run.over_time.sizes}
+    by_size = run.over_time.total_waits_by_size
+    return {each.amount: (each.jobs, each.started, each.dropped, round(each.longest_wait_s)) for each in by_size}
 
 
 QUEUE = node(), pod("a", 3, runs="2h"), pod("b", 2, at="1h", runs="2h")
@@ -107,7 +108,7 @@ def test_workloads_arrive_end_and_are_dropped():
     web = timed(a_workload("Deployment", "web", replicas=2), at="1d", runs="1d")
     run = run_of("", node(), job, late, web)
     assert sorted(starts(run).values()) == [hours * HOUR_S for hours in (1, 1, 2, 2, 24, 24)]
-    assert sizes(run) == {1000: (2, 2, 0, 0), 2000: (1, 0, 1, None), 8000: (1, 1, 0, 0)}
+    assert sizes(run) == {1000: (2, 2, 0, 0), 2000: (1, 0, 1, 0), 8000: (1, 1, 0, 0)}
     assert (len(run.dropped), run.after.nodes[0].pods, run.elapsed_s) == (2, [], 48 * HOUR_S + 30)
 
 
@@ -134,7 +135,7 @@ def test_a_gang_gets_a_starvation_reservation_in_time():
 
 def test_a_gang_is_dropped_as_one_job():
     run = run_of("--wait-at-most 0", node(), pod("a", 2, runs="1h"), *gang(3, at="1m", runs="1h"))
-    assert (len(run.dropped), sizes(run)[4], run.over_time.samples[-1].waiting) == (3, (1, 0, 1, None), 0)
+    assert (len(run.dropped), sizes(run)[4], run.over_time.samples[-1].waiting) == (3, (1, 0, 1, 0), 0)
 
 
 @pytest.mark.slow

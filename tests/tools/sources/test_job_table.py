@@ -251,7 +251,7 @@ def test_a_job_selects_its_gpu_model_if_the_configuration_has_the_label(table, l
 def test_waits_have_their_percentile_in_json_text_and_plot(table):
     path = table("arrival,run time,cpu,memory\n" + "2026-05-13 06:10,10m,8,1Gi\n" * 21)
     simulation = simulated(str(path), NODE)
-    waits = simulation.runs[0].over_time.waits
+    waits = simulation.runs[0].over_time.total_waits
     assert (waits.jobs, waits.median_wait_s, waits.p95_wait_s, waits.longest_wait_s) == (21, 6000, 11_400, 12_000)
     assert simulation.begins_at == "2026-05-13T06:10:00Z"
     assert "median 1h40m, p95 3h10m, longest 3h20m" in printed(f"{path} -o wide", NODE)

@@ -16,7 +16,7 @@ def row_of_header(data):
 @pytest.mark.parametrize("release", ["1.36.0", "1.36.2", "1.36.4", "1.36", "1.37"])
 def test_a_recording_keeps_the_patch_release(release):
     row = row_of(release)
-    scheduler = Scheduler(decoded(a_document(), minor=release), row, features_of(row))
+    scheduler = Scheduler(decoded(a_document(), minor=release), features_of(row))
     assert row_of_header(msgspec.json.encode(header_of(scheduler, row.minor, 0.0))) == row
 
 

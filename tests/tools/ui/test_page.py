@@ -37,7 +37,7 @@ async def browser() -> AsyncIterator[Browser]:
 
 @pytest.fixture(scope="module")
 def example(tmp_path_factory: pytest.TempPathFactory) -> str:
-    return saved_page(tmp_path_factory.mktemp("page"), "explain", "indexer", *EXAMPLE, UNHURRIED)
+    return saved_page(tmp_path_factory.mktemp("page"), "explain", "-A", *EXAMPLE, UNHURRIED)
 
 
 def a_file(folder: Path, *objects: AnyObject) -> Path:
@@ -62,6 +62,15 @@ async def test_each_remedy_is_drawn_so_that_the_pod_fits(browser: Browser, examp
         await expect(page.locator(".bar:not(:has(.placed)) .changed")).to_have_text("web")
         await page.get_by_role("button", name="Show", pressed=True).click()
         await expect(page.locator(".touched")).to_have_count(0)
+
+
+async def test_the_page_of_one_pod_shows_its_answer_and_no_cluster(browser: Browser, tmp_path: Path) -> None:
+    async with opened(browser, saved_page(tmp_path, "explain", "indexer", *EXAMPLE, "--time=0")) as page:
+        await expect(page).to_have_title("indexer · Berth")
+        await expect(page.locator(".cause").first).to_contain_text("2 CPU free")
+        await expect(page.locator("#answer pre").last).to_contain_text("Evidence")
+        await expect(page.locator("main")).to_be_hidden()
+        await page.keyboard.press("Escape")
 
 
 async def test_the_keyboard_is_enough(browser: Browser, example: str) -> None:

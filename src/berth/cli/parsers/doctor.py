@@ -18,7 +18,7 @@ and a lease that needs a FlowSchema.
 Uses the credentials that berth run would use. If there are none, it uses --kubeconfig, $KUBECONFIG or ~/.kube/config.
 Exits with 1 if something is wrong.
 
-  --rbac  instead, print the least-privilege roles that Berth needs; this needs no cluster"""
+  --rbac  instead, print the least-privilege roles that Berth needs, and the caller account; this needs no cluster"""
 
 
 def parse_doctor_flags(arguments: Sequence[str]) -> RunOptions:

@@ -16,6 +16,6 @@ def dump_parser() -> argparse.ArgumentParser:
     add = parser.add_argument
     add("sources", nargs="*", metavar="SOURCE", help=f"{SOURCES_HELP}; default: live")
     add("-o", "--output", default="-", metavar="FILE", help="such as now.jsonl.zst; default: the standard output")
-    add("--hide-names", action="store_true", help="replace names and label values, and check the decisions afterwards")
+    add("--hide-names", action="store_true", help="replace all but well-known texts, and check that the decisions stay")
     add_world_options(parser)
     return parser

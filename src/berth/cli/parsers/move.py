@@ -3,8 +3,9 @@
 from argparse import ArgumentParser
 
 from berth.cli.command_name import called
+from berth.cli.duration_flags import seconds
 from berth.cli.flag_parser import FlagParser
-from berth.cli.shared_flags import add_world_options, seconds
+from berth.cli.shared_flags import add_world_options
 
 
 def move_parser() -> ArgumentParser:

@@ -1,7 +1,6 @@
 """The flags of `berth operator`."""
 
 import argparse
-import os
 from typing import Final
 
 from berth.cli.command_name import called
@@ -34,9 +33,9 @@ def operator_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--unready-file",
-        default=os.environ.get("BERTH_UNREADY_FILE", ""),
+        default="",
         metavar="FILE",
-        help="create this file while a required permission has been denied for a minute; default: $BERTH_UNREADY_FILE",
+        help="create this file while a required permission has been denied for a minute",
     )
     parser.add_argument("--kubeconfig", default="", metavar="FILE", help="default: the service account of the pod")
     parser.add_argument("-v", "--v", type=int, default=0, metavar="LEVEL", help="verbosity; 2 logs each write")

@@ -5,8 +5,9 @@ import math
 from typing import Final
 
 from berth.cli.command_name import called
+from berth.cli.duration_flags import seconds
 from berth.cli.flag_parser import FlagParser
-from berth.cli.shared_flags import add_cluster_options, add_scheduler_options, seconds
+from berth.cli.shared_flags import add_cluster_options, add_scheduler_options
 
 DIFFERS: Final = 3  # exit code, as for `berth replay`
 _ALL_PERCENT: Final = 100

@@ -6,7 +6,7 @@ Source: k8s pkg/scheduler/framework/runtime/framework.go, ``NewFramework``.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 import msgspec
@@ -97,7 +97,6 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
         weights: score plugin -> weight.
         placement_weights: placement score plugin -> weight.
         normalizers: score plugin -> itself, for those that rescale their raw scores.
-        absent: plugins of upstream that the configuration names and Berth does not have.
         filter_for: the name of the enabled filter for each rule. Where several share a rule, it is the last one.
         gang_plugins: the plugin that enforces the minimum of groups, for each form that has one.
         quota_plugin: the plugin that enforces the limits of quotas, if there is one.
@@ -112,7 +111,6 @@ class Profile(msgspec.Struct, frozen=True, kw_only=True):
     weights: Mapping[str, int]
     placement_weights: Mapping[str, int]
     normalizers: Mapping[str, ScoreNormalizer]
-    absent: tuple[str, ...]
     queue_sort: QueueSortPlugin
     pre_enqueue: tuple[PreEnqueuePlugin, ...]
     pre_filter: tuple[PreFilterPlugin, ...]
@@ -162,19 +160,13 @@ def _reads_cluster(plugin: FrameworkPlugin) -> bool:
     return (implements(plugin, FilterPlugin) or implements(plugin, ScorePlugin)) and plugin.scope is Scope.CLUSTER
 
 
-def build_profile(
-    config: KubeSchedulerProfile, registry: PluginRegistry, handle: Handle, *, upstream_plugins: Collection[str] = ()
-) -> Profile:
+def build_profile(config: KubeSchedulerProfile, registry: PluginRegistry, handle: Handle) -> Profile:
     """Build the plugins of a defaulted profile, and order them at each extension point.
-
-    If one of the *upstream_plugins* is not in *registry*, it is left out and listed in `Profile.absent`. Any other
-    unknown name is an error.
 
     Raises:
         ProfileError: the profile cannot be built. The text is upstream's.
     """
-    absent = _absent_names(config, registry, upstream_plugins)
-    sets = _plugin_sets(config, without=absent)
+    sets = _plugin_sets(config)
     plugins = _instantiate(sets.values(), config.args_by_plugin(), registry, handle)
     traits = {name: traits_of(plugin) for name, plugin in plugins.items()}
     at = {point: _expand(point, sets, plugins, traits, handle) for point in (*POINTS, *GROUP_POINTS)}
@@ -195,7 +187,6 @@ def build_profile(
         weights=_weights("score", sets, plugins, traits, at["score"]),
         placement_weights=_weights("placementScore", sets, plugins, traits, at["placementScore"]),
         normalizers={p.name: p for p in at["score"] if implements(p, ScoreNormalizer)},
-        absent=absent,
         queue_sort=at["queueSort"][0],
         pre_enqueue=at["preEnqueue"],
         pre_filter=at["preFilter"],
@@ -223,20 +214,9 @@ def build_profile(
     )
 
 
-def _absent_names(
-    config: KubeSchedulerProfile, registry: PluginRegistry, upstream_plugins: Collection[str]
-) -> tuple[str, ...]:
-    """Return the names of the *upstream_plugins* that *config* enables and *registry* lacks."""
-    enabled = dict.fromkeys(name for each in config.plugins.values() for name in each.enabled_names())
-    return tuple(name for name in enabled if name in upstream_plugins and name not in registry)
-
-
-def _plugin_sets(config: KubeSchedulerProfile, *, without: Collection[str]) -> defaultdict[str, PluginSet]:
+def _plugin_sets(config: KubeSchedulerProfile) -> defaultdict[str, PluginSet]:
     """Return the configured plugins of each extension point. A point that *config* omits has an empty set."""
-    sets = defaultdict(PluginSet, {MULTI_POINT: PluginSet()})  # multiPoint plugins are built first
-    for point, each in config.plugins.items():
-        sets[point] = PluginSet(tuple(entry for entry in each.enabled if entry.name not in without), each.disabled)
-    return sets
+    return defaultdict(PluginSet, {MULTI_POINT: PluginSet(), **config.plugins})  # multiPoint plugins are built first
 
 
 def _instantiate(

@@ -44,6 +44,12 @@ class Stopping(msgspec.Struct, frozen=True):
     has_successor: bool = False
 
 
+class KindsStale(msgspec.Struct, frozen=True):
+    """The watches of exactly these *kinds* may have missed changes. The pods that need one of them are held."""
+
+    kinds: frozenset[Kind[Any]]
+
+
 class HistoryLoaded(msgspec.Struct, frozen=True):
     """Restore the tenants' historical usage, which a previous leader saved for fair sharing."""
 
@@ -125,5 +131,15 @@ class AuditEnded(msgspec.Struct, frozen=True):
     """The periodic comparison of the scheduler cache with the informers' stores has finished."""
 
 
-RareEvent = Delayed | Stopping | HistoryLoaded | ConfigEvent | PluginChanged | PermitDecided | Difference | AuditEnded
+RareEvent = (
+    Delayed
+    | Stopping
+    | KindsStale
+    | HistoryLoaded
+    | ConfigEvent
+    | PluginChanged
+    | PermitDecided
+    | Difference
+    | AuditEnded
+)
 CoreEvent = ObjectUpdated | ObjectDeleted | ScheduleOne | Tick | Answered | RareEvent

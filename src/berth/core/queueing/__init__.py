@@ -29,7 +29,7 @@ In addition to kube-scheduler's gates and backoff, these delays can postpone a j
 | namespace_cpu_budgets | its namespace's searches took too long | the budget has refilled |
 | stale_node_reports | a node's resource report may predate its evictions | it fits, or 10 s after its victims end |
 | binding_wait | another scheduler may want the same resources | that scheduler has caught up |
-| extending/timers | a plugin's timer has no result yet | the result arrives, or a timeout |
+| stale_kinds, extending/timers | a watch or a plugin's timer lacks current data | it arrives, or the timer's timeout |
 | user_plugins | a plugin returned `not_before` | that time |
 
 A pod with `berth.dev/relax-spread-after` is retried by the timer of ``user_plugins`` too; see ``spread_waits``.

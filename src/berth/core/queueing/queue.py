@@ -14,6 +14,7 @@ Only the queue moves entries. It delegates to these classes:
 - `SubQueues` stores the active, backoff and unschedulable queues.
 - `Order` chooses the next active entry.
 - `Transitions` chooses the sub-queue for an entry, and runs PreEnqueue.
+- `StaleKinds` says which entries are *held*, because they need a kind whose watch is interrupted.
 - `RequeueOnEvent` asks the queueing hints which entries an event may help.
 
 These classes serve only gangs and quotas:
@@ -40,6 +41,7 @@ from berth.core.cluster.jobs.needed_members import needed_of_tree
 from berth.core.cluster.jobs.seniority import job_queued_at_s
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.node_reservations import NodeReservations
+from berth.core.cluster.stores.objects import Kind
 from berth.core.config.features import Behaviours
 from berth.core.framework.events import (
     ASSIGNED_POD_DELETE,
@@ -65,6 +67,7 @@ from berth.core.queueing.pending_reports import Reports
 from berth.core.queueing.queue_settings import QueueSettings
 from berth.core.queueing.queueing_hints import QueueingHints, Strategy, collect_hints
 from berth.core.queueing.requeue_on_event import RequeueOnEvent
+from berth.core.queueing.stale_kinds import StaleKinds
 from berth.core.queueing.sub_queues import ACTIVE, ATTEMPT_FAILED, BACKOFF, GATED, UNSCHEDULABLE, SubQueues
 from berth.core.queueing.transitions import Transitions
 
@@ -76,6 +79,7 @@ _RECONFIGURED: Final = ClusterEvent(Resource.WILDCARD, Action.ALL, "Reconfigured
 _BACKOFF_COMPLETE: Final = "BackoffComplete"
 _BACKLOG_MOVED: Final = "BacklogMoved"
 _AWAITS_DATA: Final = "PluginData"
+_STALE_KIND: Final = "StaleKind"
 
 
 class QueueError(Exception):
@@ -110,6 +114,8 @@ class SchedulingQueue:
         self.reservations = NodeReservations(cluster.nominations, cluster.preemptions)
         self._hooks: QueueHooks = NoHooks()
         self._without_data: dict[QueueEntry, None] = {}  # until the plugins of their profile have data
+        self.stale = StaleKinds(cluster)
+        self._held: dict[QueueEntry, Sequence[PodInfo]] = {}  # until a kind is fresh; with the victims that need it
         self.on_data_awaited: Callable[[], None] = lambda: None
         self.sub_queues = SubQueues(settings, sort_key_of(profiles), clock, observer)
         self._parked = self.sub_queues.unschedulable.parked
@@ -273,8 +279,13 @@ class SchedulingQueue:
                 self.transitions.admit_again(entry, self._update_label)
 
     def _put_back_if_not_ready(self, entry: QueueEntry) -> bool:
-        """Make a popped entry unschedulable if its plugins lack data, or `may_pop` rejects it. Return True if so."""
-        if self._awaits_data(entry.profile):
+        """Make a popped entry unschedulable if its data is missing or stale, or `may_pop` rejects it. True if so."""
+        if self.stale.since_s and self.stale.needed_by(self._pods_of(entry)):
+            self._held[entry] = ()
+            self.park(entry)  # or each cluster event would requeue it
+            self.transitions.to_unschedulable(entry, _STALE_KIND)
+            return True
+        if self._has_background_plugins and self._awaits_data(entry.profile):
             self._without_data[entry] = None
             self.on_data_awaited()
             self.transitions.to_unschedulable(entry, _AWAITS_DATA)
@@ -295,6 +306,28 @@ class SchedulingQueue:
             del self._without_data[entry]
             if self.sub_queues.unschedulable.get(entry.key) is entry:
                 self.transitions.to_active(entry, _AWAITS_DATA)
+
+    def hold_preemptor(self, entry: QueueEntry, victims: Sequence[PodInfo]) -> None:
+        """Retry a requeued pod or group as soon as no stale kind keeps it from evicting *victims*."""
+        self._held[entry] = victims
+
+    def set_stale(self, kinds: Iterable[Kind[Any]]) -> None:
+        """Replace the stale kinds, and activate the held entries that need none of them. These keep their positions."""
+        self.stale.replace(kinds, self._clock())
+        for entry, victims in list(self._held.items()):
+            pods = self._pods_of(entry) if self.sub_queues.get(entry.key) is entry else ()
+            if not (pods and self.stale.needed_by(pods, victims)):
+                del self._held[entry]
+                self.activate(pod.pod for pod in pods[:1])
+
+    def held_pods(self) -> Iterator[tuple[Sequence[PodInfo], Sequence[PodInfo]]]:
+        """Yield the pods and the victims of each queued entry that a stale kind may keep from its next attempt."""
+        held = (entry for entry in self._held if self.sub_queues.get(entry.key) is entry)
+        for entry in chain(held, self.sub_queues.active.values(), self.sub_queues.backoff):
+            yield self._pods_of(entry), self._held.get(entry, ())
+
+    def _pods_of(self, entry: QueueEntry) -> Sequence[PodInfo]:
+        return [each.info for each in self.groups.members_of(entry)] if isinstance(entry, GroupEntry) else entry.members
 
     def _start_pod(self, entry: QueueEntry) -> bool:
         if self.is_reconsidering and not (entry.profile in self.profiles and self.transitions.try_pre_enqueue(entry)):
@@ -465,6 +498,8 @@ class SchedulingQueue:
             for name, profile in profiles.items()
         }
         self.profiles = profiles
+        self._has_background_plugins = any(profile.background for profile in profiles.values())
+        self.stale.use(profiles)
         queue_sort = next(iter(profiles.values())).queue_sort
         self.users_sort = queue_sort if implements(queue_sort, UsersPlugin) else None
         self.settings = settings
@@ -518,9 +553,7 @@ class SchedulingQueue:
     def next_pods(self) -> Sequence[PodInfo]:
         """Return the pods that the next attempt would try."""
         entry = self.sub_queues.order.peek()
-        if isinstance(entry, GroupEntry):
-            return [each.info for each in self.groups.members_of(entry)]
-        return entry.members if entry else ()
+        return self._pods_of(entry) if entry else ()
 
     def needed_pods(self, entry: QueueEntry) -> Sequence[PodInfo]:
         """Return the pods that must fit for *entry* to start: the single pod, or a group's required members."""

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from berth.api.durations import Duration
 from berth.api.meta import PodUid
 from berth.core.cluster.cache import CacheError, Cluster
+from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.framework.cycle_state import CycleState
 from berth.core.framework.events import ASSIGNED_POD_DELETE
@@ -40,6 +41,7 @@ from berth.core.scheduling.multi_scheduler.other_schedulers import OtherSchedule
 from berth.core.scheduling.multi_scheduler.single_node_check import as_if, run_on_node
 from berth.core.scheduling.resizes import sync_resize
 from berth.core.scheduling.spread_waits import spread_relaxed_event
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.scheduling.wakeups import wake_for_released, wake_pods
 from berth.core.search.failure import Failure, failure_of_one_node
 from berth.core.search.nodes.extender_queries import ExtenderQueries
@@ -69,11 +71,17 @@ class AssumedPod(msgspec.Struct, frozen=True, eq=False):
     feasible_nodes: int
     extenders: ExtenderQueries | None = None
 
-    def may_be_in_gang(self, cluster: Cluster) -> bool:
-        """Return True if other pods may need this one to be bound. A Permit plugin can form gangs of its own."""
+    def gang(self, cluster: Cluster) -> Group | None:
+        """Return the top-level group of the pod if other members may need the pod to be bound, or else None."""
         group = cluster.group_of(self.info.pod)
-        is_member = group is not None and (group.spec.min_count > 1 or group.spec.parent is not None)
-        return is_member or bool(self.profile.permit)
+        is_needed = group is not None and (group.spec.min_count > 1 or group.spec.parent is not None)
+        return cluster.groups.root(group) if group is not None and is_needed else None
+
+    def placed_with(self, cluster: Cluster) -> list[PodInfo]:
+        """Return the pod, or the assumed members of its gang, which a stale kind holds together."""
+        root = self.gang(cluster)
+        groups = cluster.groups.tree(root) if root else ()
+        return [each.info for group in groups for each in group.placed.values() if each.assumed] or [self.info]
 
     def recheck_node(self, cluster: Cluster) -> str:
         """Return a failure message if the node has become unsuitable for the pod, or else "". Call this in a dry run.
@@ -120,6 +128,7 @@ class Bindings:
         self._core = core
         self._tasks = core.tasks
         self._observer = core.observer
+        self._stale = core.queue.stale
         self._nominates = core.features.enabled("NominatedNodeNameForExpectation")
         self._warnings = FewWarnings(_LOG, monotonic=core.tasks.clock)
         self._cancel_reasons: dict[PodUid, str] = {}
@@ -300,6 +309,8 @@ class Bindings:
 
     async def bind(self, placement: AssumedPod) -> Status:
         pod = placement.info
+        if self._stale.since_s:
+            await wait_until_fresh(self._core, placement.placed_with(self._core.cluster))
         start_s = placement.steps.now()
         by_extender = await placement.extenders.bind(pod.pod) if placement.extenders else None
         status = by_extender or await run_bind(placement.profile, placement.state, pod, placement.node_name)

@@ -7,6 +7,7 @@ from berth.core.scheduling.cache_audit import LABELS as AUDIT_LABELS
 from berth.core.scheduling.cache_audit import NOMINATION as AUDIT_NOMINATION
 from berth.core.scheduling.cache_audit import OUTDATED as AUDIT_OUTDATED
 from berth.core.scheduling.groups.group_binding import POLICY_ANNOTATION
+from berth.core.search.condition_reasons import WAITING_FOR_OTHER_SCHEDULER, WAITING_FOR_WATCH
 from berth.core.search.gangs.failure_messages import REJECTED_BY_PLUGIN
 from berth.core.search.gangs.fit_upper_bounds import MAX_SHAPES, by_spec, shape_of
 from berth.core.search.nodes.diagnosis import left_out
@@ -23,6 +24,8 @@ __all__ = [
     "RECOVERY_RESERVATION_S",
     "REJECTED_BY_PLUGIN",
     "UNSCHEDULABLE",
+    "WAITING_FOR_OTHER_SCHEDULER",
+    "WAITING_FOR_WATCH",
     "adaptive_percentage",
     "by_spec",
     "draw",

@@ -11,7 +11,6 @@ from berth.core.cluster.stores.objects import Follow, Kind
 from berth.core.config.field_errors import ConfigError, Fault, other, refuse
 from berth.core.config.plugin_args import MODEL_FILTER, NEED_REFUSAL_FILTER, REFUSAL_FILTER, CapacitySchedulingArgs
 from berth.core.config.types import KubeSchedulerConfiguration, KubeSchedulerProfile, PluginEntry
-from berth.core.config.versions import VersionRow
 from berth.core.framework.handle import Handle
 from berth.core.framework.interface import FrameworkPlugin, Lookups
 from berth.core.framework.profile import PluginFactory, PluginRegistry, Profile, ProfileError, build_profile
@@ -42,20 +41,18 @@ class Profiles:
     def __init__(
         self,
         config: KubeSchedulerConfiguration,
-        version: VersionRow,
         handle: Handle,
         registry: PluginRegistry,
         seed: int,
         observer: Observer,
     ) -> None:
-        self._version = version
         self._handle = handle
         self._registry = registry
         self._seed = seed
         self._observer = observer
         self._subscriptions = Subscriptions(handle.cluster)
         self.config = config
-        self.by_name = build_profiles(config, version, handle, registry)
+        self.by_name = build_profiles(config, handle, registry)
         self.finders = {name: self._new_finder(profile, config) for name, profile in self.by_name.items()}
         self.retiring: list[Profile] = []
         self.proposal: Proposal | None = None
@@ -76,7 +73,7 @@ class Profiles:
         for index, spec in enumerate(config.profiles):
             name = spec.scheduler_name
             factories = {**registry, **self._reusable_plugins(spec, registry)}
-            profile = _build(config, index, self._version, self._handle, factories)
+            profile = _build(config, index, self._handle, factories)
             yield
             is_same = may_reuse and profile == self.by_name.get(name)
             finders[name] = self.finders[name] if is_same else self._new_finder(profile, config)
@@ -151,7 +148,7 @@ def _factory_of(plugin: FrameworkPlugin) -> PluginFactory:
 
 
 def build_profiles(
-    config: KubeSchedulerConfiguration, row: VersionRow, handle: Handle, registry: PluginRegistry
+    config: KubeSchedulerConfiguration, handle: Handle, registry: PluginRegistry
 ) -> Mapping[str, Profile]:
     """Build the profiles of *config*, and return them by scheduler name.
 
@@ -162,20 +159,17 @@ def build_profiles(
     faults = list[Fault]()
     for index, spec in enumerate(config.profiles):
         try:
-            profiles[spec.scheduler_name] = _build(config, index, row, handle, registry)
+            profiles[spec.scheduler_name] = _build(config, index, handle, registry)
         except ConfigError as error:
             faults += error.faults
     refuse(faults)
     return profiles
 
 
-def _build(
-    config: KubeSchedulerConfiguration, index: int, row: VersionRow, handle: Handle, registry: PluginRegistry
-) -> Profile:
+def _build(config: KubeSchedulerConfiguration, index: int, handle: Handle, registry: PluginRegistry) -> Profile:
     spec = _with_kubelet_rejection_filter(_with_quotas(config, config.profiles[index]))
-    known = frozenset(plugin.name for plugin in row.multi_point)  # a plugin may be named while its gate is off
     try:
-        return build_profile(spec, registry, handle, upstream_plugins=known)
+        return build_profile(spec, registry, handle)
     except ProfileError as fault:
         text = f"creating profile for scheduler name {spec.scheduler_name}: {fault}"
         raise ConfigError([other(f"profiles[{index}]", text)]) from fault

@@ -26,7 +26,7 @@ from berth.core.scheduling.binding_cycle import AssumedPod, Bindings, FittingRes
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.evicting.evictions import Evictions
 from berth.core.scheduling.extenders.extenders import Extenders, SuspendedError
-from berth.core.scheduling.failures import failed_scheduling, handle_failure
+from berth.core.scheduling.failures import failed_scheduling, handle_failure, requeue
 from berth.core.scheduling.groups.ignored_groups import warn_of_ignored_groups
 from berth.core.scheduling.groups.schedule_group import GroupScheduler
 from berth.core.scheduling.pod_cycle import CycleOutcome, run_cycle
@@ -201,6 +201,10 @@ class Attempts:
 
     def _handle_failed_cycle(self, attempt: Attempt, failure: Failure) -> None:
         entry = attempt.entry
+        if failure.eviction and self._queue.stale.needed_by(entry.members, failure.eviction.victims):
+            if requeue(self._core, entry, failure):  # like any rejected pod, it takes resources that become free
+                self._queue.hold_preemptor(entry, failure.eviction.victims)
+            return
         _log_failure(entry, failure)
         failure = self._hooks.pod_failed(entry, failure)
         if not (failure.is_preempting or entry.is_resize):

@@ -16,6 +16,8 @@ class ConditionReason(NamedTuple):
 UNSCHEDULABLE: Final = ConditionReason("Unschedulable")
 WAITING_FOR_QUOTA: Final = ConditionReason("WaitingForQuota")
 WAITING_FOR_GROUP: Final = ConditionReason("WaitingForPodGroup")
+WAITING_FOR_OTHER_SCHEDULER: Final = ConditionReason("WaitingForOtherScheduler")
+WAITING_FOR_WATCH: Final = ConditionReason("WaitingForWatch")
 INVALID_GROUP: Final = ConditionReason("InvalidPodGroup")
 REFUSED_BY_PLUGIN: Final = ConditionReason("RefusedByPlugin")
 

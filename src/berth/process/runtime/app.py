@@ -4,7 +4,8 @@ The start has five steps: flags and configuration, credentials, the serving port
 scheduler itself. The version decides which kube-scheduler to follow. If waiting cannot help, the start ends with one
 line (`StartError`). If the API server is not up yet or rejects us, the start waits and serves the health pages.
 
-If an upgrade of the cluster calls for other rules, all stops as for a signal, and starts again in the same process.
+If an upgrade of the cluster calls for other rules, or the machine's clock was set, all stops as for a signal, and
+starts again in the same process.
 
 Source: k8s cmd/kube-scheduler/app/server.go, ``Setup`` and ``Run``.
 """
@@ -27,10 +28,12 @@ from berth.core.config.options import RunOptions, read_metric_labels
 from berth.core.config.redaction import redacted
 from berth.core.config.types import KubeSchedulerConfiguration
 from berth.core.log_lines import configfile
+from berth.kube.caller_tokens import CallerAccount
 from berth.kube.clock import SYSTEM_CLOCK, Backoff
 from berth.kube.credentials import CredentialKeeper, CredentialSource, choose_source
 from berth.kube.discovery import ServerVersion, server_version
 from berth.kube.errors import CredentialsError, CredentialsPendingError, KubeError
+from berth.kube.leases import lease_path
 from berth.kube.session import ApiSession
 from berth.process.metrics.auth_metrics import AuthMetrics
 from berth.process.metrics.client_metrics import ClientMetrics
@@ -40,6 +43,7 @@ from berth.process.metrics.instruments import MetricRegistry
 from berth.process.metrics.process_metrics import ProcessUsage, register_start
 from berth.process.runtime.asyncio_tasks import end, run_together, unless
 from berth.process.runtime.batching_loop import batching, pause_for_s
+from berth.process.runtime.clock_steps import StepHistory
 from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.config_loading import check_buildable, check_extenders, load_config
 from berth.process.runtime.config_warnings import config_warnings
@@ -86,7 +90,8 @@ async def run(options: RunOptions, log: LogControl) -> int:
             _write_config(options.write_config_to, await _config_without_waiting(options, loader))
             return 0
         version = None
-        while next_start := await _App(options, log, stop, loader, files).run(version):
+        clock_steps = StepHistory()
+        while next_start := await _App(options, log, stop, loader, files, clock_steps).run(version):
             version, loader = next_start
             collect_all()
     except ConfigError as fault:
@@ -204,44 +209,49 @@ class _App:
     """Starts and stops the sessions, the HTTPS port, the scheduler and their background tasks."""
 
     def __init__(
-        self, options: RunOptions, log: LogControl, stop: asyncio.Event, loader: ConfigLoader, files: ConfigFiles
+        self,
+        options: RunOptions,
+        log: LogControl,
+        stop: asyncio.Event,
+        loader: ConfigLoader,
+        files: ConfigFiles,
+        clock_steps: StepHistory,
     ) -> None:
         self._options = options
         self._log = log
         self._stop = stop
         self._loader = loader
         self._files = files
+        self._clock_steps = clock_steps
         self._registry = _registry(options)
         self._slis = MetricRegistry()
         self._client_metrics = ClientMetrics(self._registry)
         self._process: Process | None = None  # None until the API server's version is known
 
     async def run(self, version: ServerVersion | None) -> NextStart | None:
-        """Run until `stop` is set, or until the cluster needs other rules. Asks for the *version* if it is None."""
+        """Run until `stop` is set, or until a restart is due. Asks for the *version* if it is None."""
         master = self._options.master
         source = choose_source(self._loader.provisional().config.client_connection.kubeconfig, master=master)
         keeper = await CredentialKeeper.open(source)
-        async with (
-            ApiSession(keeper, server=master, observer=self._client_metrics) as session,
-            # A renewal meets a bad server within seconds. A binding would wait for half a minute.
-            ApiSession(
-                keeper, server=master, observer=self._client_metrics, on_leaving=session.leave_server
-            ) as election_session,
-        ):
+        async with ApiSession(keeper, server=master, observer=self._client_metrics) as session:
             ask_again = partial(_version_on_new_connection, keeper, master)
-            return await self._serve_and_schedule(session, election_session, {source: keeper}, version, ask_again)
+            return await self._serve_and_schedule(session, {source: keeper}, version, ask_again)
 
     async def _serve_and_schedule(
         self,
         session: ApiSession,
-        election_session: ApiSession,
         keepers: dict[CredentialSource, CredentialKeeper],
         version: ServerVersion | None,
         ask_again: Callable[[], Awaitable[ServerVersion]],
     ) -> NextStart | None:
         """Serve the health pages at once. Schedule as soon as the API server responds, until `stop` is set."""
         effective = self._loader.provisional()
-        endpoints = await Endpoints.open(self._options, keepers, metrics=AuthMetrics(self._registry))
+        election = effective.config.leader_election
+        if election.leader_elect:
+            session.judge_by_lease(lease_path(election.resource_namespace, election.resource_name))
+        account = CallerAccount.of_lease(election.resource_namespace, election.resource_name)
+        metrics = AuthMetrics(self._registry)
+        endpoints = await Endpoints.open(self._options, keepers, caller_account=account, metrics=metrics)
         health = self._health(effective.config)
         if endpoints is not None:
             await endpoints.start(health_pages(health))
@@ -259,7 +269,6 @@ class _App:
                 self._registry,
                 self._client_metrics,
                 session,
-                election_session,
                 files=self._files,
                 server=version.release,
             )
@@ -279,6 +288,7 @@ class _App:
                 session=session,
                 ask_again=ask_again,
                 clock=SYSTEM_CLOCK,
+                clock_steps=self._clock_steps,
             )
             with batching(lambda: 0.0 if process.is_in_a_hurry else pause_for_s(session.latency_s)):
                 return await self._schedule(process, watch, background)

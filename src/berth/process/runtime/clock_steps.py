@@ -1,36 +1,102 @@
-"""Warns if the machine's clock is set while Berth runs.
+"""`SteadyClock`: the core's time, which follows the machine's clock without ever jumping.
 
-The core has one time for its timers, its time stamps and the ages of objects. That time must not jump, so it goes on
-from the clock's reading at the start.
+The core has one time for its timers, its time stamps and the ages of objects. If that time went back, backoffs would
+last too long, and if it stayed wrong, so would the ages of pods. So there are two ways to follow a step of the
+machine's clock:
+
+    step            example                             remedy
+    up to a minute  NTP; a live migration               run up to 10% faster or slower, until the difference is gone
+    larger          a wrong time zone; a suspended VM   restart within the process, which loses the reservations
+
+A restart waits until two checks agree on the machine's clock. If two time sources fight over that clock, a restart
+would be of no use. So from the fourth large step within a day on, the clock must first be stable for an hour.
 """
 
 import logging
+from collections import deque
 from typing import Final
 
-from berth.kube.clock import Clock, steady
+from msgspec.structs import replace
+
+from berth.kube.clock import Clock
 
 _LOG = logging.getLogger(__name__)
 
-_POLL_S: Final = 10.0  # so that the warning stands near its cause in the machine's logs
-_TOLERANCE_S: Final = 5.0  # the clocks of a cluster's machines may differ by so much anyway
+_LARGEST_SLEW_S: Final = 60.0  # takes ten minutes to correct, and is small beside minimum run times and deadlines
+_SLEW_S: Final = 1.0  # at most, for each check
+_SLEW_PERIOD_S: Final = 10.0  # so a timer is off by at most 10%
+_PROMPT_STEPS: Final = 3  # a wrong setting, its correction, and one to spare
+_DAY_S: Final = 24 * 3600.0
+_UNSTABLE_WAIT_S: Final = 3600.0  # longer than the 1024 s after which NTP steps a clock again
 
 
-async def report_clock_steps(clock: Clock) -> None:
-    """Log each step of the wall clock once, until cancelled."""
-    own = steady(clock)
-    reported_s = 0.0
-    while True:
-        await clock.sleep(_POLL_S)
-        behind_s = (clock.wall_ns() - own.wall_ns()) / 1e9
-        if abs(behind_s - reported_s) <= _TOLERANCE_S:
-            continue
-        reported_s = behind_s
-        if abs(behind_s) <= _TOLERANCE_S:
-            _LOG.info("the machine's clock agrees with Berth's time again")
+class StepHistory:
+    """The times of the latest large steps, on the monotonic clock. The history outlives restarts."""
+
+    def __init__(self) -> None:
+        self._times_s = deque[float](maxlen=_PROMPT_STEPS + 1)
+
+    def add(self, now_s: float) -> None:
+        self._times_s.append(now_s)
+
+    @property
+    def is_unstable(self) -> bool:
+        """True if the latest step was one too many within a day."""
+        return len(self._times_s) > _PROMPT_STEPS and self._times_s[-1] - self._times_s[0] < _DAY_S
+
+    def has_settled(self, now_s: float) -> bool:
+        return not self.is_unstable or now_s - self._times_s[-1] >= _UNSTABLE_WAIT_S
+
+
+class SteadyClock:
+    """A wall time that starts at the machine's, and never jumps. Call `check` every ten seconds.
+
+    Attributes:
+        clock: the machine's clock, with this wall time.
+        needs_restart: True if the last check found a large difference that is going to stay.
+    """
+
+    def __init__(self, machine: Clock) -> None:
+        self.clock = replace(machine, wall_ns=self._wall_ns)
+        self.needs_restart = False
+        self._machine = machine
+        self._checked_s = machine.monotonic()
+        self._checked_ns = machine.wall_ns()
+        self._slew_s = 0.0  # the correction since the last check
+        self._step_s = 0.0  # the difference at the last check, if it was large
+
+    def check(self, history: StepHistory) -> None:
+        """Compare with the machine's clock. Begin to correct a small difference, and add a large step to *history*."""
+        now_s = self._machine.monotonic()
+        self._checked_ns = self._wall_ns_at(now_s)
+        self._checked_s = now_s
+        behind_s = (self._machine.wall_ns() - self._checked_ns) / 1e9
+        self.needs_restart = False
+        if abs(behind_s) <= _LARGEST_SLEW_S:
+            self._slew_s = max(-_SLEW_S, min(behind_s, _SLEW_S))
+            self._step_s = 0.0
+            return
+        if abs(behind_s - self._step_s) > _SLEW_S:
+            history.add(now_s)
+            _log_step(behind_s, is_unstable=history.is_unstable)
         else:
-            _LOG.warning(
-                "the machine's clock was set, and Berth's time is %.0f s %s it; restart Berth to correct its time "
-                "stamps and the ages of pods",
-                abs(behind_s),
-                "behind" if behind_s > 0 else "ahead of",
-            )
+            self.needs_restart = history.has_settled(now_s)
+        self._slew_s = 0.0
+        self._step_s = behind_s
+
+    def _wall_ns(self) -> int:
+        return self._wall_ns_at(self._machine.monotonic())
+
+    def _wall_ns_at(self, now_s: float) -> int:
+        passed_s = now_s - self._checked_s
+        slewed_s = self._slew_s * (passed_s / _SLEW_PERIOD_S if passed_s < _SLEW_PERIOD_S else 1.0)
+        return self._checked_ns + round((passed_s + slewed_s) * 1e9)
+
+
+def _log_step(behind_s: float, *, is_unstable: bool) -> None:
+    _LOG.warning(
+        "the machine's clock was set, and Berth's time is %.0f s %s it; Berth takes the new time %s",
+        abs(behind_s),
+        "behind" if behind_s > 0 else "ahead of",
+        "once the clock has been stable for an hour" if is_unstable else "in a moment",
+    )

@@ -42,7 +42,7 @@ def check_buildable(effective: EffectiveConfig) -> None:
     Raises:
         ConfigError: the configuration is invalid.
     """
-    Scheduler(effective.config, effective.row, effective.features, registry=registry_of(effective))
+    Scheduler(effective.config, effective.features, registry=registry_of(effective))
 
 
 def registry_of(effective: EffectiveConfig) -> PluginRegistry:

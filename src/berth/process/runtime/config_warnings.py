@@ -66,8 +66,6 @@ def _warnings(path: str, spec: KubeSchedulerProfile, profile: Profile) -> Iterat
         if entry.name not in spec.enabled_names():
             text = f"{entry.name} is not enabled, so its arguments have no effect"
             yield _warning(f"{path}.pluginConfig[{index}].name", text, closest(entry.name, profile.plugins))
-    for name in profile.absent:
-        yield _warning(path, f"Berth has no plugin {name}, and places pods without it")
 
 
 def _disabled_at(spec: KubeSchedulerProfile, name: str) -> str:

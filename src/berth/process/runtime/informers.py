@@ -34,14 +34,13 @@ _DISCOVERY_FIRST_S: Final = 0.4  # short, because an API server that has just st
 _DISCOVERY_CAP_S: Final = 2.0  # short, because scheduling waits for discovery
 _STARTING_S: Final = 60.0  # longest wait for a starting API server; then its incomplete discovery has to do
 _DISCOVER_AGAIN_S: Final = 5.0  # while a custom resource is not installed; its pods wait this long after it is
-_CATCH_UP_S: Final = 30.0  # time for new lists; one kind that keeps failing must not leave the cluster without a leader
+_CATCH_UP_S: Final = 5.0  # a replica with a fresh view takes the lease within this time, if there is one
 _CATCH_UP_POLL_S: Final = 0.01  # adds no noticeable delay to a takeover
-_SAME_OUTAGE_S: Final = 10.0  # a stopping server rejects new watches, while the pod watch may stay open this long
 _AUDIT_AT_ONCE: Final = 500  # objects that are compared before other tasks run
 # The only kind that kube-scheduler has begun to read by default within the versions that Berth serves.
 _WITHOUT_TAINT_RULES: Final = (
     "the role of a kube-scheduler before 1.37 lacks this right; "
-    "add it, or let Berth ignore DeviceTaintRules with --emulated-version=1.36"
+    "add it, or let Berth ignore DeviceTaintRules with --emulated-version=1.36 and their feature gates off"
 )
 
 
@@ -52,32 +51,40 @@ class NotListedError(Exception):
 class Informers:
     """Lists and watches each kind that the core needs, with one reflector per kind.
 
-    *take* passes an event to the scheduler.
+    *take* passes an event to the scheduler. *set_stale* gets the stale kinds, at once whenever they change.
 
     Attributes:
         pods: the reflector of pods.
         synced: True once the core has all first lists.
+        stale: the kinds that were interrupted, and are not proven fresh yet. Forbidden and absent ones are left out.
     """
 
     def __init__(
-        self, session: Api, scheduler: Scheduler, take: Callable[[CoreEvent], None], left_out: LeftOut, clock: Clock
+        self,
+        session: Api,
+        scheduler: Scheduler,
+        take: Callable[[CoreEvent], None],
+        set_stale: Callable[[frozenset[Kind[Any]]], None],
+        left_out: LeftOut,
+        clock: Clock,
     ) -> None:
         self._session = session
         self._scheduler = scheduler
         self._take = take
+        self._set_stale = set_stale
+        self.stale: frozenset[Kind[Any]] = frozenset()
         self._left_out = left_out
         self._clock = clock
         self._warnings = RepeatedWarnings(_LOG, monotonic=clock.monotonic)
         self._wanted = asyncio.Event()
         self._discovered = asyncio.Event()
-        self._interruption = asyncio.Event()
         self._reflectors: dict[Kind[Any], Reflector[Any]] = {}
         self._group = asyncio.TaskGroup()
         self._tasks: dict[Kind[Any], asyncio.Task[None]] = {}
         self._unserved: set[Kind[Any]] = set()
         self._is_discovery_stale = False
         self._problem = ""  # the last failed request
-        self._nodes, self.pods = self._add(NODE), self._add(POD)
+        self._nodes, self.pods = self._add(NODE, NODE.watched_path), self._add(POD, POD.watched_path)
         self.synced = False
         self._keeps_raw_json = False
         self._choose_decoders(raw_json=scheduler.needs_raw_json)
@@ -111,6 +118,7 @@ class Informers:
             reflector = self._reflectors.pop(kind)
             await end(self._tasks.pop(kind))
             await reflector.clear()
+        self._report_stale()
 
     def _choose_decoders(self, *, raw_json: bool) -> None:
         if raw_json != self._keeps_raw_json:
@@ -153,44 +161,21 @@ class Informers:
         self.synced = True
         _LOG.info("synced: %d nodes, %d pods", len(self._nodes.store), len(self.pods.store))
 
-    @property
-    def is_interrupted(self) -> bool:
-        """True if the watch of nodes or pods was interrupted after the first lists, and has not caught up."""
-        return self.synced and (self._nodes.is_interrupted or self.pods.is_interrupted)
-
-    @property
-    def has_working_watch(self) -> bool:
-        """True if the watch of nodes or that of pods works."""
-        return not (self._nodes.is_interrupted and self.pods.is_interrupted)
-
-    def others_working_before_outage(self) -> list[Reflector[Any]]:
-        """At the start of an outage, return the reflectors worth waiting for, besides those of nodes and pods."""
-        others = []
-        for kind, reflector in self._reflectors.items():
-            is_forbidden_or_gone = reflector.is_interrupted and not reflector.is_behind
-            if kind not in (NODE, POD) and not is_forbidden_or_gone and reflector.interrupted_for_s < _SAME_OUTAGE_S:
-                others.append(reflector)
-        return others
-
-    async def wait_interrupted(self) -> None:
-        """Wait until `is_interrupted` is True."""
-        while not self.is_interrupted:
-            self._interruption.clear()
-            await self._interruption.wait()
-
-    def retry_now(self) -> None:
-        """Retry the failed watches at once, because the API server is known to respond."""
-        for reflector in self._reflectors.values():
-            reflector.retry_now()
+    def _report_stale(self) -> None:
+        stale = frozenset(kind for kind, reflector in self._reflectors.items() if reflector.is_stale)
+        if stale != self.stale:
+            self.stale = stale
+            self._set_stale(stale)
 
     async def catch_up(self) -> None:
-        """Retry the failed watches at once, and wait for a limited time until all are current."""
-        self.retry_now()
+        """Before a takeover, retry the failed watches, and leave the lease to a fresher replica for a moment.
+
+        A stale kind holds its pods in any case. As the leader, this replica can tell them why they wait.
+        """
+        for reflector in self._reflectors.values():
+            reflector.retry_now()
         until_s = self._clock.monotonic() + _CATCH_UP_S
-        while behind := [kind.plural for kind, reflector in self._reflectors.items() if reflector.is_behind]:
-            if self._clock.monotonic() >= until_s:
-                _LOG.warning("going on with an old view of %s: no watch after %g s", ", ".join(behind), _CATCH_UP_S)
-                return
+        while self.stale & {NODE, POD} and self._clock.monotonic() < until_s:
             await self._clock.sleep(_CATCH_UP_POLL_S)
 
     async def audit(self, period_s: float) -> None:
@@ -219,22 +204,21 @@ class Informers:
         for reflector in [self._reflectors[kind] for kind in kinds]:
             await reflector.wait_synced()
 
-    def _add(self, kind: Kind[Any]) -> Reflector[Any]:
+    def _add(self, kind: Kind[Any], path: str) -> Reflector[Any]:
         self._reflectors[kind] = Reflector(
             self._session,
             ListWatch(
-                path=kind.watched_path,
+                path=path,
                 kind=kind.type,
                 field_selector=kind.field_selector,
                 is_optional=bool(kind.if_forbidden),
-                is_urgent=kind in (NODE, POD),
             ),
             _Handler(kind, self._take),
             clock=self._clock,
             on_left_out=self._left_out,
             on_problem=partial(self._read_failed, kind),
             on_recovery=self._warnings.recovered,
-            on_interruption=self._interruption.set,
+            on_freshness=self._report_stale,
         )
         return self._reflectors[kind]
 
@@ -274,10 +258,10 @@ class Informers:
         discovery = await self._discover(missing)
         served = []
         for kind in missing:
-            if discovery.serves(kind.group_version, kind.plural):
+            if as_served := kind.as_served(discovery.serves):
                 served.append(kind)
                 if kind not in self._reflectors:  # a reload and a repeated discovery may overlap
-                    self._tasks[kind] = self._group.create_task(self._add(kind).run())
+                    self._tasks[kind] = self._group.create_task(self._add(kind, as_served.watched_path).run())
             elif kind not in self._unserved:
                 effect = "it is read once it is installed" if kind.may_come_later else "plugins ignore such objects"
                 _LOG.warning("the API server does not serve %s: %s", kind.name, effect)
@@ -292,11 +276,12 @@ class Informers:
         backoff = Backoff(initial_s=_DISCOVERY_FIRST_S, cap_s=_DISCOVERY_CAP_S, clock=self._clock)
         patient_until_s = math.inf
         is_ready = False
+        versions = tuple(dict.fromkeys(version for kind in kinds for version in kind.group_versions))
         while True:
             try:
-                found = await discover(self._session, tuple(dict.fromkeys(kind.group_version for kind in kinds)))
+                found = await discover(self._session, versions)
                 patient_until_s = min(patient_until_s, self._clock.monotonic() + _STARTING_S)
-                if is_ready or all(found.serves(kind.group_version, kind.plural) for kind in kinds):
+                if is_ready or all(kind.as_served(found.serves) for kind in kinds):
                     return found
                 if self._clock.monotonic() >= patient_until_s:
                     return found

@@ -1,17 +1,34 @@
 """Keeps a binding that an outage has interrupted from reaching a node that has become unsuitable meanwhile.
 
-A binding is *interrupted* if `OutagePause` begins during its binding cycle, or if its POST gets no answer or a server
-error. It waits until the pause has ended, and its node is checked again before each POST. If the node still passes, the
-binding continues, so the pod loses only the time of the pause.
+A binding is *interrupted* if a kind that its pod needs becomes stale during its binding cycle, or if its POST gets no
+answer or a server error. It waits until the kind is fresh, and its node and its queue's limit are checked again before
+each POST. If they still pass, the binding continues, so the pod loses only the time of the interruption.
 
-A gang's members neither wait nor are checked, because the gang would stay partially bound if one of them were requeued.
+The members of a gang are interrupted together. While none of them is bound, one member that fails its check releases
+them all. Later, only that member is requeued, and the gang is completed on another node. The core does not know the
+gangs that a Permit plugin forms, so their pods are checked one by one.
 """
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Sequence
 
 from berth.api.meta import PodUid
-from berth.core.scheduler import Scheduler
+from berth.core.batch.quotas.quotas import quotas_of
+from berth.core.cluster.cache import Cluster
+from berth.core.cluster.jobs.group import Group
+from berth.core.scheduler import AssumedPod, Scheduler
+
+
+class _Unit:
+    """The interrupted placements of one pod, or of the members of the gang *root*.
+
+    Attributes:
+        verdict: why all members are released, or "" if they passed together. None until the gang is checked.
+    """
+
+    def __init__(self, root: Group | None, placements: Sequence[AssumedPod]) -> None:
+        self.root = root
+        self.placements = {each.info.uid: each for each in placements}
+        self.verdict: str | None = None
 
 
 class InterruptedBindings:
@@ -19,41 +36,77 @@ class InterruptedBindings:
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
-        self._placements = {each.info.uid: each for each in scheduler.placements}  # none at the start
-        self._is_paused = False
+        self._units: dict[PodUid, _Unit] = {}
+        self._held: set[PodUid] = set()
 
-    @contextmanager
-    def paused(self) -> Iterator[None]:
-        """Mark the running binding cycles as interrupted, and delay their requests until the end of the block."""
-        self._mark(lambda _uid: True)
-        self._is_paused = True
-        try:
-            yield
-        finally:
-            self._is_paused = False
+    def hold_for_stale_kinds(self) -> None:
+        """Mark the binding cycles that need a stale kind as interrupted, and delay only their requests."""
+        stale = self._scheduler.stale
+        self._held = set()
+        for unit in self._running_units() if stale.since_s else ():
+            if stale.needed_by([each.info for each in unit.placements.values()]):
+                self._mark(unit)
+                self._held.update(unit.placements)
 
     def add(self, uid: PodUid) -> None:
-        """Mark the binding cycle of one pod as interrupted."""
-        self._mark(lambda each: each == uid)
+        """Mark the binding cycle of one pod as interrupted, and those of its gang."""
+        for unit in self._running_units():
+            if uid in unit.placements:
+                self._mark(unit)
 
-    def _mark(self, is_selected: Callable[[PodUid], bool]) -> None:
+    def _running_units(self) -> list[_Unit]:
         cluster = self._scheduler.dry_runs().cluster
+        gangs: dict[Group | None, list[AssumedPod]] = {}
         for each in self._scheduler.placements:
-            if is_selected(each.info.uid) and not each.may_be_in_gang(cluster):
-                self._placements[each.info.uid] = each
+            gangs.setdefault(each.gang(cluster), []).append(each)
+        singles = [_Unit(None, [each]) for each in gangs.pop(None, ())]
+        return singles + [_Unit(root, members) for root, members in gangs.items()]
+
+    def _mark(self, unit: _Unit) -> None:
+        for uid, placement in unit.placements.items():
+            known = self._units.get(uid)
+            is_released = known and known.verdict and known.placements[uid] is placement
+            if not is_released:  # other members have given up their nodes already
+                self._units[uid] = unit
 
     def must_wait(self, uid: PodUid) -> bool:
-        return self._is_paused and uid in self._placements
+        return uid in self._held
 
     def recheck_node(self, uid: PodUid) -> str:
         """Return why the pod's interrupted binding must not be sent any more, or "" if it may be sent."""
-        placement = self._placements.get(uid)
-        if placement is None or placement not in self._scheduler.placements:  # a requeued pod has a new placement
+        unit = self._units.get(uid)
+        if unit is None or unit.placements[uid] not in self._scheduler.placements:  # a requeued pod has a new placement
             return ""
         dry_runs = self._scheduler.dry_runs()
         with dry_runs.asking():
-            return placement.recheck_node(dry_runs.cluster)
+            if unit.root is not None and unit.verdict is None:  # once, or a gang would cost the square of its size
+                unit.verdict = self._recheck_gang(dry_runs.cluster, unit.root, unit)
+            return _recheck(dry_runs.cluster, unit.placements[uid]) or unit.verdict or ""
+
+    def _recheck_gang(self, cluster: Cluster, root: Group, unit: _Unit) -> str:
+        """Return why all members of a gang must be released, or "" if the gang may go on or has a bound member."""
+        running = {uid: each for uid, each in unit.placements.items() if each in self._scheduler.placements}
+        scheduled = (pod.uid for group in cluster.groups.tree(root) for pod in group.scheduled_members())
+        if not all(uid in running and cluster.is_assumed(uid) for uid in scheduled):
+            return ""
+        for each in sorted(running.values(), key=lambda each: each.info.key):
+            if message := _recheck(cluster, each):
+                return f"released with its pod group, because for {each.info.pod.metadata.name}, {message}"
+            if (group := cluster.group_of(each.info.pod)) and group.missing:
+                return "released with its pod group, which fell below its minimum while the binding was interrupted"
+        return ""
 
     def forget_finished(self) -> None:
         running = self._scheduler.placements
-        self._placements = {uid: each for uid, each in self._placements.items() if each in running}
+        self._units = {uid: unit for uid, unit in self._units.items() if unit.placements[uid] in running}
+
+
+def _recheck(cluster: Cluster, placement: AssumedPod) -> str:
+    return placement.recheck_node(cluster) or _recheck_quota(cluster, placement)
+
+
+def _recheck_quota(cluster: Cluster, placement: AssumedPod) -> str:
+    quotas = quotas_of(cluster)
+    uid = placement.info.uid
+    excess = quotas.limits.exceeded_by_placed(uid) if quotas.is_on and cluster.is_assumed(uid) else None
+    return f"a quota became too low while the binding was interrupted: {excess.numbers}" if excess else ""

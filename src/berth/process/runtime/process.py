@@ -29,14 +29,13 @@ from berth.process.metrics.process_metrics import register_build, register_regis
 from berth.process.metrics.scheduler_metrics import SchedulerMetrics
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.asyncio_tasks import end
-from berth.process.runtime.clock_steps import report_clock_steps
+from berth.process.runtime.clock_steps import SteadyClock
 from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.config_loading import registry_of
 from berth.process.runtime.failing_watches import report_failing_watches
 from berth.process.runtime.ignored_objects import LeftOut
 from berth.process.runtime.informers import Informers
 from berth.process.runtime.leadership import Leadership
-from berth.process.runtime.outage_pause import OutagePause
 from berth.process.runtime.rate_limit_warnings import Slowdowns
 from berth.process.runtime.reload import Reloader
 from berth.process.runtime.scheduler_loop import SchedulerLoop
@@ -70,7 +69,6 @@ class Process:
         registry: MetricRegistry,
         client_metrics: ClientMetrics,
         session: Api,
-        election_session: Api,
         clock: Clock = SYSTEM_CLOCK,
         *,
         files: ConfigFiles,
@@ -85,7 +83,7 @@ class Process:
         register_registrations(registry)
         self.started_s = clock.wall_ns() / 1e9
         self.scheduler = Scheduler(
-            config, row, features, _settings(options, clock), registry=registry_of(effective), observer=metrics
+            config, features, _settings(options, clock), registry=registry_of(effective), observer=metrics
         )
         metrics.watch_counts(self.scheduler.counts)
         metrics.watch_quotas(self.scheduler.dry_runs().quotas)
@@ -100,16 +98,16 @@ class Process:
         )
         self._has_election = config.leader_election.leader_elect
         self.leadership = Leadership(
-            config, election_session, self._recorder, client_metrics, clock, self._schedule, self._catch_up
+            config, session, self._recorder, client_metrics, clock, self._schedule, self._catch_up
         )
         self.leadership.slowed = lambda: self._slowdowns.latest
         writes = self._writes = ApiWrites(self._dispatcher, self._recorder, self.leadership.is_certain)
         self.decisions = _recent_decisions(writes, clock) if options.ui else None
-        self._loop = SchedulerLoop(self.scheduler, writes, clock)
+        self.steady_clock = SteadyClock(clock)
+        self._loop = SchedulerLoop(self.scheduler, writes, self.steady_clock.clock)
         self._past_use = UsageHistoryStore(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
-        self.informers = Informers(session, self.scheduler, self._loop.take, left_out, clock)
-        self._outage_pause = OutagePause(session, self.informers, self._loop, clock)
+        self.informers = Informers(session, self.scheduler, self._loop.take, self._loop.set_stale, left_out, clock)
         client_metrics.watch_informers(self.informers.failing_for_s)
         self.pod_resources = PodResources(
             self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
@@ -149,9 +147,9 @@ class Process:
         Raises:
             LeadershipLostError: another replica leads now.
         """
-        works = [self._recorder.run(), self.informers.run(), self._outage_pause.run(), report_clock_steps(self._clock)]
+        works = [self._recorder.run(), self.informers.run()]
         works.append(report_unread_claims(self.scheduler, self.informers, self._writes, self._clock))
-        works.append(report_failing_watches(self.informers.failing_for_s, self.leadership.is_leader, self._clock))
+        works.append(report_failing_watches(self.informers, self.leadership.is_leader, self._clock))
         if period_s := self._options.self_audit_period.seconds:
             works.append(self.informers.audit(period_s))
         if self._files.can_change:
@@ -215,10 +213,6 @@ class Process:
         self._dispatcher.set_rate(connection.qps, connection.burst)
         self._recorder.set_rate(connection.qps, connection.burst)
         self._slowdowns.set_rate(connection.qps, connection.burst)
-        for name, profile in self.scheduler.profiles.items():
-            if profile.absent:
-                text = "profile %s: these plugins do not exist yet, pods are placed without them: %s"
-                _LOG.warning(text, name, ", ".join(profile.absent))
 
     def _write_waited(self, method: str, seconds: float) -> None:
         self._client_metrics.request_waited(method, seconds)

@@ -6,17 +6,18 @@ Source: k8s pkg/scheduler/scheduler.go, ``Run``.
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
 from functools import cached_property, partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from berth.core.cluster.stores.objects import Kind
 from berth.core.messages.core_events import (
     Answered,
     ConfigEvent,
     CoreEvent,
     Delayed,
+    KindsStale,
     ReconfigureStep,
     ScheduleOne,
     Stopping,
@@ -33,7 +34,7 @@ from berth.core.messages.instructions import (
     Write,
 )
 from berth.core.scheduler import Scheduler
-from berth.kube.clock import Clock, steady
+from berth.kube.clock import Clock
 from berth.process.runtime.api_writes import ApiWrites
 from berth.process.runtime.asyncio_tasks import end
 from berth.process.runtime.garbage_collection import freeze_if_grown
@@ -65,7 +66,7 @@ class SchedulerLoop:
         writes.must_binding_wait = self._interrupted.must_wait
         writes.recheck_node = self._interrupted.recheck_node
         writes.on_binding_interrupted = self._interrupted.add
-        self._clock = steady(clock)  # a clock that is set back must not prolong backoffs
+        self._clock = clock  # its wall time must not jump, or backoffs would change their length
         self._may_have_work = asyncio.Event()
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._extenders: ExtenderClient | None = None
@@ -102,16 +103,11 @@ class SchedulerLoop:
             if self._extenders is not None:
                 await self._extenders.close()
 
-    @contextmanager
-    def paused(self) -> Iterator[None]:
-        """Start no scheduling cycles within the block, and delay `InterruptedBindings`. Everything else continues."""
-        self._is_paused = True
-        try:
-            with self._interrupted.paused():
-                yield
-        finally:
-            self._is_paused = False
-            self._may_have_work.set()
+    def set_stale(self, kinds: frozenset[Kind[Any]]) -> None:
+        """From this call on, hold the pods that need one of *kinds*, whose watches may have missed changes."""
+        self._take_or_log(KindsStale(kinds))
+        self._is_paused = self._scheduler.stale.holds_all_pods  # cheaper than to hold each queued pod
+        self._interrupted.hold_for_stale_kinds()
 
     async def finish_groups(self, *, has_successor: bool = False) -> None:
         """Start no more scheduling cycles, and wait for the groups whose first binding has been sent."""

@@ -7,6 +7,8 @@ connection stays with one server, so a newer version counts only if many new con
     1.35       1.36             1.36, 1.36, 1.35     stays at 1.35
     1.35       1.36             1.36, all of them    follows 1.36
     1.36       1.35                                  follows 1.35
+
+A large step of the machine's clock leads to the same restart.
 """
 
 import logging
@@ -25,6 +27,7 @@ from berth.kube.clock import Clock
 from berth.kube.discovery import ServerVersion, server_version
 from berth.kube.errors import KubeError
 from berth.kube.session import Api
+from berth.process.runtime.clock_steps import StepHistory
 from berth.process.runtime.config_files import ConfigFiles
 from berth.process.runtime.config_loading import check_buildable, check_extenders, load_config
 from berth.process.runtime.process import Process
@@ -32,19 +35,20 @@ from berth.process.runtime.reload import as_config_error, in_thread
 
 _LOG = logging.getLogger(__name__)
 
-POLL_S: Final = 10.0  # an upgrade takes minutes, and the request is cheap
+POLL_S: Final = 10.0  # for the clock, and for the version after an outage
+_POLLS_PER_REQUEST: Final = 3  # an upgrade takes minutes, and an idle scheduler should be quiet
 SAMPLES: Final = 30  # new connections; they miss one old API server of three once in 190,000 times
 
 
 class NextStart(NamedTuple):
-    """A version of the cluster with other rules, and a configuration that is valid for it."""
+    """The version of the cluster for a restart, and a configuration that is valid for it."""
 
     version: ServerVersion
     loader: ConfigLoader
 
 
 class UpgradeWatch(msgspec.Struct, kw_only=True):
-    """Polls the API server's version for one running `Process`.
+    """Polls the API server's version and the machine's clock for one running `Process`.
 
     Attributes:
         version: the cluster's version, as last confirmed.
@@ -61,16 +65,23 @@ class UpgradeWatch(msgspec.Struct, kw_only=True):
     session: Api
     ask_again: Callable[[], Awaitable[ServerVersion]]
     clock: Clock
+    clock_steps: StepHistory
 
     async def next_start(self) -> NextStart:
-        """Wait until the cluster needs other rules, and flags and configuration are valid for them."""
+        """Wait until the cluster needs other rules or the clock was set, and flags and configuration are valid."""
         refused = None
+        polls = 0
         while True:
+            outages = self.session.outages
             await self.clock.sleep(POLL_S)
-            await self._poll()
+            polls += 1
+            if polls % _POLLS_PER_REQUEST == 0 or outages != self.session.outages:
+                await self._poll()
+            self.process.steady_clock.check(self.clock_steps)
             row, _ = resolve_version(self.options.emulated_version, self.version.release)
             attempt = (row.reference, self.files.digest)
-            if _same_rules(row, self.row) or attempt == refused:
+            is_due = self.process.steady_clock.needs_restart or not _same_rules(row, self.row)
+            if not is_due or attempt == refused:
                 continue
             try:
                 loader = await in_thread(self._load)
@@ -112,7 +123,10 @@ class UpgradeWatch(msgspec.Struct, kw_only=True):
         return loader
 
     def _refuse(self, row: VersionRow, error: ConfigError) -> None:
-        message = f"still deciding as Kubernetes {self.row.minor}, because {row.minor} refuses the configuration"
+        if _same_rules(row, self.row):
+            message = "keeping the old time, because a restart would fail on the configuration"
+        else:
+            message = f"still deciding as Kubernetes {self.row.minor}, because {row.minor} refuses the configuration"
         for line in str(error).splitlines():
             _LOG.error("%s: %s", message, line)
         if self.process.leadership.is_leader():

@@ -9,6 +9,7 @@ from berth.api.json_objects import JsonObject, items, parse_time, replaced, sect
 from berth.api.node import Node
 from berth.api.pod import Pod
 from berth.api.quantity import QuantityError
+from berth.api.short_lists import short_list
 from berth.api.storage import BIND_COMPLETED
 from berth.simulated.apiserver.kinds.kind_defaults import COMPLETE
 from berth.simulated.apiserver.kinds.quantities import canonical
@@ -27,7 +28,6 @@ from berth.simulated.worlds.workloads import SIMULATED_WORKLOADS
 _STRUCTS: Final[dict[str, type[Pod | Node]]] = {"Pod": Pod, "Node": Node}
 _THE_DEFAULT: Final = "for claims that name none, so these get no volume"
 _END_YEAR: Final = 3000  # virtual time may repeatedly advance by a deletion's delay, and Python's dates end in 9999
-_MAX_NAMES_PER_NOTE: Final = 3  # so that a note fits on one line
 # The order in which manifests are applied. Dependencies come before their users. Unlisted kinds have rank 1.
 _ORDER: Final = {
     **dict.fromkeys(("Namespace", "PriorityClass", "StorageClass", "ResourceClaimTemplate"), 0),
@@ -174,9 +174,8 @@ def note_gaps(server: SimulatedApiServer, snapshot: Snapshot) -> None:
     if snapshot.has_unread_devices:
         missing.pop("ResourceClaim", None)
     for kind, names in missing.items():
-        more = f" and {len(names) - _MAX_NAMES_PER_NOTE} more" if len(names) > _MAX_NAMES_PER_NOTE else ""
         effect = ", so new nodes lack these pods" if kind == "DaemonSet" else ""
-        server.note(f"No source has the {kind} {', '.join(list(names)[:_MAX_NAMES_PER_NOTE])}{more}{effect}.")
+        server.note(f"No source has the {kind} {short_list(list(names))}{effect}.")
 
 
 def _dependencies(server: SimulatedApiServer, pod: JsonObject) -> Iterator[Id]:

@@ -117,7 +117,6 @@ class SimulatedScheduler:
         owners.of_kube_scheduler = effective.profiles_of_kube_scheduler
         self.scheduler = Scheduler(
             replace(config, extenders=tuple(replace(each, **_NO_VERBS) for each in config.extenders)),
-            effective.row,
             effective.features,
             SchedulerSettings(seed=seed),
             registry={**IN_TREE, **effective.user_plugins},

@@ -3,7 +3,7 @@
 from berth.contrib.daemon_set_room.plugin import DaemonSetRoom
 from berth.core.cluster.columns import Rows
 from berth.core.scheduling.dry_run_verdicts import Verdicts
-from berth.tools.explain.formatting import Viewer, listed
+from berth.tools.explain.formatting import Viewer, listed, plural
 from berth.v1 import Pod
 
 
@@ -22,4 +22,4 @@ def awaited_daemon_sets(verdicts: Verdicts, plugin_name: str, rows: Rows, viewer
     others = " and of others" if len(names) < len(daemons) else ""
     if len(daemons) == 1:
         return f"the pod of the DaemonSet {names[0]}"
-    return f"the pods of the DaemonSet{'s' * (len(names) > 1)} {listed(names)}{others}"
+    return f"the pods of the {plural(len(names), 'DaemonSet')} {listed(names)}{others}"

@@ -24,6 +24,7 @@ from berth.core.cluster.cache import Cluster
 from berth.core.cluster.stores.kinds import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS
 from berth.core.cluster.table.volumes import claims_of
 from berth.core.dry_runs import DryRunScheduler
+from berth.core.plugins.dynamic_resources.cel import is_unsupported
 from berth.core.plugins.dynamic_resources.claims import generated_names
 from berth.core.plugins.helpers.csi_migration import BY_NAME
 from berth.tools.explain.document import Fact
@@ -294,3 +295,11 @@ def device_claims(dry_runs: DryRunScheduler, pod: Pod) -> Iterator[tuple[Fact, s
             yield Fact(name, f"allocated, {counted(len(allocation.devices.results), 'device')}"), ""
         else:
             yield Fact(name, "not allocated, waits for its pod"), ""
+
+
+def advice_on_selector(error: str) -> str:
+    """Return advice if the *error* of an attempt is about a device selector that Berth cannot run, or else ""."""
+    if not is_unsupported(error):
+        return ""
+    lack = "if the API server accepts it, it is valid, and Berth lacks a feature that it needs"
+    return f"correct the selector; {lack}, so write it in a simpler way, or send the pod to kube-scheduler"

@@ -21,7 +21,7 @@ from berth.core.dry_runs import DryRunScheduler
 from berth.core.plugins.node_resources.shortages import ManyNodes
 from berth.tools.explain.cause_kinds import is_too_full
 from berth.tools.explain.filter_rejections import Obstacle
-from berth.tools.explain.formatting import Viewer, its_group, short_amount_text
+from berth.tools.explain.formatting import Viewer, its_group, plural, short_amount_text
 from berth.tools.explain.idle_devices import idle_text
 from berth.tools.explain.last_attempt import PREEMPTION_IS_OFF
 from berth.tools.explain.network_facts import hard_limits
@@ -110,7 +110,7 @@ def _with_cordoned_nodes(dry_runs: DryRunScheduler, pod: Pod, obstacle: Obstacle
         if usable < needed <= usable + sum(amounts[row] for row in cordoned):
             nodes = f"{viewer.nodes(list(map(table.name, cordoned)))} {'is' if len(cordoned) == 1 else 'are'}"
             if viewer.sees_nodes:  # a sentence that began with a node's name would capitalize that name
-                nodes = f"{'node' if len(cordoned) == 1 else 'nodes'} {nodes}"
+                nodes = f"{plural(len(cordoned), 'node')} {nodes}"
             left = f"only {usable}" if usable else "none"
             need = _need_text(dry_runs, pod, resource, needed, subject="the pod")  # "it" would mean the node
             clause = f"{nodes} cordoned; {need}, and the other nodes have {left} free"

@@ -249,7 +249,7 @@ class Obstacles:
             clause += f"; node {condition}"
         more = tuple(filter(None, [taint_words.near_miss(first, self._pod.pod.spec.tolerations[:_MOST_READ])]))
         because = Because("taint", subject=text)
-        return Obstacle(because, clause, meaning.advice, meaning.detail or text, more=more, is_dedicated=is_dedicated)
+        return Obstacle(because, clause, meaning.advice, text, more=more, is_dedicated=is_dedicated)
 
     def _label(self, rows: Rows, nodes: Share) -> Obstacle:
         required = self._pod.required_node_affinity

@@ -10,6 +10,7 @@ from berth.api.node import Taint
 from berth.api.pod import Pod
 from berth.api.requests import CPU, quantity_text
 from berth.api.selectors import Requirement, Selector
+from berth.api.short_lists import short_list
 from berth.core.cluster.jobs.group import Group
 
 OTHER_TEAM: Final = "another team's pod"
@@ -71,14 +72,19 @@ def its_group(group: Group) -> str:
 
 
 def counted(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+    return f"{count} {plural(count, noun)}"
+
+
+def plural(count: int, noun: str) -> str:
+    """Return the form of a regular *noun* for *count* things, without the number."""
+    return noun if count == 1 else f"{noun}s"
 
 
 def listed(words: Iterable[str], joint: str = "and") -> str:
     """Join words to a list such as ``a, b and c``. A long list is cut short, and ends like ``and 7 more``."""
     words = list(words)
     if len(words) > _MOST_LISTED + 1:
-        words[_MOST_LISTED:] = [f"{len(words) - _MOST_LISTED} more"]
+        return short_list(words, _MOST_LISTED, joint)
     return f"{', '.join(words[:-1])} {joint} {words[-1]}" if len(words) > 1 else "".join(words)
 
 

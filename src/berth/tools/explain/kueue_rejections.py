@@ -5,10 +5,9 @@ The module quotes Kueue's own messages, and does not recompute Kueue's quota dec
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from berth.api.json_objects import rfc3339
+from berth.api.json_objects import rfc3339_at
 from berth.api.kueue import GROUP, POD_GROUP_SIZE_ANNOTATION, QUEUE_LABEL, ClusterQueue, LocalQueue, Workload
 from berth.api.meta import ObjectMeta
 from berth.api.pod import Pod
@@ -48,7 +47,7 @@ class KueueRejections:
 
     def __init__(self, source: Snapshot, all_of: AllOf) -> None:
         self.objects = KueueObjects(source.kueue, all_of)
-        self._now = rfc3339(datetime.fromtimestamp(source.now_s, UTC))
+        self._now = rfc3339_at(source.now_s)
 
     def of(self, meta: ObjectMeta) -> KueueRejection:
         """Return why Kueue has not admitted the suspended job or gated pod with the metadata *meta*."""

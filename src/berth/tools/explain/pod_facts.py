@@ -2,9 +2,8 @@
 
 import math
 from collections.abc import Iterator
-from datetime import UTC, datetime
 
-from berth.api.json_objects import parse_time, rfc3339
+from berth.api.json_objects import parse_time, rfc3339_at
 from berth.api.pod import Pod
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.reservations.victim_policy import Preemptor
@@ -60,7 +59,7 @@ def _requeue_events(dry_runs: DryRunScheduler, entry: QueueEntry, profile: str) 
 
 
 def _time_text(time_s: float) -> str:
-    return rfc3339(datetime.fromtimestamp(time_s, UTC)) if math.isfinite(time_s) else ""
+    return rfc3339_at(time_s) if math.isfinite(time_s) else ""
 
 
 def _seconds(text: str | None, default_s: float) -> float:

@@ -14,7 +14,7 @@ from berth.api.pod import Pod
 from berth.api.temporary_taints import is_startup_taint
 from berth.api.tolerations import DO_NOT_SCHEDULE, Tolerations
 from berth.tools.explain.component_messages import NETWORK_POD, OF_NETWORK
-from berth.tools.explain.formatting import listed, taint_text, workload_of
+from berth.tools.explain.formatting import listed, plural, taint_text, workload_of
 
 _CLOUD_CONTROLLER: Final = re.compile(r"cloud-(controller|provider|node-manager)|\b(ccm|cpi)\b")
 _CILIUM: Final = re.compile(r"(^| )cilium(-agent|-operator)?( |$)")
@@ -37,7 +37,7 @@ def own_taints(pod: Pod, nodes: Iterable[Node]) -> list[Taint]:
 def clause_and_advice(taints: Iterable[Taint]) -> tuple[str, str]:
     """Return the cause and the advice for a pod or DaemonSet that does not tolerate its own *taints*."""
     texts = dict.fromkeys(map(taint_text, taints))
-    named = f"the taint{'s' * (len(texts) > 1)} {listed(texts)}"
+    named = f"the {plural(len(texts), 'taint')} {listed(texts)}"
     return f"it does not tolerate {named}, which its own component has to remove", f"tolerate {named}"
 
 

@@ -30,7 +30,7 @@ from berth.tools.records import lines
 from berth.tools.records.lines import KINDS, AssumedLine, Line, ObjectLine
 
 DIGEST_ANNOTATION: Final = "berth.dev/other-annotations"
-_PRESERVED_ANNOTATIONS: Final = frozenset(
+PRESERVED_ANNOTATIONS: Final = frozenset(
     {
         storage.BIND_COMPLETED,
         storage.BOUND_BY_CONTROLLER,
@@ -120,7 +120,7 @@ class LineEncoder:
     def metadata(self, meta: ObjectMeta) -> ObjectMeta:
         """Return the metadata with the annotations that Berth reads, and one digest in place of all others."""
         annotations = meta.annotations
-        preserved = {key: value for key, value in annotations.items() if key in _PRESERVED_ANNOTATIONS}
+        preserved = {key: value for key, value in annotations.items() if key in PRESERVED_ANNOTATIONS}
         if others := [pair for pair in annotations.items() if pair[0] not in preserved]:
             preserved[DIGEST_ANNOTATION] = blake2b(_encode(sorted(others)), digest_size=8, key=self._key).hexdigest()
         return replace(meta, annotations=preserved)

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, rfc3339, section
+from berth.api.json_objects import JsonObject, rfc3339_at, section
 from berth.api.meta import Condition
 from berth.api.placeholders import is_placeholder
 from berth.api.pod import Pod
@@ -227,7 +227,7 @@ class _State:
         status = replace(pod.status, nominated_node_name=nominated)
         if placed is None or not placed.node:
             return replace(pod, status=status)
-        since = rfc3339(datetime.fromtimestamp(placed.t, UTC)) if placed.t else None
+        since = rfc3339_at(placed.t) if placed.t else None
         status = replace(
             status, conditions=(Condition(type="PodScheduled", status="True", last_transition_time=since),)
         )

@@ -17,6 +17,7 @@ import zstandard
 from berth.simulated.worlds.snapshot import InputError
 from berth.tools.records.encoding import decode_line
 from berth.tools.records.lines import Header, Line, StateEnd
+from berth.tools.records.migrations import migrated_line
 
 _NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{6}Z\.jsonl\.zst")
 _NAME_FORMAT: Final = "%Y%m%dT%H%M%S.%fZ.jsonl.zst"
@@ -47,13 +48,16 @@ class RecordingFile(NamedTuple):
     def lines(self) -> Iterator[tuple[int, Line]]:
         """Yield each line's number and decoded value, starting with a `Header`. Raises `RecordingError`."""
         number = 1
+        header = None
         has_state = False
         try:
             with Path(self.place).open("rb") if self.data is None else io.BytesIO(self.data) as file:
                 for text in _whole_lines(file):
-                    line = decode_line(text)
+                    line = decode_line(migrated_line(text, header) if header else text)
                     if isinstance(line, Header) != (number == 1):
                         raise RecordingError(f'{self.place}:{number}: only the first line must have the key "v"')
+                    if isinstance(line, Header):
+                        header = line
                     has_state = has_state or isinstance(line, StateEnd)
                     yield number, line
                     number += 1

@@ -9,17 +9,18 @@ from operator import attrgetter
 from typing import Final, NamedTuple
 
 from berth import __version__
+from berth.api.short_lists import short_list
 from berth.core.config.effective import EffectiveConfig
 from berth.core.config.versions import notes_on_version
 from berth.core.scheduler import NotReplayableError
 from berth.tools.records.lines import KINDS, DecisionLine, Header
+from berth.tools.records.migrations import migration_notes
 from berth.tools.records.point_in_time import time_text
 from berth.tools.records.recording_files import IncompleteStateError, RecordingFile
 from berth.tools.records.replay_scheduler import ReplayScheduler
 
 _EFFECT: Final = attrgetter("out", "node", "nodes", "victims", "gets")
 _DETAILS: Final = attrgetter("fits", "best", "score", "message")
-_MAX_NAMES: Final = 3  # names in a list, so that a sentence stays short
 
 
 class OtherDecision(NamedTuple):
@@ -118,7 +119,7 @@ class Replay:
 
 
 def _caveats(header: Header, effective: EffectiveConfig, replayer: ReplayScheduler) -> list[str]:
-    notes = list(notes_on_version(header.server, effective.row.minor))
+    notes = [*notes_on_version(header.server, effective.row.minor), *migration_notes(header)]
     enabled = {name for profile in effective.config.profiles for name in profile.enabled_names()}
     if header.gap:
         notes.append(f"The recording has a gap of {header.gap} lines before {time_text(header.t)}.")
@@ -169,9 +170,7 @@ def _details(line: DecisionLine) -> str:
 
 
 def some_names(names: Sequence[str]) -> str:
-    return ", ".join(map(_short, names[:_MAX_NAMES])) + (
-        f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
-    )
+    return short_list([_short(name) for name in names])
 
 
 def _short(key: str) -> str:

@@ -32,7 +32,6 @@ class ReplayScheduler:
         observer.stopwatch = lambda: time.process_time() / _TIME_FACTOR
         self.scheduler = Scheduler(
             effective.config,
-            effective.row,
             effective.features,
             SchedulerSettings(seed=header.seed),
             registry={**IN_TREE, **effective.user_plugins},

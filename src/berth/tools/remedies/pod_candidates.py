@@ -21,6 +21,7 @@ from berth.tools.explain.formatting import (
     amount_like,
     domain_noun,
     platform_condition,
+    plural,
     quantity_like,
     resource_text,
     taint_text,
@@ -80,7 +81,7 @@ def candidates_before_filters(dry_runs: DryRunScheduler, pod: Pod) -> Iterator[C
     """
     gates = [each.name for each in pod.spec.scheduling_gates]
     if gates and not has_kueue_gate(pod):  # without that gate, the pod would evade Kueue's quota
-        text = f"remove the gate{'s' * (len(gates) > 1)} {', '.join(gates)}"
+        text = f"remove the {plural(len(gates), 'gate')} {', '.join(gates)}"
         edit = partial(with_spec, patch={"schedulingGates": None})
         change = Change(text, "owner of the gate", {"gate": 1}, {"gates": gates}, edit)
         yield Candidate("gate", "gate", lambda _: change)

@@ -10,7 +10,7 @@ from berth.api.selectors import IN
 from berth.core.cluster.table.volumes import claims_of
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.claim_facts import NO_PROVISIONER
-from berth.tools.explain.formatting import counted, listed, names_one_node
+from berth.tools.explain.formatting import counted, listed, names_one_node, plural
 from berth.tools.explain.kinds import RemedyKind
 from berth.tools.remedies.changes import OPERATOR, YOU, Candidate, Change, pod_candidate
 from berth.tools.remedies.closest_nodes import Rejection, waiting_members
@@ -90,7 +90,7 @@ def _new_claims(namespace: str, names: Sequence[str], storage_class: str, _size:
     spec |= {"storageClassName": storage_class} if storage_class else {}
     head = {"apiVersion": "v1", "kind": _CLAIM}
     claims = tuple({**head, "metadata": {"name": name, "namespace": namespace}, "spec": spec} for name in names)
-    text = f"create the empty claim{'s' * (len(names) > 1)} {', '.join(names)}, for example with {_CLAIM_SIZE}"
+    text = f"create the empty {plural(len(names), 'claim')} {', '.join(names)}, for example with {_CLAIM_SIZE}"
     text += f" of the class {storage_class}" if storage_class else ""
     data = {"claims": list(names), **({"storageClassName": storage_class} if storage_class else {})}
     return Change(text, YOU, {"claim": len(names)}, data, created=claims)

@@ -304,6 +304,4 @@ def _with_default_profiles(effective: EffectiveConfig, scheduler_names: Iterable
 
 
 def _scheduler(effective: EffectiveConfig) -> Scheduler:
-    return Scheduler(
-        effective.config, effective.row, effective.features, registry={**IN_TREE, **effective.user_plugins}
-    )
+    return Scheduler(effective.config, effective.features, registry={**IN_TREE, **effective.user_plugins})

@@ -9,7 +9,7 @@ Read the modules in this order:
 1. `scenario` has the requested changes, and `results` has the output, whose JSON fields are a public format.
 2. `scenario_run` runs one scenario. `simulation`, the entry point, does so for each configuration.
 3. `delayed_arrivals`, `history` and `table_jobs` prepare workloads that arrive and finish over time.
-4. `utilization_and_waits` measures such runs, using `device_time`, `job_waits`, `job_times` and `teams`.
+4. `utilization_and_waits` measures such runs, using `device_time`, `job_times`, `job_statistics` and `teams`.
 
 Most other modules compute one section of the result. `sizing` implements `berth size` on top of `scenario_run`.
 

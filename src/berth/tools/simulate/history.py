@@ -8,12 +8,11 @@ the export has none of its pods.
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import UTC, datetime
 from typing import Final
 
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, items, parse_time, replaced, rfc3339, section, without
+from berth.api.json_objects import JsonObject, items, parse_time, replaced, rfc3339_at, section, without
 from berth.simulated.controllers.pods import belongs_to_node, phase
 from berth.simulated.controllers.state import controller_of
 from berth.simulated.worlds.simulated_api_server import ROLLED_OUT
@@ -64,7 +63,7 @@ def as_history(snapshot: Snapshot, *, groups_for_owners: bool = False) -> Snapsh
             if obj["kind"] == "Pod":
                 gangs.count(objects[-1])
     objects = [gangs.with_reachable_minimum(dependencies.reset_group_status(obj)) for obj in objects]
-    notes = [f"The history begins at {rfc3339(datetime.fromtimestamp(start_s, UTC))}."]
+    notes = [f"The history begins at {rfc3339_at(start_s)}."]
     notes += [f"--history left out what has no start or no end: {listed(unknown)}."] if unknown else []
     notes += dependencies.notes()
     notes += gangs.notes()

@@ -12,7 +12,7 @@ own. This grouping ignores the scheduler's configuration, so that runs are compa
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -21,8 +21,7 @@ from berth.api.pod import Pod
 from berth.core.cluster.jobs.custom_group_apis import custom_names
 from berth.simulated.worlds.simulated_cluster import JobFailure, PodEvent
 from berth.tools.simulate.device_time import Devices, Submitter
-from berth.tools.simulate.job_waits import DIGITS, percentiles
-from berth.tools.simulate.results import JobEnds
+from berth.tools.simulate.results import DIGITS
 
 _Span = tuple[float, float]
 
@@ -138,13 +137,6 @@ class JobTimes:
                     to_end_s=round(until_s - job.since_s, DIGITS),
                     lost_s=_length_s([*waits, *destroyed]),
                 )
-
-
-def ends_of(jobs: Sequence[WholeJob]) -> JobEnds:
-    lost_s = round(sum(job.lost_s for job in jobs), DIGITS)
-    times_s = percentiles(job.to_end_s for job in jobs)
-    failed = sum(job.has_failed for job in jobs)
-    return JobEnds(sum(job.has_ended for job in jobs), sum(job.never_starts for job in jobs), *times_s, lost_s, failed)
 
 
 def _job_key(pod: Pod) -> str:

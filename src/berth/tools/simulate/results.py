@@ -1,7 +1,7 @@
 """`Simulation`: the result of `berth simulate`. `-o json` prints it, and the other outputs are views of it.
 
 Amounts are milli-cores for CPU and whole units otherwise. Pods and workloads are named `namespace/name`. Times are
-seconds since the start. A field changes its meaning only together with `Simulation.version`.
+seconds since the start. A field is removed, or changes its meaning, only together with `Simulation.version`.
 """
 
 from typing import Final
@@ -9,6 +9,8 @@ from typing import Final
 import msgspec
 
 from berth.tools.explain.queues import TeamQueue
+
+DIGITS: Final = 3  # decimal places of reported times and device fractions
 
 
 class _Result(msgspec.Struct, frozen=True, rename="camel"):
@@ -172,8 +174,7 @@ class MeanUse(_Result, frozen=True):
 class WaitsOfSize(_Result, frozen=True):
     """Wait statistics for the gangs, Jobs and single pods in the size bucket that ends at *amount* of *resource*.
 
-    *dropped* jobs timed out while pending. The percentiles cover only started jobs, except in the total waits of
-    `OverTime` and `TeamResult`, which cover all jobs.
+    *dropped* jobs timed out while pending. The percentiles cover all jobs, also those that have not started.
     """
 
     resource: str
@@ -246,15 +247,12 @@ class TeamDevices(_Result, frozen=True):
 class TeamResult(_Result, frozen=True):
     """One team's results. A pod's team is its tenant queue, or else its queue annotation, or else its namespace.
 
-    *waits* include the time in which a job waits for pods that it creates later, such as Spark's executors.
-    The total waits also include waits after evictions, as in `OverTime`. *ends* has the jobs' turnaround times.
+    The total waits are counted as in `OverTime`. *ends* has the jobs' turnaround times.
     """
 
     team: str
     devices: list[TeamDevices]
     evicted_pods: int
-    waits: AllWaits
-    sizes: list[WaitsOfSize]
     total_waits: AllWaits = _NO_WAITS
     total_waits_by_size: list[WaitsOfSize] = []
     ends: JobEnds = _NO_ENDS
@@ -263,20 +261,14 @@ class TeamResult(_Result, frozen=True):
 class OverTime(_Result, frozen=True):
     """The utilization and job statistics of a run in which pods arrive, finish or time out.
 
-    *waits* and *sizes* measure the time until a job's initial pods are bound. The two fields with late members add the
-    time in which the job waits for pods that it creates later, such as Spark's executors.
-
-    The total waits are all the time in which any pod of a job has no node, also after evictions. They include the wait
-    so far of jobs that have not started. A job that runs at the start counts only if it waits or fails later.
+    The total waits are all the time in which any pod of a job has no node, also after evictions, and also for pods that
+    the job creates later, such as Spark's executors. They include the wait so far of jobs that have not started. A job
+    that runs at the start counts only if it waits or fails later.
     """
 
     resources: list[MeanUse]
     samples: list[Sample]
-    sizes: list[WaitsOfSize]
     first_refusal: Refusal | None
-    waits: AllWaits | None = None
-    waits_with_late_members: AllWaits | None = None
-    sizes_with_late_members: list[WaitsOfSize] = []
     teams: list[TeamResult] = []
     total_waits: AllWaits = _NO_WAITS
     total_waits_by_size: list[WaitsOfSize] = []
@@ -379,7 +371,7 @@ class Simulation(_Result, frozen=True, kw_only=True):
         begins_at: the date of the start, if `--history` or a CSV file of jobs has dates.
     """
 
-    version: int = 1
+    version: int = 2
     kubernetes: str
     seed: int
     runs: list[RunResult]

@@ -19,10 +19,10 @@ from berth.core.batch.quotas.summary import summarize
 from berth.simulated.worlds.simulated_cluster import SimulatedCluster
 from berth.tools.explain.formatting import natural
 from berth.tools.simulate.device_time import Submitter, UsedTime
-from berth.tools.simulate.job_times import WholeJob, ends_of
-from berth.tools.simulate.job_waits import DIGITS, JobWait, waits_of, waits_of_sizes
+from berth.tools.simulate.job_statistics import ends_of, waits_of, waits_of_sizes
+from berth.tools.simulate.job_times import WholeJob
 from berth.tools.simulate.owners import Owners
-from berth.tools.simulate.results import TeamDevices, TeamResult
+from berth.tools.simulate.results import DIGITS, TeamDevices, TeamResult
 
 _HOUR_S: Final = 3600
 
@@ -36,7 +36,6 @@ class Period(NamedTuple):
 
 class _Team(NamedTuple):
     times: list[UsedTime]
-    waits: list[JobWait]
     whole: list[WholeJob]
 
 
@@ -63,21 +62,20 @@ class Teams:
     def results(
         self,
         times: Mapping[Submitter, UsedTime],
-        waits: Iterable[JobWait],
         whole: Iterable[WholeJob],
         period: Period,
         queues: Mapping[str, str],
     ) -> Iterator[TeamResult]:
         """Yield the device usage and wait statistics of each team, for the reporting *period*.
 
-        *times* has the device usage, *waits* each job's wait to start, and *whole* its times including evictions. A
-        team is listed if it has jobs, device usage or evictions, or if it is a leaf queue with guaranteed devices.
+        *times* has the device usage, and *whole* has each job's times including evictions. A team is listed if it has
+        jobs, device usage or evictions, or if it is a leaf queue with guaranteed devices.
 
         *queues* maps workloads to their tenant queues under other scheduler configurations. A workload without a queue
         in this run is reported under that queue, so that the runs can be compared.
         """
         guarantees = self._guarantees()
-        teams = defaultdict[str, _Team](lambda: _Team([], [], []), {name: _Team([], [], []) for name in guarantees})
+        teams = defaultdict[str, _Team](lambda: _Team([], []), {name: _Team([], []) for name in guarantees})
 
         def team_of(submitter: Submitter) -> _Team:
             return teams[queues.get(submitter.workload, submitter.team)]
@@ -85,8 +83,6 @@ class Teams:
         for submitter, time in times.items():
             if time.changes or time.evicted:
                 team_of(submitter).times.append(time)
-        for job_wait in waits:
-            team_of(job_wait.submitter).waits.append(job_wait)
         for whole_job in whole:
             team_of(whole_job.submitter).whole.append(whole_job)
         for name in sorted(teams, key=natural):
@@ -120,8 +116,6 @@ def _result(name: str, team: _Team, guarantee: Mapping[str, int], period: Period
         team=name,
         devices=[_devices(kind, team.times, guarantee.get(kind), period) for kind in sorted({*used, *guarantee})],
         evicted_pods=sum(time.evicted for time in team.times),
-        waits=waits_of(team.waits),
-        sizes=waits_of_sizes(team.waits),
         total_waits=waits_of(team.whole),
         total_waits_by_size=waits_of_sizes(team.whole),
         ends=ends_of(team.whole),

@@ -16,11 +16,11 @@ from berth.api.requests import CPU, MEMORY, is_extended
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.simulated.worlds.core_link import decoded
 from berth.simulated.worlds.simulated_cluster import PodEvent, SimulatedCluster
-from berth.tools.simulate.device_time import Devices, DeviceTime, Submitter
+from berth.tools.simulate.device_time import Devices, DeviceTime
 from berth.tools.simulate.device_use import DeviceUse
-from berth.tools.simulate.job_times import JobTimes, ends_of
-from berth.tools.simulate.job_waits import DIGITS, JobWaits, waits_of, waits_of_sizes
-from berth.tools.simulate.results import MeanUse, OverTime, Refusal, Sample
+from berth.tools.simulate.job_statistics import ends_of, waits_of, waits_of_sizes
+from berth.tools.simulate.job_times import JobTimes
+from berth.tools.simulate.results import DIGITS, MeanUse, OverTime, Refusal, Sample
 from berth.tools.simulate.teams import Period, Teams, is_quota_alias
 
 
@@ -37,7 +37,6 @@ class TimeMeter:
         self._devices = DeviceUse(world)
         self._read = len(world.history)
         self._nodes = 0
-        self._jobs = JobWaits()
         self._waiting: dict[str, list[str]] = {}  # by pod, the kinds of devices that it asks for
         self._wanted = Counter[str]()  # waiting pods, by kind of device
         self._wanted_by_dropped = set[str]()
@@ -93,19 +92,13 @@ class TimeMeter:
         names = dict.fromkeys(name for each in samples for name in each.capacity)
         end_s = self._start_s + elapsed_s
         resources = [_mean_use(name, samples, spans_s if elapsed_s else [1.0], self._time, end_s) for name in names]
-        jobs = self._jobs.jobs()
-        with_late = self._jobs.whole_jobs()
         whole = list(self._job_times.jobs(end_s, self._world.failures))
         period = Period(self._start_s, elapsed_s)
         return OverTime(
             resources=resources,
             samples=samples,
-            sizes=waits_of_sizes(jobs),
             first_refusal=self._first_rejection,
-            waits=waits_of(jobs),
-            waits_with_late_members=waits_of(with_late),
-            sizes_with_late_members=waits_of_sizes(with_late),
-            teams=list(self.teams.results(self._time.by_submitter, with_late, whole, period, queues)),
+            teams=list(self.teams.results(self._time.by_submitter, whole, period, queues)),
             total_waits=waits_of(whole),
             total_waits_by_size=waits_of_sizes(whole),
             ends=ends_of(whole),
@@ -140,28 +133,24 @@ class TimeMeter:
         self._job_times.take(event)
         if event.what == "created" and not event.node:
             self._created(event)
-        elif event.what == "finished":
-            self._jobs.finished(event)
         elif event.what in ("bound", "dropped", "gone") and event.pod in self._waiting:
             devices = self._waiting.pop(event.pod)
             self._wanted.subtract(devices)
             if event.what == "dropped":
                 self._wanted_by_dropped.update(devices)
-            self._jobs.stopped_waiting(event)
 
     def _created(self, event: PodEvent) -> None:
         obj = self._world.get("Pod", *event.pod.split("/", 1))
         if obj is None or event.pod in self._waiting:
             return
         pod: Pod = decoded(obj, Pod)
-        submitter, demand, claimed = self._note_pod(event, pod, obj)
+        demand, claimed = self._note_pod(event, pod, obj)
         kinds = {*demand, *(driver for each in claimed.values() for driver in each)} - {CPU}
         self._waiting[event.pod] = list(kinds)
         self._wanted.update(kinds)
-        self._jobs.created(event, pod, self._world.cluster.group_of(pod), submitter, demand, claimed)
 
-    def _note_pod(self, event: PodEvent, pod: Pod, obj: JsonObject) -> tuple[Submitter, Devices, dict[str, Devices]]:
-        """Start tracking a pod. Return its team, its CPU and extended resource requests, and its DRA devices."""
+    def _note_pod(self, event: PodEvent, pod: Pod, obj: JsonObject) -> tuple[Devices, dict[str, Devices]]:
+        """Start tracking a pod. Return its CPU and extended resource requests, and its DRA devices."""
         submitter = self.teams.submitter_of(pod)
         requests = self._world.cluster.info(pod).asked
         devices = _devices_in(requests)
@@ -170,7 +159,7 @@ class TimeMeter:
         demand = {CPU: requests.get(CPU, 0), **devices}
         by_driver = {name: _without_quota_aliases(each) for name, each in claimed.items()}
         self._job_times.note_pod(event, pod, submitter, demand, by_driver)
-        return submitter, demand, by_driver
+        return demand, by_driver
 
 
 def _without_quota_aliases(devices: Devices) -> Devices:

@@ -9,14 +9,13 @@ import re
 import unicodedata
 from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 from zlib import crc32
 
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.json_objects import JsonObject, replaced, rfc3339
+from berth.api.json_objects import JsonObject, replaced, rfc3339_at
 from berth.api.volcano import QUEUE_ANNOTATION
 from berth.simulated.worlds.snapshot import InputError, Snapshot, title_of
 from berth.simulated.worlds.time_annotations import ARRIVES_AFTER, CHECKPOINTS_EVERY, RUNS_FOR, annotated_s
@@ -304,6 +303,6 @@ def _notes_on_timeline(timeline: _Timeline, name: str, values: TableValues) -> I
         yield f"Left out {counted(len(errors), 'row')} that cannot be read. {errors[0]}."
     if timeline.begins_s is not None:
         ends = timeline.begins_s, max(each.arrival_s for each in timeline.finished.values())
-        first, last = (rfc3339(datetime.fromtimestamp(each, UTC)) for each in ends)
+        first, last = (rfc3339_at(each) for each in ends)
         zones = " Its dates have no time zone, so they are read as UTC." if values.lacks_zones else ""
         yield f"{name} has {counted(len(timeline.finished), 'job')}, with arrivals from {first} to {last}.{zones}"

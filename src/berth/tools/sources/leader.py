@@ -1,20 +1,20 @@
 """Finds the leading scheduler replica through its Lease, and queries its HTTPS endpoints by port forwarding.
 
-The user's token is sent to the leader's pod. Many accounts may write Leases, so the pod's namespace always comes from
-the user, never from the Lease. The Lease pins the certificate's digest, which keeps the token from reaching another
-program on the same port, such as kube-scheduler.
+Many accounts may write Leases, so the pod that a Lease names is not trusted. It gets a caller token or sees a client
+certificate, and can use neither anywhere else. The pod's namespace always comes from the user, never from the Lease.
 
-An audience-bound token would be safer, but only service accounts can get one. ``kubectl port-forward`` is not used,
-because it would open a port for all local users.
+``kubectl port-forward`` is not used, because it would open a port for all local users.
 """
 
 import asyncio
 import re
+import time
 from http import HTTPStatus
 from typing import Final, TypeVar
 
 import msgspec
 
+from berth.kube.caller_tokens import LIFETIME_S, CallerAccount, audiences_of, own_user, request_token
 from berth.kube.errors import ApiError, ForbiddenError, KubeError, NotFoundError, error_from_response
 from berth.kube.leases import CONTACT_ANNOTATION, Contact, Lease
 from berth.kube.session import ApiSession
@@ -26,6 +26,7 @@ SYSTEM: Final = "kube-system"
 _NAME: Final = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?")
 _TIMEOUT_S: Final = 15.0  # includes port forwarding; beyond this, listing from the API server is faster
 _DUMP_TIMEOUT_S: Final = 70.0  # a little longer than the minute after which the leader itself gives up
+_TOKEN_REUSE_S: Final = LIFETIME_S / 2  # leaves time for the slowest request
 
 
 class NoLeaderError(KubeError):
@@ -40,12 +41,22 @@ class _LeaseList(msgspec.Struct):
     items: list[Lease] = []
 
 
+class _KeptToken:
+    """The last caller token. `berth ui` asks every second, and a new token costs four requests to the API server."""
+
+    def __init__(self) -> None:
+        self.token = ""
+        self.renew_at_s = 0.0  # by the wall clock, which also runs while a laptop sleeps
+
+
 class Leader(msgspec.Struct, frozen=True):
     """A client for the scheduler replica that holds the Lease. The replica's pod must be in *namespace*."""
 
     session: ApiSession
     namespace: str
     contact: Contact
+    account: CallerAccount
+    _kept: _KeptToken = msgspec.field(default_factory=_KeptToken)
 
     @property
     def name(self) -> str:
@@ -57,10 +68,11 @@ class Leader(msgspec.Struct, frozen=True):
         Raises:
             NoLeaderError: the leader cannot be reached, or rejects the request.
         """
-        self._check_credentials()
         try:
             async with asyncio.timeout(timeout_s):
-                response = await self._forward(path)
+                response = await self._forward(path, await self._caller_token())
+        except NoLeaderError:
+            raise
         except TimeoutError:
             raise NoLeaderError(f"{self.name} did not answer within {timeout_s:g} s") from None
         except ForbiddenError:
@@ -70,10 +82,10 @@ class Leader(msgspec.Struct, frozen=True):
         except ApiError as error:
             raise NoLeaderError(f"port forwarding to {self.name} failed: {error}") from error
         except KubeError as error:
-            hint = ", or does not accept your client certificate" if self.session.credentials.cert_pem else ""
+            hint = ", or does not accept your client certificate" if self._shows_certificate else ""
             raise NoLeaderError(f"{self.name} cannot be reached{hint}: {error}") from error
         if response.status == HTTPStatus.UNAUTHORIZED:
-            raise NoLeaderError(f"{self.name} does not accept your credentials")
+            raise NoLeaderError(f"{self.name} does not accept your credentials; its log has the reason")
         if response.status != HTTPStatus.OK:
             raise NoLeaderError(f"{self.name} says: {error_from_response(response.status, response.body).message}")
         return response.body
@@ -88,19 +100,42 @@ class Leader(msgspec.Struct, frozen=True):
     async def dump(self) -> bytes:
         return await self.get("/dump", _DUMP_TIMEOUT_S)
 
-    def _check_credentials(self) -> None:
+    @property
+    def _shows_certificate(self) -> bool:
+        """True if the user has a client certificate. With ``--as``, the certificate would name the wrong user."""
         credentials = self.session.credentials
-        if credentials.impersonation:  # the answer would be for the real user
-            raise NoLeaderError("the scheduler's port does not support impersonation (--as)")
-        if not credentials.cert_pem and not credentials.authorization.startswith("Bearer "):
-            raise NoLeaderError("the scheduler's port needs a token or a client certificate, and you have neither")
+        return bool(credentials.cert_pem) and not credentials.impersonation
 
-    async def _forward(self, path: str) -> HttpResponse:
+    async def _caller_token(self) -> str:
+        """Return a token that names the user to this leader alone, or nothing if a client certificate does that."""
+        if self._shows_certificate:
+            return ""
+        if time.time() >= self._kept.renew_at_s:
+            self._kept.token = await self._new_token()
+            self._kept.renew_at_s = time.time() + _TOKEN_REUSE_S
+        return self._kept.token
+
+    async def _new_token(self) -> str:
+        try:
+            user = await own_user(self.session)
+        except (KubeError, msgspec.DecodeError) as error:
+            raise NoLeaderError(f"the API server does not tell who you are: {error}") from error
+        try:
+            return await request_token(self.session, self.account, audiences_of(self.contact.certificate_sha256, user))
+        except ForbiddenError:
+            raise NoLeaderError(f"you may not create tokens of the service account {self.account}") from None
+        except NotFoundError:
+            advice = "see docs/operate/leader-access.md"
+            raise NoLeaderError(f"there is no service account {self.account}; {advice}") from None
+        except (KubeError, msgspec.DecodeError) as error:
+            raise NoLeaderError(f"the service account {self.account} gave no token: {error}") from error
+
+    async def _forward(self, path: str, caller_token: str) -> HttpResponse:
         from berth.kube.port_forward import get_from_pod  # noqa: PLC0415 - aiohttp is slow to import
 
         pods = f"/api/v1/namespaces/{self.namespace}/pods"
         host = _host_of(self.contact)
-        request = self.contact.port, self.contact.certificate_sha256, path
+        request = self.contact.port, self.contact.certificate_sha256, path, caller_token
         try:
             return await get_from_pod(self.session, f"{pods}/{host}", *request)
         except (NotFoundError, ForbiddenError):  # a static pod has the host name of its node
@@ -116,20 +151,21 @@ async def find_leader(session: ApiSession, namespace: str = SYSTEM, scheduler_na
     """
     if not _NAME.fullmatch(namespace):
         raise NoLeaderError(f"--leader-namespace: {namespace!r} is not the name of a namespace")
-    found = await _contacts(session, namespace)
+    found = await _leaders(session, namespace, namespace)
     if not found and namespace != SYSTEM:  # where Berth replaces kube-scheduler, it uses kube-scheduler's Lease
-        found = await _contacts(session, SYSTEM)
-    found = [each for each in found if scheduler_name in ("", *each.scheduler_names)]
+        found = await _leaders(session, SYSTEM, namespace)
+    found = [each for each in found if scheduler_name in ("", *each.contact.scheduler_names)]
     if not found:
         profile = f' with the profile "{scheduler_name}"' if scheduler_name else ""
         raise NotInstalledError(f"no Berth{profile} holds a Lease in {namespace} that names an HTTPS port")
     if len(found) > 1:
-        names = ", ".join(sorted(name for each in found for name in each.scheduler_names))
+        names = ", ".join(sorted(name for each in found for name in each.contact.scheduler_names))
         raise NoLeaderError(f"{len(found)} schedulers lead in {namespace}; choose with --scheduler-name: {names}")
-    return Leader(session, namespace, found[0])
+    return found[0]
 
 
-async def _contacts(session: ApiSession, namespace: str) -> list[Contact]:
+async def _leaders(session: ApiSession, namespace: str, pod_namespace: str) -> list[Leader]:
+    """Return the leaders that the Leases in *namespace* name."""
     try:
         body = await session.request("GET", f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases")
         leases = msgspec.json.decode(body, type=_LeaseList).items
@@ -137,7 +173,11 @@ async def _contacts(session: ApiSession, namespace: str) -> list[Contact]:
         raise NoLeaderError(f"you may not list leases in {namespace}") from None
     except (ApiError, msgspec.DecodeError) as error:
         raise NoLeaderError(f"the leases in {namespace} cannot be read: {error}") from error
-    return [contact for lease in leases if (contact := _contact_of(lease))]
+    return [
+        Leader(session, pod_namespace, contact, CallerAccount.of_lease(namespace, lease.metadata["name"]))
+        for lease in leases
+        if (contact := _contact_of(lease))
+    ]
 
 
 def _contact_of(lease: Lease) -> Contact | None:

@@ -1,13 +1,15 @@
 """Converts the objects of `resource.k8s.io` from the versions that Kubernetes 1.32 and 1.33 serve.
 
 v1beta2 has the fields of v1. In v1beta1, a request has no ``exactly``, and a device has its fields in ``basic``. The
-alpha versions of 1.30 and 1.31 allocate in other ways, and are not read.
+alpha versions of 1.30 and 1.31 allocate in other ways, and are not read. DeviceTaintRules are newer, and have the
+fields of v1 in each version.
 """
 
 from collections.abc import Callable
 from typing import Any, Final
 
 from berth.api.json_objects import JsonObject, without
+from berth.core.cluster.stores.kinds import DEVICE_TAINT_RULE
 from berth.simulated.worlds.skipped import Skipped
 
 GROUP: Final = "resource.k8s.io"
@@ -37,8 +39,9 @@ def skipped(obj: JsonObject) -> Skipped:
 
 
 def in_v1(obj: JsonObject) -> JsonObject:
-    """Convert a DRA object from v1beta1 or v1beta2 to v1. Return any other object unchanged."""
-    if obj["apiVersion"] not in _CONVERTIBLE:
+    """Convert a DRA object from an older version to v1. Return any other object unchanged."""
+    is_rule = obj["kind"] == DEVICE_TAINT_RULE.name
+    if obj["apiVersion"] not in (DEVICE_TAINT_RULE.older_versions if is_rule else _CONVERTIBLE):
         return obj
     if obj["apiVersion"] == _V1BETA1:
         match obj["kind"]:

@@ -291,7 +291,7 @@ class _Lists:
     async def _all(self, kind: Kind[Any], namespace: str) -> list[JsonObject]:
         """List a kind in the newest served API version, or return [] if none is served. Only DRA kinds have several."""
         has_early = kind.group_version == legacy_dra_versions.CURRENT_VERSION and kind.plural in _EARLY_PLURALS
-        versions = [kind.group_version]
+        versions = list(kind.group_versions)
         if has_early:
             versions += legacy_dra_versions.EARLY_VERSIONS
         for version in versions:

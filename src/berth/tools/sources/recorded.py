@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from berth.simulated.worlds.snapshot import Decided, PastDecision, PodMetrics, Snapshot, is_pod_metrics
 from berth.tools.records.lines import DecisionLine, Header
+from berth.tools.records.migrations import migrated_config, migration_notes
 from berth.tools.records.point_in_time import Moment, time_text
 
 _NO_LOCAL_DATA: Final = "Dumps and recordings do not show which pods have emptyDir or hostPath volumes."
@@ -18,7 +19,8 @@ def snapshot_of(moment: Moment, place: str) -> Snapshot:
     decisions = [each for line in moment.decisions for each in _by_pod(line)]
     objects = [each for each in moment.manifests if not is_pod_metrics(each)]  # metrics would slow the simulator down
     facts = replace(facts, metrics=PodMetrics(list(filter(is_pod_metrics, moment.manifests))))
-    return replace(facts, decisions=decisions, objects=objects, now_s=moment.now_s, notes=(_NO_LOCAL_DATA,))
+    notes = (*facts.notes, _NO_LOCAL_DATA)
+    return replace(facts, decisions=decisions, objects=objects, now_s=moment.now_s, notes=notes)
 
 
 def _by_pod(line: DecisionLine) -> Iterator[PastDecision]:
@@ -32,4 +34,6 @@ def _by_pod(line: DecisionLine) -> Iterator[PastDecision]:
 def scheduler_facts(header: Header, origin: str) -> Snapshot:
     """Return a snapshot with the version, configuration and seed of a recording's *header*, but no objects."""
     version = f"{header.minor}.{header.patch}"
-    return Snapshot((), header.t, version, header.config, header.gates, header.seed, origin, server=header.server)
+    config = migrated_config(header)
+    notes = migration_notes(header)
+    return Snapshot((), header.t, version, config, header.gates, header.seed, origin, server=header.server, notes=notes)

@@ -20,9 +20,9 @@ from berth.tools.sources.table_rows import (
     Cell,
     Column,
     Table,
-    decoded_text,
     requested_columns,
 )
+from berth.tools.sources.table_text import decoded
 
 # sacct's column titles for each field of a job, in lower case and in order of preference.
 _TITLES: Final = {
@@ -64,7 +64,8 @@ def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
 
     See `requested_columns` for *requested*.
     """
-    (header_line, titles), *records = _records(data, name)
+    text, notes = decoded(data, name)
+    (header_line, titles), *records = _records(text, name)
     columns = _columns(titles, requested, f"{name}:{header_line}")
     cells, shape_errors = _cells_by_line(records, titles, columns, name)
     jobs, job_errors = _jobs_by_line(cells)
@@ -80,7 +81,7 @@ def read_sacct(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
         has_titles=False,
         unknown=unknown,
         row_errors=[*shape_errors, *job_errors],
-        notes=() if has_whole_ids else (note,),
+        notes=notes if has_whole_ids else (*notes, note),
     )
 
 
@@ -174,13 +175,13 @@ def is_sacct(data: bytes) -> bool:
     The row needs a title for the job, such as JobID, and one for its resources, such as AllocTRES. A title such as
     ``cpu`` or ``memory`` marks an ordinary CSV table instead.
     """
-    _, header = next(_records(data[:_HEAD_BYTES], ""), (0, []))
+    _, header = next(_records(decoded(data[:_HEAD_BYTES]).text, ""), (0, []))
     titles = {title.lower() for title in header}
     return bool(titles & _JOB_TITLES and titles & _RESOURCE_TITLES) and _ORDINARY.isdisjoint(" ".join(titles).split())
 
 
-def _records(data: bytes, name: str) -> Iterator[tuple[int, list[str]]]:
-    lines = [(number, text) for number, text in enumerate(decoded_text(data).splitlines(), 1) if text.strip()]
+def _records(table: str, name: str) -> Iterator[tuple[int, list[str]]]:
+    lines = [(number, text) for number, text in enumerate(table.splitlines(), 1) if text.strip()]
     if not lines:
         return
     if len(lines) > 1 and _RULER.fullmatch(lines[1][1]):

@@ -1,4 +1,4 @@
-"""Parses a CSV table of jobs into columns and rows. Detects the encoding, the separator and the header row."""
+"""Parses a CSV table of jobs into columns and rows. Detects the separator and the header row."""
 
 import csv
 import io
@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from berth.api.documents import text_of
 from berth.simulated.worlds.snapshot import InputError
+from berth.tools.sources.table_text import decoded
 
 GPU: Final = "nvidia.com/gpu"
 TIMES: Final = ("arrival", "run time", "start", "end")
@@ -45,8 +46,6 @@ _NO_UNITS: Final = ("count", "number", "#", "each", "request", "requests", "requ
 # A column such as "CPU hours" is not a request.
 _USAGE_UNIT: Final = re.compile(r"^[shd]$|sec|min|hour|day|%", re.IGNORECASE)
 _SEPARATORS: Final = ",;\t|"
-_SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t]*(?=[\r\n])', re.IGNORECASE)
-_INVISIBLE: Final = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\x1a"))
 _HEAD_BYTES: Final = 8192  # the header must be within these, so that detection is fast for large files
 _MAX_TITLE_ROWS: Final = 20
 _SIGN_OF_MANIFESTS: Final = re.compile(r"""^\s*[{\[]|^[ -]*["']?(apiVersion|kind)["']?:""", re.MULTILINE)
@@ -104,10 +103,10 @@ def is_table(data: bytes, name: str) -> bool:
 
     A file whose start looks like YAML or JSON manifests is never a table.
     """
-    head = decoded_text(data[:_HEAD_BYTES])
-    if _SIGN_OF_MANIFESTS.search(head):
+    head = data[:_HEAD_BYTES]
+    if _SIGN_OF_MANIFESTS.search(text_of(head)):
         return False
-    return name.lower().removesuffix(".gz").endswith(_SUFFIXES) or _header(head) is not None
+    return name.lower().removesuffix(".gz").endswith(_SUFFIXES) or _header(decoded(head).text) is not None
 
 
 def read_table(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES) -> Table:
@@ -115,7 +114,7 @@ def read_table(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
 
     See `requested_columns` for *requested*.
     """
-    text = decoded_text(data)
+    text, notes = decoded(data, name)
     if (header := _header(text[:_HEAD_BYTES])) is None:
         first = next((each for each in text.splitlines() if each.strip()), "")
         rule = "want a header that names the columns, such as arrival,run time,cpu,memory"
@@ -143,7 +142,7 @@ def read_table(data: bytes, name: str, requested: Mapping[str, str] = NO_TITLES)
         untitled = (each.number for each, cell in zip(columns, cells, strict=False) if cell and not each.title)
         unknown |= {number: f"column {number}, which has no title" for number in untitled}
         rows[line] = {each.meaning: Cell(cells[each.number - 1], each, f"{name}:{line}") for each in known.values()}
-    return Table(separator, known, rows, header_line, has_titles, list(unknown.values()))
+    return Table(separator, known, rows, header_line, has_titles, list(unknown.values()), notes=notes)
 
 
 def requested_columns(requested: Mapping[str, str], titles: Sequence[str], place: str) -> dict[str, Column]:
@@ -175,16 +174,6 @@ def _match_rank(wanted: str, title: str) -> int:
 def _name_and_unit(title: str) -> tuple[str, str]:
     found = _UNIT_IN_BRACKETS.fullmatch(title) or _UNIT_AS_WORD.fullmatch(title)
     return (found[1], found[2]) if found else (title, "")
-
-
-def decoded_text(data: bytes) -> str:
-    """Decode a CSV file as UTF-8 or UTF-16, or else as Windows-1252, which Excel uses in Western locales."""
-    text = text_of(data)
-    if "\ufffd" in text[:-1] and b"\0" not in data:  # the head of a file may end within a character
-        text = data.decode("cp1252", "replace")
-    if found := _SEPARATOR_LINE.match(text):  # the header shows the separator too
-        text = text[found.end() :]
-    return text.translate(_INVISIBLE)
 
 
 def _tidy(cell: str) -> str:

@@ -168,7 +168,8 @@ class SavedPage(_Document, frozen=True):
     """The data that ``-o html`` embeds in a self-contained web page.
 
     *runs* has one cluster state, or one per simulated configuration. *opened* is the pod to show initially. A
-    simulation has *results*, and its text report as *summary*.
+    simulation has *results*, and its text report as *summary*. The page of one pod has no *runs*: *opened* is the pod's
+    name, and *summary* is the text of its answer.
     """
 
     runs: Sequence[SavedRun]

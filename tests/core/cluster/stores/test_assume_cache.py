@@ -144,3 +144,13 @@ def test_listeners_get_the_old_and_the_new_object() -> None:
     objects.put(PERSISTENT_VOLUME, theirs)
     objects.remove(PERSISTENT_VOLUME, "pv")
     assert heard == [(None, volume), (volume, ours), (ours, volume), (volume, ours), (ours, theirs), (theirs, None)]
+
+
+def test_a_restore_of_etcd_ends_the_assumption() -> None:
+    objects, cache = a_cache(changed(a_volume("pv"), version="8"))
+    written = changed(a_volume("pv"), version="9")
+    cache.assume(written)
+    objects.put(PERSISTENT_VOLUME, written)
+    restored = changed(a_volume("pv"), version="5")
+    objects.put(PERSISTENT_VOLUME, restored)
+    assert cache.get("pv") is restored

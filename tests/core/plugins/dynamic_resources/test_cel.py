@@ -236,6 +236,12 @@ AFFORDABLE = {
     "a pattern with counts": f"device.attributes.d0.a0.matches('{UUID}')",
     "a list of patterns": r"['a\\d+', 'b{2}', 'c'].exists(p, device.attributes.d0.a0.matches(p))",
     "a pattern from an attribute": "device.driver.matches('^' + device.attributes.d0.a0 + '$')",
+    "two hundred UUIDs in one pattern": (
+        f"device.attributes.d0.a0.matches('^({'|'.join(f'{n**3:08x}-1b7d-4c3e-9a11-{n:012x}' for n in range(200))})$')"
+    ),
+    "a pattern with repeated groups, on all names": (
+        "device.attributes.d0.exists(n, n.matches('^([a-f]){8}-([a-f]){4}-([a-f]){12}$'))"
+    ),
     "a thousand names": f"device.attributes.d0.a0 in {[f'n{n}' for n in range(1000)]}",
     "hundreds of comparisons": " || ".join(f'device.attributes["d0"].a0 == "{n}"' for n in range(250)),
     "a chain of text functions": (

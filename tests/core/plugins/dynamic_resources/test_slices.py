@@ -13,6 +13,9 @@ from testkit.builders.storage import with_objects
 from berth.api.affinity import NodeSelector
 from berth.api.dra import (
     Device,
+    DeviceClass,
+    DeviceClassSpec,
+    DeviceSelector,
     DeviceTaintRule,
     DeviceTaintRuleSpec,
     DeviceTaintSelector,
@@ -162,6 +165,35 @@ def test_a_rule_taints(selector: DeviceTaintSelector | None, is_tainted: bool) -
     index = index_of(a_slice("s", Device(name="d", taints=(own,)), on="n1"), rule("r", selector))
     (info,) = index.devices_for_score(a_node("n1"))
     assert [taint.key for taint in index.taints(info)] == ["own"] + ["broken"] * is_tainted
+
+
+def selecting(expression: str) -> tuple[DeviceSelector, ...]:
+    return msgspec.convert([{"cel": {"expression": expression}}], tuple[DeviceSelector, ...])
+
+
+TAINTED_IN_1_34 = {
+    "its class": (DeviceTaintSelector(device_class_name="ours"), True),
+    "another class": (DeviceTaintSelector(device_class_name="theirs"), False),
+    "a class that does not exist": (DeviceTaintSelector(device_class_name="none"), False),
+    "a selector that matches": (DeviceTaintSelector(selectors=selecting("true")), True),
+    "its class, and a selector that does not match": (
+        DeviceTaintSelector(device_class_name="ours", selectors=selecting("false")),
+        False,
+    ),
+    "a selector that fails": (DeviceTaintSelector(selectors=selecting("device.attributes.a.b == 1")), False),
+    "a selector that Berth cannot run": (DeviceTaintSelector(selectors=selecting("-1 in lists.range(1 + 1)")), True),
+}
+
+
+@pytest.mark.parametrize(("selector", "is_tainted"), TAINTED_IN_1_34.values(), ids=TAINTED_IN_1_34)
+def test_an_early_rule_selects_by(selector: DeviceTaintSelector, is_tainted: bool) -> None:
+    classes = [
+        DeviceClass(metadata=ObjectMeta(name=name), spec=DeviceClassSpec(selectors=selecting(expression)))
+        for name, expression in {"ours": f"device.driver == '{DRIVER}'", "theirs": "device.driver == 'x'"}.items()
+    ]
+    index = index_of(a_slice("s", "d", on="n1"), rule("r", selector), *classes)
+    (info,) = index.devices_for_score(a_node("n1"))
+    assert bool(index.taints(info)) is is_tainted
 
 
 def test_rules_come_and_go_and_count_only_where_they_are_known() -> None:

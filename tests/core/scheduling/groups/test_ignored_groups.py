@@ -29,7 +29,7 @@ def warnings(instructions):
     ids=["built-in", "custom"],
 )
 def test_a_form_that_is_off_is_named_in_an_event_and_in_the_log(pod, lack, caplog):
-    scheduler = Scheduler(decoded(a_document()), row_of("1.37"), features_of(row_of("1.37"), {}))
+    scheduler = Scheduler(decoded(a_document()), features_of(row_of("1.37"), {}))
     scheduler.handle(ObjectUpdated(POD, pod), 0)
     [note] = warnings(scheduler.handle(ScheduleOne(), 0))
     assert lack in note
@@ -81,7 +81,7 @@ def test_a_pod_with_the_label_and_another_scheduler_is_named(node):
 @pytest.mark.parametrize("gates", [{}, {"GenericWorkload": True, "GangScheduling": True}], ids=["off", "on"])
 def test_the_workload_api_of_1_35_is_named_and_not_watched(gates):
     row = row_of("1.35")
-    scheduler = Scheduler(decoded(a_document()), row, features_of(row, gates))
+    scheduler = Scheduler(decoded(a_document()), features_of(row, gates))
     scheduler.handle(ObjectUpdated(POD, testing.a_pod("p", spec={"workload_ref": PodWorkloadReference(name="w")})), 0)
     [note] = warnings(scheduler.handle(ScheduleOne(), 0))
     assert "The Workload w in spec.workloadRef has no effect" in note

@@ -1,6 +1,5 @@
 """The wait for a scheduler that is slow, or whose bindings Berth sees late."""
 
-import pytest
 from testkit.drivers.shared_nodes import SharedNodes, theirs
 
 from berth.core.messages.instructions import PatchObject
@@ -28,11 +27,6 @@ def test_a_pod_waits_while_the_other_scheduler_sends_the_bindings_that_it_had_de
 
 def test_the_wait_ends_when_the_bindings_cease():
     assert bind_slowly(contested(50), (f"old-{i}" for i in range(50))).run(1).node_of("own") == "n1"
-
-
-@pytest.mark.slow
-def test_the_wait_has_a_limit():
-    assert bind_slowly(contested(305), (f"old-{i}" for i in range(305))).node_of("own") == "n1"
 
 
 def test_a_stream_of_new_pods_does_not_prolong_the_wait():

@@ -152,8 +152,8 @@ async def test_clients_that_hang_up_before_their_answers_leave_no_line(
 
 
 MALFORMED = {
-    "a header that is too long": PROBE[:-2] + b"Authorization: Bearer secret" + b"x" * 20_000 + b"\r\n\r\n",
-    "a path that is too long": b"GET /" + b"x" * 20_000 + b" HTTP/1.1\r\nHost: x\r\n\r\n",
+    "a header that is too long": PROBE[:-2] + b"Authorization: Bearer secret" + b"x" * 140_000 + b"\r\n\r\n",
+    "a path that is too long": b"GET /" + b"x" * 140_000 + b" HTTP/1.1\r\nHost: x\r\n\r\n",
     "too many headers": PROBE[:-2] + b"".join(b"A%d: secret\r\n" % each for each in range(100)) + b"\r\n",
     "a space in a header's name": PROBE[:-2] + b"secret name: 1\r\n\r\n",
     "both lengths": PROBE[:-2] + b"Content-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",

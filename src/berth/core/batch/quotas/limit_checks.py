@@ -65,6 +65,15 @@ class LimitChecks:
             excess = self.excess_without(unit, gone + ignored)
         return excess or self._over_limit_by_nominated_claim(unit, gone)
 
+    def exceeded_by_placed(self, uid: PodUid) -> Excess | None:
+        """Return the first limit that a bound or assumed pod exceeds together with the other placed pods, or None."""
+        for charge in self._queues.placed_among([uid]):
+            for queue in charge.queue.path:
+                others = queue.placed.without([charge.load])
+                if excess := _excess(queue, others.amounts, others.growth([charge.load])):
+                    return excess
+        return None
+
     def excess_without(self, unit: Unit, gone: list[Charge]) -> Excess | None:
         for queue in unit.queue.path:
             if queue.spec.limit and (excess := _excess(queue, *self._booked_with(unit, queue, gone))):

@@ -23,7 +23,7 @@ VOLCANO_POD_GROUP: Final = Kind(
     "PodGroup.scheduling.volcano.sh", volcano.VolcanoPodGroup, volcano.GROUP_VERSION, "podgroups", may_come_later=True
 )
 PRIORITY_CLASS: Final = Kind("PriorityClass", PriorityClass, "scheduling.k8s.io/v1", "priorityclasses")
-# RBAC roles from an earlier release do not allow reading Jobs and DaemonSets. These messages state the consequences.
+# An RBAC role that a user wrote may not allow reading Jobs and DaemonSets. These messages state the consequences.
 _UNSEEN_OWNERS: Final = "their pods do not wait for the PodGroup that they ask for"
 _UNSEEN_JOBS: Final = (
     f"{_UNSEEN_OWNERS}, their first pods may choose a rack that is too small, "

@@ -6,16 +6,15 @@ A message identifies a gang or pod of another namespace by its uid, so that tena
 import math
 import re
 from collections.abc import Iterable
-from datetime import UTC, datetime
 from typing import Final
 
-from berth.api.json_objects import rfc3339
+from berth.api.json_objects import rfc3339_at
+from berth.api.short_lists import short_list
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.wait_cause_messages import OF_ANOTHER_NAMESPACE
 
 _WORKLOAD: Final = re.compile(r"(?!pod/)\w{1,63}/[-.\w]{0,252}\w")  # no API server checks the names in a reference
-_MOST_NAMED: Final = 3  # nodes or pods; more would make the message hard to read
 
 
 def name_for(owner: Group | PodInfo, namespace: str) -> str:
@@ -44,13 +43,11 @@ def pod_name_for(pod: PodInfo, namespace: str) -> str:
 
 def some_names(names: Iterable[str]) -> str:
     """Return a sorted, abbreviated list, such as "n1, n2, n3 and 5 more"."""
-    distinct = sorted(set(names))
-    more = f" and {len(distinct) - _MOST_NAMED} more" if len(distinct) > _MOST_NAMED else ""
-    return ", ".join(distinct[:_MOST_NAMED]) + more
+    return short_list(sorted(set(names)))
 
 
 def time_text(time_s: float) -> str:
-    return rfc3339(datetime.fromtimestamp(math.ceil(time_s), UTC))
+    return rfc3339_at(math.ceil(time_s))
 
 
 def name_of(group: Group) -> str:

@@ -86,14 +86,18 @@ class AssumeCache(Generic[K]):
             return
         assumed = self._assumed.get(_key(stored))
         if assumed is not None:
-            if new is not None and not _is_newer(new.metadata.resource_version, assumed.metadata.resource_version):
+            if new is not None and not _ends(assumed, old, new):
                 return
             del self._assumed[_key(stored)]
         self.feed.publish(old if assumed is None else assumed, new)
 
 
-def _is_newer(stored: str, assumed: str) -> bool:
-    return stored != assumed and not is_older(stored, assumed)
+def _ends(assumed: ApiObject, old: ApiObject | None, new: ApiObject) -> bool:
+    """Return True if *new* is later than the assumption, or if a restore of etcd has taken the object back."""
+    version = new.metadata.resource_version
+    if old is not None and is_older(version, old.metadata.resource_version):
+        return True
+    return version != assumed.metadata.resource_version and not is_older(version, assumed.metadata.resource_version)
 
 
 def _key(obj: ApiObject) -> _Key:

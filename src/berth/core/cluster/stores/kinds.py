@@ -63,5 +63,10 @@ DEVICE_CLASS: Final = Kind(
     "DeviceClass", DeviceClass, "resource.k8s.io/v1", "deviceclasses", "resource.k8s.io/DeviceClass"
 )
 DEVICE_TAINT_RULE: Final = Kind(
-    "DeviceTaintRule", DeviceTaintRule, "resource.k8s.io/v1", "devicetaintrules", "resource.k8s.io/DeviceTaintRule"
+    "DeviceTaintRule",
+    DeviceTaintRule,
+    "resource.k8s.io/v1",
+    "devicetaintrules",
+    "resource.k8s.io/DeviceTaintRule",
+    older_versions=("resource.k8s.io/v1beta2", "resource.k8s.io/v1alpha3"),
 )

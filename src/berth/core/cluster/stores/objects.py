@@ -44,6 +44,7 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
         object_name: the only name that is watched; empty for all.
         if_forbidden: a message about what stops working without permission to read this kind. If empty, the permission
             is required and the scheduler waits for it.
+        older_versions: group versions with the same fields, newest first, for servers that lack *group_version*.
     """
 
     name: str
@@ -56,6 +57,16 @@ class Kind(msgspec.Struct, Generic[K], frozen=True):
     namespace: str = ""
     object_name: str = ""
     if_forbidden: str = ""
+    older_versions: tuple[str, ...] = ()
+
+    @property
+    def group_versions(self) -> tuple[str, ...]:
+        return self.group_version, *self.older_versions
+
+    def as_served(self, serves: Callable[[str, str], bool]) -> "Kind[K] | None":
+        """Return this kind in the newest version for which *serves* accepts the group version and the plural."""
+        version = next((each for each in self.group_versions if serves(each, self.plural)), None)
+        return None if version is None else msgspec.structs.replace(self, group_version=version)
 
     @property
     def path(self) -> str:

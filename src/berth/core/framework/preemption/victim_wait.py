@@ -1,7 +1,7 @@
 """Writes and parses the sentence that tells a preemptor's owner how long its victims may take to terminate.
 
 A tenant cannot read the pods of other teams, so the sentence in its own pod's message is the only source of that time.
-The sentence names no pod, namespace or node. It follows kube-scheduler's text, which earlier releases parse.
+The sentence names no pod, namespace or node. It follows kube-scheduler's text.
 """
 
 import math

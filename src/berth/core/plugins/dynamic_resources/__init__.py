@@ -11,4 +11,5 @@ order:
 
 Users write the claims, so one claim must not stall the scheduler. `search_time_limit` spreads a slow search over
 several time slices. `cel` evaluates device selectors, but only after `cel_cost` has estimated their cost.
+`cel_library` gives the evaluator Kubernetes' functions, and `cel_rewrite` changes a selector where the two differ.
 """

@@ -14,6 +14,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
+from functools import partial
 from hashlib import sha256
 from itertools import chain, count, islice
 from typing import Any, Final
@@ -112,7 +113,7 @@ class Allocator:
         self._cluster = handle.cluster
         self._table = handle.cluster.table
         self._objects = handle.cluster.objects
-        self._slices = SliceIndex(self.features)
+        self._slices = SliceIndex(self.features, partial(handle.cluster.objects.get, DEVICE_CLASS))
         self._allocated = AllocatedState(knows_shares=self.features.consumable_capacity)
         self._recent: dict[bytes, RowResults] = {}  # the least recently used first
         self._results = WeakValueDictionary[bytes, RowResults]()  # also those that only paused attempts hold

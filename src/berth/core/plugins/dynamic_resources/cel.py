@@ -3,6 +3,7 @@
 Source: k8s dynamic-resource-allocation/cel/compile.go.
 """
 
+import math
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache, lru_cache, partial
@@ -12,13 +13,16 @@ from typing import Any, Final
 import msgspec
 
 from berth.api.dra import Device
-from berth.core.plugins.dynamic_resources.cel_domains import with_default_domains
 
-_BUDGET_MS: Final = 20  # for one selector and one device; the evaluator cannot be interrupted, so all pods wait
 _MAX_RESULTS: Final = 64  # cached per device; bounds the memory if every claim has selectors of its own
 _SHORT: Final = 300  # characters; a program takes up to half a kilobyte of memory for each
+_NO_NAMES: Final = frozenset[str]()
 _MISSING_KEY: Final = re.compile(r'Key not found in map : "(.*)"', re.DOTALL)
 _STATUS_CODE: Final = re.compile(r"[A-Z_]+: ")
+_UNSUPPORTED: Final = re.compile(
+    r"CEL compile error: (?!must evaluate|[^\n]*Syntax error)"
+    r"|CEL runtime error: (?:cost limit exceeded|Iteration budget exceeded|want at most|Non-CEL value)"
+)
 _NO_SUCH_KEY: Final = "no such key: "
 _HINT: Final = (
     ". consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has()"
@@ -38,11 +42,21 @@ class ExpressionError(Exception):
         return f"CEL {'runtime' if self.is_runtime else 'compile'} error: {self}{hint}"
 
 
+def is_unsupported(message: str) -> bool:
+    """Return whether a *message* quotes an `ExpressionError` that may be due to a limit of Berth.
+
+    The API server accepts only selectors that compile and are affordable, so it is for each selector of a cluster.
+    """
+    return _UNSUPPORTED.search(message) is not None
+
+
 class _Program(msgspec.Struct, frozen=True):
     compiled: Any
+    guarded: Callable[[], Any]  # compiles it with the guards that `cel_rewrite` has left out
+    lacks_guard_for: Callable[[frozenset[str]], bool]
     maps: Mapping[str, Callable[[Any], Any]]  # the maps of a device that it may read, and how to convert their values
     by_driver: dict[tuple[str, bool], bool]  # its results, if it reads no map
-    estimate_ns: Callable[[tuple[int, int, int]], float]
+    check_cost: Callable[[tuple[int, int, int]], None]
 
 
 class _Compilation:
@@ -83,13 +97,15 @@ class CelDevice:
     Without *reads_lists*, every selector fails for a device that has a list as an attribute.
     """
 
-    __slots__ = ("__weakref__", "_device", "_driver", "_maps", "_reads_lists", "_results")
+    __slots__ = ("__weakref__", "_device", "_driver", "_maps", "_reads_lists", "_results", "_versions", "_widths")
 
     def __init__(self, driver: str, device: Device, *, reads_lists: bool = True) -> None:
         self._driver = driver
         self._device = device
         self._reads_lists = reads_lists
         self._maps: dict[str, dict[str, Any]] = {}
+        self._widths: dict[tuple[str, ...], tuple[int, int, int]] = {}
+        self._versions = _NO_NAMES  # of the attributes that are versions; set with the map of attributes
         self._results: dict[str, bool | ExpressionError] = {}
 
     def compile_step(self, expression: str) -> bool:
@@ -121,7 +137,14 @@ class CelDevice:
         result = program.by_driver.get(key)
         if result is None:
             maps = {field: self._by_domain(field, convert) for field, convert in program.maps.items()}
-            result = _evaluate(program, {"driver": key[0], "allowMultipleAllocations": key[1]}, maps)
+            fields = tuple(maps)
+            if fields not in self._widths:
+                self._widths[fields] = _widths(maps)
+            program.check_cost(self._widths[fields])
+            needs_guards = self._versions and program.lacks_guard_for(self._versions)
+            result = _evaluate(
+                program, {"driver": key[0], "allowMultipleAllocations": key[1], **maps}, is_guarded=bool(needs_guards)
+            )
             if not maps:
                 program.by_driver[key] = result
         return result
@@ -137,15 +160,16 @@ class CelDevice:
                         by_name[name] = convert(value)
                 except ValueError as error:
                     raise ExpressionError(f"attribute {full_name}: {error}") from error
+                if field == "attributes" and (value.version_value is not None or value.version_values):
+                    self._versions |= {name}
             self._maps[field] = domains
         return self._maps[field]
 
 
-def _evaluate(program: _Program, scalars: dict[str, Any], maps: dict[str, dict[str, Any]]) -> bool:
+def _evaluate(program: _Program, device: dict[str, Any], *, is_guarded: bool) -> bool:
     """Run a compiled selector for one device."""
-    _check_budget(program.estimate_ns(_widths(maps)))
     try:
-        result = program.compiled.eval(data={"device": scalars | maps})
+        result = (program.guarded() if is_guarded else program.compiled).eval(data={"device": device})
     except RuntimeError as error:  # the expression exceeded its budget
         raise ExpressionError(_upstream_text(str(error))) from error
     kind = result.type().name()
@@ -157,7 +181,7 @@ def _evaluate(program: _Program, scalars: dict[str, Any], maps: dict[str, dict[s
 
 
 def _widths(maps: dict[str, dict[str, Any]]) -> tuple[int, int, int]:
-    """Return the sizes of a device for `estimate_ns`, rounded up to powers of two so that few estimates are needed."""
+    """Return the sizes of a device for `cel_cost`, rounded up to powers of two so that few estimates are needed."""
     domains = 1
     names = 1
     values = 1
@@ -169,10 +193,11 @@ def _widths(maps: dict[str, dict[str, Any]]) -> tuple[int, int, int]:
     return 1 << (domains - 1).bit_length(), 1 << (names - 1).bit_length(), 1 << (values - 1).bit_length()
 
 
-def _check_budget(time_ns: float) -> None:
-    if time_ns > _BUDGET_MS * 1e6:
-        rule = f"an estimated {time_ns / 1e6:.3g} ms for one device, want at most {_BUDGET_MS} ms"
-        raise ExpressionError(f"cost limit exceeded: {rule}; use fewer loops, or simpler and literal patterns")
+def _check_cost(excess_ns: Callable[[Any], float], budget_ms: float, widths: tuple[int, int, int]) -> None:
+    if time_ns := excess_ns(widths):
+        time = f"an estimated {time_ns / 1e6:.3g} ms" if math.isfinite(time_ns) else "an unbounded time"
+        rule = f"{time} for one device, want at most {budget_ms} ms"
+        raise ExpressionError(f"cost limit exceeded: {rule}; use fewer loops, and literal ranges and simple patterns")
 
 
 def _upstream_text(text: str) -> str:
@@ -187,6 +212,7 @@ def _upstream_text(text: str) -> str:
 def load_library() -> None:
     """Import the CEL library ahead of the first search. The import takes 12 to 40 ms."""
     import_module("berth.core.plugins.dynamic_resources.cel_cost")
+    import_module("berth.core.plugins.dynamic_resources.cel_rewrite")
 
 
 def _compile(expression: str) -> Iterator[_Program | None]:
@@ -194,27 +220,38 @@ def _compile(expression: str) -> Iterator[_Program | None]:
 
     Raises `ExpressionError`, or the library's `RuntimeError`.
     """
-    from berth.core.plugins.dynamic_resources import cel_cost, cel_library  # noqa: PLC0415 - large, and rarely needed
+    from berth.core.plugins.dynamic_resources import cel_cost, cel_library, cel_rewrite  # noqa: PLC0415 - rarely needed
 
     yield None
     parsed = cel_library.parse(expression)
     yield None
     try:
-        estimate_ns = cache(partial(cel_cost.estimate_ns, cel_cost.read_tree(parsed)))
+        estimates = cel_cost.Estimates(parsed)
     except cel_cost.TooManyTermsError:
         raise ExpressionError(f"want at most {cel_cost.MAX_TERMS} terms, got more", is_runtime=False) from None
-    del parsed
     yield None
-    _check_budget(estimate_ns((1, 1, 1)))  # now, because types can grow like values
+    check_cost = partial(_check_cost, estimates.excess_ns, cel_cost.BUDGET_MS)
+    check_cost((1, 1, 1))  # now, because types can grow like values
     yield None
     kind = cel_library.result_type(expression)
     if kind not in {"bool", "dyn"}:
         raise ExpressionError(f"must evaluate to bool or the unknown type, not {kind}", is_runtime=False)
     yield None
-    # Leaving out a map saves time per device. For a long expression, the test would cost more than that.
-    maps = cel_library.maps_read_by(expression) if len(expression) <= _SHORT else cel_library.MAPS
-    checked = cel_library.check_for_device(expression)
+    rewrite = cel_rewrite.Rewrite(guards_attributes=False)
+    rewritten = yield from rewrite.steps(parsed)
     yield None
-    rewritten = yield from with_default_domains(checked)
-    yield None
-    yield _Program(cel_library.program_of(rewritten), maps, {}, estimate_ns)
+    maps = {field: convert for field, convert in cel_library.MAPS.items() if field in rewrite.maps}
+    guarded = cache(partial(_with_all_guards, expression))
+    yield _Program(cel_library.program_of(rewritten), guarded, rewrite.lacks_guard_for, maps, {}, check_cost)
+
+
+def _with_all_guards(expression: str) -> Any:
+    """Compile an expression that `_compile` has accepted, for a device whose versions it may treat as other values."""
+    from berth.core.plugins.dynamic_resources import cel_library, cel_rewrite  # noqa: PLC0415 - rarely needed
+
+    steps = cel_rewrite.Rewrite(guards_attributes=True).steps(cel_library.parse(expression))
+    while True:
+        try:
+            next(steps)
+        except StopIteration as end:
+            return cel_library.program_of(end.value)

@@ -18,6 +18,9 @@ LIST: Final = 7
 MAP: Final = 8
 LOOP: Final = 9
 
+_INT: Final = 3  # the fields of a literal
+_TEXT: Final = 6
+
 _MORE: Final = 0x80  # in a byte of a varint
 _DOUBLE: Final = 1  # wire types
 _WITH_LENGTH: Final = 2
@@ -72,3 +75,18 @@ def joined(fields: Iterable[Field], scalars: bytes = b"") -> bytes:
 def among(fields: Iterable[Field], *numbers: int) -> list[bytes]:
     """Return the values of the fields with these *numbers*, in order."""
     return [value for number, value in fields if number in numbers]
+
+
+def literal_text(term: bytes) -> str | None:
+    """Return the text of a term that is a string literal, or else None."""
+    ((kind, body),) = fields_of(term)
+    text = dict(fields_of(body)).get(_TEXT) if kind == LITERAL else None
+    return None if text is None else text.decode()
+
+
+def literal_count(term: bytes) -> int | None:
+    """Return the value of a term that is an integer literal, or else None. A negative one counts as very large."""
+    ((kind, body),) = fields_of(term)
+    if kind != LITERAL or body[0] != _INT * 8:
+        return None
+    return sum(byte % _MORE << 7 * at for at, byte in enumerate(body[1:]))

@@ -7,7 +7,6 @@ allocation without a time stamp gets none.
 Source: k8s pkg/scheduler/framework/plugins/dynamicresources/dynamicresources.go, ``bindClaim``.
 """
 
-import datetime as dt
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -24,6 +23,7 @@ from berth.api.dra import (
     ResourceClaimStatus,
 )
 from berth.api.groups import PodGroup
+from berth.api.json_objects import rfc3339_at
 from berth.api.meta import PodUid
 from berth.api.number_parsing import is_older
 from berth.api.pod import ExtraResources, Pod, PodExtendedResourceClaimStatus
@@ -201,8 +201,7 @@ class ClaimBinder:
         if assumed:
             await self._wait_to_allocate()
         if assumed and self._clock:
-            now = dt.datetime.fromtimestamp(int(self._clock()), dt.UTC)
-            assumed = replace(assumed, allocation_timestamp=now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+            assumed = replace(assumed, allocation_timestamp=rfc3339_at(int(self._clock())))
         consumer = self._consumer(each)
         consumers = claim.status.reserved_for
         if not is_reserved_for(claim, consumer.uid):

@@ -1,6 +1,7 @@
 """`Inventory`: the devices of each node, and what claims leave of them. It only reads, and searches nothing."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from berth.api.dra import DeviceClass, DeviceSelector, DeviceTaintRule, ResourceClaim, ResourceSlice
@@ -57,7 +58,7 @@ class Inventory:
         self._features = AllocatorFeatures.of(handle)
         self._cluster = handle.cluster
         self._changed = changed
-        self._slices = SliceIndex(self._features)
+        self._slices = SliceIndex(self._features, partial(self._cluster.objects.get, DEVICE_CLASS))
         self._allocated = AllocatedState(knows_shares=self._features.consumable_capacity)
 
     def kinds(self) -> Sequence[Kind[Any]]:

@@ -8,13 +8,22 @@ Source: k8s dynamic-resource-allocation/structured/internal/incubating/pools_inc
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 from weakref import WeakValueDictionary
 
 import msgspec
 
-from berth.api.dra import CounterSet, Device, DeviceCounter, DeviceTaintRule, ResourceSlice, ResourceSliceSpec
+from berth.api.dra import (
+    CounterSet,
+    Device,
+    DeviceClass,
+    DeviceCounter,
+    DeviceSelector,
+    DeviceTaintRule,
+    ResourceSlice,
+    ResourceSliceSpec,
+)
 from berth.api.node import Node, Taint
 from berth.api.node_selectors import compile_node_selector
 from berth.api.quantity import QuantityError, nano_value
@@ -25,7 +34,7 @@ from berth.core.plugins.dynamic_resources.allocator_types import (
     DeviceInfo,
     PoolId,
 )
-from berth.core.plugins.dynamic_resources.cel import CelDevice
+from berth.core.plugins.dynamic_resources.cel import CelDevice, ExpressionError, is_unsupported
 
 ANY_NODE: Final = ""  # stands for the node of a slice without nodeName
 
@@ -78,8 +87,9 @@ class NodePools:
 class SliceIndex:
     """Slices by node and by pool, and the rules that taint their devices."""
 
-    def __init__(self, features: AllocatorFeatures) -> None:
+    def __init__(self, features: AllocatorFeatures, class_of: Callable[[str], DeviceClass | None]) -> None:
         self.features = features
+        self._class_of = class_of
         self._by_node: dict[str, dict[str, _Slice]] = {}
         self._by_pool: dict[PoolId, dict[str, _Slice]] = {}
         self._taint_rules: dict[str, DeviceTaintRule] = {}
@@ -117,9 +127,21 @@ class SliceIndex:
         """The taints of a device, from its slice and from rules."""
         if not self._taint_rules:
             return info.device.taints
-        default = self.features.behaviours.dra_rule_without_selector_taints_all
-        rules = [each for each in self._taint_rules.values() if _taints(each, info, default=default)]
+        rules = [each for each in self._taint_rules.values() if self._is_tainted_by(each, info)]
         return (*info.device.taints, *(each.spec.taint for each in rules))
+
+    def _is_tainted_by(self, rule: DeviceTaintRule, info: DeviceInfo) -> bool:
+        selector = rule.spec.device_selector
+        if selector is None:
+            return self.features.behaviours.dra_rule_without_selector_taints_all
+        wanted = (selector.driver, selector.pool, selector.device)
+        if not all(each is None or each == actual for each, actual in zip(wanted, info.id, strict=True)):
+            return False
+        if selector.device_class_name is not None:
+            device_class = self._class_of(selector.device_class_name)
+            if device_class is None or not _rule_selects(device_class.spec.selectors, info.cel):
+                return False
+        return _rule_selects(selector.selectors, info.cel)
 
     def pools_of(self, node: Node) -> NodePools:
         """Return the pools that *node* sees. Raises `AllocationError` if a node selector cannot be parsed."""
@@ -311,12 +333,12 @@ def _selects_node(selection: Device | ResourceSliceSpec, node: Node, error_prefi
     return compiled.matches(node)
 
 
-def _taints(rule: DeviceTaintRule, info: DeviceInfo, *, default: bool) -> bool:
-    selector = rule.spec.device_selector
-    if selector is None:
-        return default
-    wanted = (selector.driver, selector.pool, selector.device)
-    return all(each is None or each == actual for each, actual in zip(wanted, info.id, strict=True))
+def _rule_selects(selectors: Sequence[DeviceSelector], device: CelDevice) -> bool:
+    """As in Kubernetes, a selector that fails selects nothing. One that Berth cannot run keeps the device tainted."""
+    try:
+        return all(device.matches(each.cel.expression) for each in selectors if each.cel)
+    except ExpressionError as error:
+        return is_unsupported(error.text(with_hint=False))
 
 
 def _pool_id(spec: ResourceSliceSpec) -> PoolId:

@@ -49,6 +49,7 @@ from berth.core.scheduling.evicting.refused_deletions import RefusedDeletions
 from berth.core.scheduling.evicting.stale_node_reports import StaleNodeReports
 from berth.core.scheduling.failures import failed_scheduling, requeue
 from berth.core.scheduling.resizes import waiting_version
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.search.failure import Failure
 
 _LOG = logging.getLogger(__name__)
@@ -339,8 +340,15 @@ class Evictions:
 
         The deletion is skipped if the preemptor is a single pod that has been bound or deleted meanwhile. It is not
         skipped if the victim already has its DisruptionTarget condition, or if *anyway* is True, because a gang of
-        victims would otherwise be evicted only partially.
+        victims would otherwise be evicted only partially. With the same exceptions, the eviction fails after a wait for
+        a stale kind, so that the victims are chosen again.
         """
+        has_waited = await wait_until_fresh(self._core, [eviction.preemptor], [victim])
+        if has_waited and not (anyway or victim.uid in self._marked):
+            return "the victims were chosen before a watch was interrupted"
+        return await self._cancel_or_delete(eviction, victim, anyway=anyway)
+
+    async def _cancel_or_delete(self, eviction: Eviction, victim: PodInfo, *, anyway: bool) -> str | None:
         preemptor = eviction.preemptor.pod
         reclaim = self._cluster.preemptions.leaving.get(victim.uid)
         is_marked = victim.uid in self._marked
@@ -360,6 +368,7 @@ class Evictions:
         if not is_marked:
             answer = await self._tasks.write(_disruption_target(victim.pod, eviction, reclaim))
         if is_marked := answer.result is WriteResult.OK:
+            await wait_until_fresh(self._core, [eviction.preemptor], [victim])
             is_reclaimed = reclaim is not None and reclaim.is_between_queues
             grace_s = self._cluster.preemptions.capped_grace_s(victim.pod, is_reclaimed=is_reclaimed)
             answer = await self._tasks.write(DeletePod(victim.pod, grace_period_s=grace_s))
@@ -463,6 +472,8 @@ class Evictions:
 
     def check_deadlines(self) -> None:
         """Drop nominations whose victims are stuck terminating, and requeue pods whose preemption backoff is over."""
+        if self._queue.stale.holds_all_pods:  # a victim that seems stuck may be gone
+            return
         cluster = self._cluster
         now_s = self._tasks.now_s
         self.take_over_once()

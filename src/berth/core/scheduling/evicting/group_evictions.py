@@ -168,7 +168,7 @@ class GroupEvictions:
             waiting = [each for each in plan.members if cluster.pending(each.pod)]
             if not (left and waiting) or self._evictions.spared(left):
                 self._end(key)
-            elif tasks.now_s >= plan.deadline_s:
+            elif tasks.now_s >= plan.deadline_s and not self._core.queue.stale.holds_all_pods:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
                 for member in waiting:
                     if name := cluster.nominations.node_of(member.uid):

@@ -20,6 +20,7 @@ from berth.core.messages.core_events import WriteResult
 from berth.core.messages.instructions import DeletePod, RecordEvent
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.evicting.refused_deletions import RefusedDeletions
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 
 _LOG = logging.getLogger(__name__)
 _RETRY_S: Final = 5.0  # after a transient error; the gang's resources are idle meanwhile
@@ -63,6 +64,7 @@ def _is_our_victim(core: CoreState, pod: PodInfo) -> bool:
 
 
 async def _delete(core: CoreState, victim: PodInfo, refused: RefusedDeletions) -> None:
+    await wait_until_fresh(core, [victim])
     tasks = core.tasks
     condition = preemption_condition(victim.pod)
     is_reclaimed = condition is not None and ASKED_BACK in condition.message

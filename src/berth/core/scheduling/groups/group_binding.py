@@ -29,6 +29,7 @@ from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import Future
 from berth.core.scheduling.group_events import record_event
 from berth.core.scheduling.groups.group_reports import GroupReports
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.search.failure import Failure, failure_of_one_node
 from berth.core.search.gangs.cycle_types import Assignment, Cause, RootDecision
 from berth.core.search.gangs.fit_upper_bounds import counted_requests, overcommitted_resource
@@ -245,7 +246,8 @@ class GroupBinding:
         """Retry the failed Bind calls of a gang's members with exponential backoff, or requeue those members.
 
         A member keeps its node and is retried only if the gang is partially bound and needs the member to reach its
-        minimum. The retries end after `patience_s`, or when the scheduler stops.
+        minimum. The retries end after `patience_s`, or when the scheduler stops. A member whose node has become
+        unsuitable is never retried there.
         """
         if not self._at[_Stage.REFUSED]:
             return
@@ -255,7 +257,8 @@ class GroupBinding:
         is_partly_bound = self._at[_Stage.BOUND] or any(group.bound for group in self._children)
         may_retry = is_partly_bound and now_s < self._give_up_at_s and not self._is_stopping
         for member in self._members(_Stage.REFUSED):
-            if not may_retry or member.group.key in complete or member.group.missing:
+            has_node_changed = member.failure is not None and member.failure.status.has_node_changed
+            if not may_retry or has_node_changed or member.group.key in complete or member.group.missing:
                 self._move(member, _Stage.RELEASED)
             elif now_s >= self._retry_at_s:
                 self._move(member, _Stage.QUEUED)
@@ -389,7 +392,7 @@ class GroupBinding:
             self._failures.pop(member.entry.pod.metadata.name, None)
             self._backoff_s = _FIRST_BACKOFF_S  # an extender may lock a node for a moment after each binding
             self._move(member, _Stage.BOUND)
-        elif placed is None or cluster.node(node_name) is None:
+        elif placed is None or (cluster.node(node_name) is None and not status.has_node_changed):
             self._fail(member, Failure(error(node_is_gone(node_name) if placed else POD_IS_GONE)))
         else:
             self._failures[member.entry.pod.metadata.name] = status
@@ -473,6 +476,7 @@ async def evict_if_asked(core: CoreState, group: Group, profile: str, at_s: floa
     last_note = ""
     while uids and policy == "Evict":
         await tasks.sleep_until(at_s)
+        await wait_until_fresh(core, list(group.scheduled_members()))
         note = f"only {group.bound} of {wanted} members were bound, so they are evicted"
         refused = []
         for uid in uids:

@@ -12,7 +12,6 @@ Source: k8s pkg/scheduler/schedule_one_podgroup.go, ``updatePodGroupCondition``.
 import math
 import re
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from typing import Final
 
 import msgspec
@@ -20,7 +19,7 @@ from msgspec.structs import replace
 
 from berth.api import volcano
 from berth.api.groups import PodGroup
-from berth.api.json_objects import rfc3339
+from berth.api.json_objects import rfc3339_at
 from berth.api.meta import Condition, ObjectMeta, PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.jobs.group import Group
@@ -441,7 +440,7 @@ class GroupReports:
         old = report.written or shown or Condition()
         if _is_true(shown) or (old.status, old.reason, old.message) == (new.status, new.reason, new.message):
             return None
-        now = rfc3339(datetime.fromtimestamp(self._tasks.now_s, UTC))
+        now = rfc3339_at(self._tasks.now_s)
         return replace(
             new,
             type=self._condition_type(group),

@@ -10,9 +10,11 @@ import logging
 from functools import partial
 from typing import NoReturn, cast
 
+from msgspec.structs import replace
+
 from berth.core.framework.group_interface import GroupPostFilterResult
 from berth.core.framework.must_wait import MustWait
-from berth.core.queueing.group_entries import GroupEntry
+from berth.core.queueing.group_entries import GroupEntry, Retry
 from berth.core.scheduling.attempt import Attempt, NeedsTimeSlice, Unfit
 from berth.core.scheduling.batch_hooks import BatchHooks
 from berth.core.scheduling.binding_cycle import Bindings
@@ -110,6 +112,15 @@ class GroupScheduler:
     def _finish(
         self, attempt: Attempt, entry: GroupEntry, decision: RootDecision, preemption: GroupPostFilterResult | None
     ) -> None:
+        if preemption and preemption.victims and self._queue.stale.needed_by(entry.members, preemption.victims):
+            self._queue.hold_preemptor(entry, preemption.victims)
+            entry.shortage = None  # or the next attempt could repeat this decision without choosing victims
+            if not decision.assignments:
+                self.commits.end_chunks(entry, "its preemption waits for an interrupted watch")
+                self._queue.group_attempts.finish(entry, Retry.ON_EVENT, decision.rejecting_plugins)
+                return
+            decision = replace(decision, nominations=None)
+            preemption = None
         decision, preemption = self._hooks.delay_evictions(entry, decision, preemption)
         if preemption is not None:
             self._evictions.start(entry, preemption)

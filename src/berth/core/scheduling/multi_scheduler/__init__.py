@@ -12,7 +12,7 @@ Read the modules in this order:
 1. `other_schedulers` is the interface to the rest of the core.
 2. `foreign_pods` tracks the pods that other schedulers may bind, and `foreign_bindings` those that they are binding.
 3. `binding_wait` delays a binding that could conflict with a foreign pod. `foreign_scheduler_lag` decides for how long,
-   and `single_node_check` rechecks the node.
+   unless `foreign_backlogs` sees a backlog. `wait_report` tells the pod, and `single_node_check` rechecks the node.
 4. `placeholders` creates and deletes placeholders. `starved_pods` finds the pods that need one because foreign pods
    take all freed resources, and `placeholder_nodes` chooses their nodes.
 5. Placeholders cannot protect DRA devices. `claim_wait` delays a device allocation while `device_competitors` predicts

@@ -9,6 +9,7 @@ node, and then:
 3. Runs the filters again, but not the extenders, and binds.
 
 This takes less than a second, unless the other scheduler or the API server is slow; see `ForeignSchedulerLag`.
+If that scheduler has a backlog, step 2 lasts until it has written the decisions that it made before the nomination.
 
 By step 2 the resources are committed, so a single pod's placeholder gets the highest priority seen on foreign pods. If
 the binding then has to wait, for example for a volume, the placeholder gets the pod's own priority, and the steps are
@@ -32,6 +33,7 @@ from berth.core.messages.instructions import PatchPodStatus, Write
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import TimedWait
+from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     ForeignPods,
     Template,
@@ -41,6 +43,7 @@ from berth.core.scheduling.multi_scheduler.foreign_pods import (
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
 from berth.core.scheduling.multi_scheduler.placeholders import PlaceholderReason, Placeholders
 from berth.core.scheduling.multi_scheduler.single_node_check import as_if, run_on_node
+from berth.core.scheduling.multi_scheduler.wait_report import REPORT_AFTER_S, report_wait
 
 _YIELD_S: Final = 0.3  # an idle kube-scheduler binds within some tens of milliseconds
 # Added to the time for yielding. It breaks the tie between two Berth instances: the first to nominate its pod wins.
@@ -55,6 +58,7 @@ class _Waiter(msgspec.Struct, eq=False):
 
     Attributes:
         mirrored: the pod with the priority for its placeholder, a gated pod that shows its requests to that scheduler.
+        timeout_at_s: from this time on, only rivals in a backlog count.
         newcomers: other schedulers' pods that were bound or nominated to the pod's node since the last check.
         fitting: cached filter results of other schedulers' pending pods on that node, for `ForeignPods.rivals`.
         nominated_s: when the pod stopped letting the other scheduler go first, and was nominated. Infinity until then.
@@ -64,6 +68,7 @@ class _Waiter(msgspec.Struct, eq=False):
     mirrored: PodInfo
     profile: Profile
     wait: TimedWait
+    timeout_at_s: float
     newcomers: list[PodInfo] = []
     fitting: dict[Template, bool] = {}
     nominated_s: float = math.inf
@@ -73,9 +78,15 @@ class BindingWait:
     """Delays the bindings of assumed pods while another scheduler could assign the same resources."""
 
     def __init__(
-        self, core: CoreState, foreign: ForeignPods, placeholders: Placeholders, lag: ForeignSchedulerLag
+        self,
+        core: CoreState,
+        foreign: ForeignPods,
+        placeholders: Placeholders,
+        lag: ForeignSchedulerLag,
+        backlogs: ForeignBacklogs,
     ) -> None:
         self._lag = lag
+        self._backlogs = backlogs
         self._core = core
         self._cluster = core.cluster
         self._tasks = core.tasks
@@ -104,12 +115,12 @@ class BindingWait:
     async def wait(self, pod: PodInfo, profile: Profile) -> Status:
         """Delay the binding of an assumed *pod* while another scheduler could give the same resources to its own pods.
 
-        Return Success if the pod may be bound, or else the reason why it must be requeued. After at most 30 s the wait
-        ends, and the pod may be bound if it still passes the filters.
+        Return Success if the pod may be bound, or else the reason why it must be requeued. After 30 s the wait ends,
+        unless a rival's binding may be in a backlog. The pod may then be bound if it still passes the filters.
         """
         # The binding of a group may take long, and must not keep out a higher priority meanwhile.
         mirrored = pod if self._cluster.group_of(pod.pod) else self._foreign.with_highest_priority(pod)
-        waiter = _Waiter(pod, mirrored, profile, TimedWait(self._tasks, LONGEST_WAIT_S))
+        waiter = _Waiter(pod, mirrored, profile, TimedWait(self._tasks, math.inf), self._tasks.now_s + LONGEST_WAIT_S)
         if not (rivals := self._rivals(waiter)):
             return SUCCESS
         name = pod.pod.spec.node_name
@@ -129,6 +140,7 @@ class BindingWait:
         jitter_s = zlib.crc32(f"{pod.uid}{start_s}".encode()) % _JITTER_MS / 1000
         yields = any(each.arrivals_s and each.sample.priority >= pod.priority for each in rivals)
         nominate_at_s = start_s + _YIELD_S + jitter_s if yields else start_s
+        is_reported = False
         while rivals:
             if self._is_stopping:
                 return error("the scheduler is stopping")
@@ -137,8 +149,12 @@ class BindingWait:
                 poll_s = min(poll_s, nominate_at_s - tasks.now_s)
             elif waiter.nominated_s == math.inf:
                 self._nominate(waiter)
-            if not await waiter.wait.pause(poll_s):
-                break
+            if not is_reported and tasks.now_s >= start_s + REPORT_AFTER_S:
+                is_reported = True
+                report_wait(self._core, pod, "resources")
+            if tasks.now_s < waiter.timeout_at_s:
+                poll_s = min(poll_s, waiter.timeout_at_s - tasks.now_s)
+            await waiter.wait.pause(poll_s)
             if waiter.newcomers and not (status := self._recheck(waiter)).ok:
                 return status
             rivals = self._rivals(waiter)
@@ -176,10 +192,15 @@ class BindingWait:
         return [
             rival
             for rival in rivals
-            if not self._lag.has_caught_up(
-                rival.scheduler_name, min(since_s, self._protected_since_s(rival, waiter, row))
-            )
+            if self._may_be_binding(rival, waiter, min(since_s, self._protected_since_s(rival, waiter, row)))
         ]
+
+    def _may_be_binding(self, rival: Template, waiter: _Waiter, decided_by_s: float) -> bool:
+        """Return True if the pod of *waiter* must wait for a binding of *rival* that was decided by the given time."""
+        name = rival.scheduler_name
+        if self._tasks.now_s < waiter.timeout_at_s and not self._lag.has_caught_up(name, decided_by_s):
+            return True
+        return bool(rival.arrivals_s) and self._backlogs.may_hide_binding(name, min(decided_by_s, waiter.timeout_at_s))
 
     def _protected_since_s(self, rival: Template, waiter: _Waiter, row: int) -> float:
         """Return since when the resources of all Berth's assumed pods on a node are safe from another scheduler's pods.

@@ -3,8 +3,13 @@
 Before Berth writes the allocation, the pod waits while foreign pods could get its devices. If a foreign pod does,
 Berth's pod is requeued. After the write, the pod waits until the watch shows the allocation, and until the other
 scheduler has had time to write its in-flight decisions. Each of these three waits times out after about 30 s.
+But a wait for a foreign pod continues while that pod may have a write in its scheduler's backlog.
+
+Each wait is for a closed set of pods, so that a stream of new ones cannot starve Berth's pod. A pod that arrives too
+late for the wait before the write may get the same device. The wait after the write then prevents Berth's binding.
 """
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -15,9 +20,10 @@ from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.stores.kinds import RESOURCE_CLAIM
 from berth.core.plugins.dynamic_resources.claims import collision_text
 from berth.core.scheduling.core_state import CoreState
-from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
+from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors, Scope
 from berth.core.scheduling.multi_scheduler.foreign_pods import OPEN_S, on_resources_taken
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
+from berth.core.scheduling.multi_scheduler.wait_report import REPORT_AFTER_S, report_wait
 
 _TAKEN: Final = "its devices were taken by another scheduler meanwhile"
 _NOT_SHOWN: Final = "the watch of ResourceClaims does not show the allocation of its devices"
@@ -39,6 +45,7 @@ class ClaimWait:
         waiting: set[PodUid],
         pod: PodInfo,
     ) -> None:
+        self._core = core
         self._cluster = core.cluster
         self._tasks = core.tasks
         self._competitors = competitors
@@ -47,14 +54,19 @@ class ClaimWait:
         self._waiting = waiting
         self._pod = pod
         self._start_s = core.tasks.now_s
+        self._is_reported = False
 
     async def before_write(self, claims: Sequence[ResourceClaim]) -> str:
         """Delay writing the allocations of *claims* while another scheduler could give the same devices to its pods.
 
-        Return a failure reason, or "" to proceed. Pods that arrive after the first `OPEN_S` seconds are ignored.
-        Otherwise a stream of unschedulable pods would prolong the wait.
+        Return a failure reason, or "" to proceed. Pods that arrive after the first `OPEN_S` seconds count only in a
+        backlog, and only if they arrive while Berth waits for the earlier ones.
         """
-        reason = await self._wait(claims, lambda: not self._has_competitor(claims, self._start_s + OPEN_S))
+        scope = Scope(self._start_s, self._start_s + OPEN_S)
+        reason = await self._wait_for_competitors(claims, scope)
+        if not reason:
+            later = scope._replace(backlog_came_by_s=self._tasks.now_s, has_timed_out=True)
+            reason = await self._wait(claims, lambda: not self._has_competitor(claims, later))
         row = self._cluster.table.row_of(self._pod.pod.spec.node_name)
         if not reason and row is not None and self._tasks.now_s >= self._start_s + LONGEST_WAIT_S:
             self._competitors.mark_stuck(row, self._start_s)
@@ -70,26 +82,43 @@ class ClaimWait:
         if not claims:
             return ""
         self._competitors.just_written[self._pod.uid] = claims
+        timeout_at_s = self._tasks.now_s + LONGEST_WAIT_S
         try:
-            reason = await self._wait(claims, lambda: all(map(self._is_shown, claims)))
+            reason = await self._wait(
+                claims, lambda: all(map(self._is_shown, claims)) or self._tasks.now_s >= timeout_at_s
+            )
             seen_s = self._tasks.now_s + self._lag.lag_s
             if not reason:
-                reason = await self._wait(
-                    claims, lambda: self._tasks.now_s >= seen_s and not self._has_competitor(claims, seen_s)
-                )
+                reason = await self._wait_for_competitors(claims, Scope(self._start_s, seen_s), at_least_until_s=seen_s)
         finally:
             self._competitors.just_written.pop(self._pod.uid, None)
         return reason or ("" if all(map(self._is_shown, claims)) else _NOT_SHOWN)
 
+    async def _wait_for_competitors(
+        self, claims: Sequence[ResourceClaim], scope: Scope, at_least_until_s: float = -math.inf
+    ) -> str:
+        timeout_at_s = self._tasks.now_s + LONGEST_WAIT_S
+
+        def is_over() -> bool:
+            now_s = self._tasks.now_s
+            if now_s < at_least_until_s:
+                return False
+            return not self._has_competitor(claims, scope._replace(has_timed_out=now_s >= timeout_at_s))
+
+        return await self._wait(claims, is_over)
+
     async def _wait(self, claims: Sequence[ResourceClaim], is_over: Callable[[], bool]) -> str:
-        """Poll until *is_over* or a timeout, and return "". If the pod loses its devices first, return the reason."""
+        """Poll until *is_over*, and return "". If the pod loses its devices first, return the reason."""
         tasks = self._tasks
         start_s = tasks.now_s
         self._waiting.add(self._pod.uid)
         try:
             while not (reason := self._loss(claims)):
-                if is_over() or tasks.now_s >= start_s + LONGEST_WAIT_S:
+                if is_over():
                     return ""
+                if not self._is_reported and tasks.now_s >= start_s + REPORT_AFTER_S:
+                    self._is_reported = True
+                    report_wait(self._core, self._pod, "devices")
                 await tasks.sleep_until(tasks.now_s + pause_after(tasks.now_s - start_s))
         finally:
             self._waiting.discard(self._pod.uid)
@@ -104,9 +133,9 @@ class ClaimWait:
                 return _TAKEN
         return ""
 
-    def _has_competitor(self, claims: Sequence[ResourceClaim], came_by_s: float) -> bool:
+    def _has_competitor(self, claims: Sequence[ResourceClaim], scope: Scope) -> bool:
         row = self._cluster.table.row_of(self._pod.pod.spec.node_name)
-        return row is not None and self._competitors.could_take(claims, row, self._start_s, came_by_s)
+        return row is not None and self._competitors.could_take(claims, row, scope)
 
     def _is_shown(self, claim: ResourceClaim) -> bool:
         shown = self._cluster.objects.get(RESOURCE_CLAIM, claim.metadata.name, claim.metadata.namespace)

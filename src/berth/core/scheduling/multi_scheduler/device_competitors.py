@@ -6,7 +6,10 @@ requests 4.
 
 Berth waits up to `LONGEST_WAIT_S` for a competitor, even if its scheduler seems to have caught up. The competitor needs
 up to four writes: nomination, finalizer, allocation and binding. Each write queues behind that scheduler's other
-requests, so results for later pods prove nothing.
+requests, so a result for a later pod does not prove that the competitor is done.
+
+While that scheduler has a backlog, the wait has no time limit, and lasts until each competitor is *stuck*: gated,
+without its claims, rejected since the device became free, or overtaken. `ForeignBacklogs` decides the last two.
 
 A foreign pod that waits for a volume already has devices, but its scheduler writes the allocation only afterwards.
 Berth assumes the predicted allocation in its cache, so that its own pods use other devices.
@@ -28,6 +31,7 @@ from berth.core.framework.status import PluginError
 from berth.core.plugins.dynamic_resources.claims import find_claims
 from berth.core.plugins.dynamic_resources.extended_resources import may_be_devices
 from berth.core.scheduling.core_state import CoreState
+from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     FILTERING_S,
     ForeignPods,
@@ -43,7 +47,26 @@ class _Waiting(NamedTuple):
     pod: PodInfo
     arrival_s: float
     is_tried: bool
+    was_listed: bool  # the pod was unschedulable when Berth first saw it, so it may have been requeued unseen
     nominated_s: float  # when the pod was last nominated; zero if never
+
+
+class Scope(NamedTuple):
+    """Which pending pods of other schedulers count as competitors for a device.
+
+    Attributes:
+        free_s: since when the device has been free, at the latest.
+        came_by_s: pods that arrive or are requeued later do not count. Otherwise a stream of unschedulable pods would
+            prolong a wait for ever.
+        backlog_came_by_s: pods that arrive by this time count too if they are in a backlog, because their scheduler may
+            have given them the device long before that shows.
+        has_timed_out: True if only pods in a backlog count.
+    """
+
+    free_s: float
+    came_by_s: float = math.inf
+    backlog_came_by_s: float = -math.inf
+    has_timed_out: bool = False
 
 
 class DeviceCompetitors:
@@ -53,17 +76,26 @@ class DeviceCompetitors:
         just_written: Berth's allocations that other schedulers may not have seen yet, by the UID of Berth's pod.
     """
 
-    def __init__(self, core: CoreState, foreign: ForeignPods, lag: ForeignSchedulerLag, ledger: DeviceLedger) -> None:
+    def __init__(
+        self,
+        core: CoreState,
+        foreign: ForeignPods,
+        lag: ForeignSchedulerLag,
+        backlogs: ForeignBacklogs,
+        ledger: DeviceLedger,
+    ) -> None:
         self._core = core
         self._cluster = core.cluster
         self._claims = core.cluster.device_claims
         self._foreign = foreign
         self._lag = lag
+        self._backlogs = backlogs
         self._ledger = ledger
         self._by_spec: dict[bytes, dict[PodUid, _Waiting]] = {}
         self._spec_of: dict[PodUid, bytes] = {}
         self._assumed: dict[PodUid, list[ResourceClaim]] = {}
         self._stuck: set[PodUid] = set()
+        self._have_bound: set[str] = set()  # scheduler names
         self._requeued_s = -math.inf
         # Predictions are skipped after a timeout, since the next one would time out too.
         self._in_doubt_until_s = 0.0
@@ -77,10 +109,13 @@ class DeviceCompetitors:
             arrival_s = known.arrival_s if known else self._core.tasks.now_s
             self._spec_of[pod.uid] = pod.spec_template
             is_tried = verdict_of(pod.pod) is not None
+            was_listed = known.was_listed if known else is_tried
             nominated_s = known.nominated_s if known else 0.0
             if known and pod.pod.status.nominated_node_name not in ("", known.pod.pod.status.nominated_node_name):
                 nominated_s = self._core.tasks.now_s
-            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(pod, arrival_s, is_tried, nominated_s)
+            self._by_spec.setdefault(pod.spec_template, {})[pod.uid] = _Waiting(
+                pod, arrival_s, is_tried, was_listed, nominated_s
+            )
 
     def claim_changed(self, old: ResourceClaim | None, new: ResourceClaim | None) -> None:
         if taken_devices(old) and not taken_devices(new):
@@ -89,6 +124,10 @@ class DeviceCompetitors:
     def note_retry_event(self) -> None:
         """Record a cluster change that makes other schedulers retry their unschedulable pods."""
         self._requeued_s = self._core.tasks.now_s
+
+    def note_bound_pod(self, scheduler_name: str) -> None:
+        """Record that a scheduler's name is no typo, even if Berth has just started or that scheduler was long idle."""
+        self._have_bound.add(scheduler_name)
 
     def mark_stuck(self, row: int, chosen_s: float) -> None:
         """Stop waiting for other schedulers' pods that could have taken a node's DRA devices, but are still pending.
@@ -154,16 +193,15 @@ class DeviceCompetitors:
         *free_since_s* is the time since which the devices look free to that scheduler.
         """
         row = self._cluster.table.row_of(self._ledger.node_of([claim]))
-        return any(chain.from_iterable(self._suitable(self._undecided(free_since_s, math.inf), row)))
+        return any(chain.from_iterable(self._suitable(self._undecided(Scope(free_since_s)), row)))
 
-    def could_take(self, ours: Sequence[ResourceClaim], row: int, chosen_s: float, came_by_s: float) -> bool:
+    def could_take(self, ours: Sequence[ResourceClaim], row: int, scope: Scope) -> bool:
         """Return True if another scheduler could give its pending pods the DRA devices that Berth has chosen.
 
-        Berth chose the devices for the claims in *ours* at the time *chosen_s*. Only pods that arrived by *came_by_s*
-        count. If the prediction runs out of time, the result is True.
+        *ours* has the claims with these devices. If the prediction runs out of time, the result is True.
         """
         allocator = self._allocator()
-        if allocator is None or not any(chain.from_iterable(self._undecided(chosen_s, came_by_s))):
+        if allocator is None or not any(chain.from_iterable(self._undecided(scope))):
             return False
         now_s = self._core.tasks.now_s
         if now_s < self._in_doubt_until_s:
@@ -177,33 +215,48 @@ class DeviceCompetitors:
             return now_s >= self._in_doubt_until_s
 
         unseen = self._unseen()
-        batches = takewhile(has_time, self._undecided(chosen_s, came_by_s))
+        batches = takewhile(has_time, self._undecided(scope))
         suitable = self._suitable(batches, row if self._ledger.node_of(ours) else None)
         theirs = allocator.foresee(row, (takewhile(has_time, batch) for batch in suitable), unseen, ours)
         if now_s < self._in_doubt_until_s:
             return True
         return bool(theirs) and any(self._ledger.collisions(claim, [*theirs, *unseen]) for claim in ours)
 
-    def _undecided(self, chance_s: float, came_by_s: float) -> Iterator[Iterator[PodInfo]]:
+    def _undecided(self, scope: Scope) -> Iterator[Iterator[PodInfo]]:
         """Yield other schedulers' pending pods that may be about to get a freed DRA device, grouped by identical spec.
 
-        The device became free at *chance_s*. An unschedulable pod that arrived later is omitted, because it was tried
-        while the device was free. Pods that arrived after *came_by_s* are omitted too.
+        An unschedulable pod that arrived after the device became free is omitted, because it was tried while the device
+        was free.
         """
-        active = self._foreign.active_schedulers()
+        chance_s = scope.free_s
+        has_backlog = self._backlogs.exist()
+        active = self._foreign.active_schedulers() | self._have_bound
         has_declined = cache(lambda name: self._lag.has_declined(name, chance_s))
 
         def is_undecided(waiting: _Waiting) -> bool:
             name = waiting.pod.pod.spec.scheduler_name
-            if waiting.arrival_s > came_by_s or not (waiting.is_tried or name in active):
+            if waiting.pod.uid in self._assumed:
+                return False
+            if has_backlog and self._is_in_backlog(waiting, scope):
+                return True
+            if scope.has_timed_out or waiting.arrival_s > scope.came_by_s or not (waiting.is_tried or name in active):
                 return False
             is_requeued = waiting.arrival_s <= chance_s and not has_declined(name)
-            return (is_requeued or self._is_being_tried(waiting, chance_s)) and waiting.pod.uid not in self._assumed
+            return is_requeued or self._is_being_tried(waiting, chance_s)
 
         for batch in self._by_spec.values():
             sample = next(iter(batch.values())).pod
             if self._foreign.is_foreign(sample.pod) and needs_devices(self._cluster, sample):
                 yield (waiting.pod for waiting in batch.values() if is_undecided(waiting))
+
+    def _is_in_backlog(self, waiting: _Waiting, scope: Scope) -> bool:
+        if waiting.arrival_s > max(scope.came_by_s, scope.backlog_came_by_s):
+            return False
+        requeued_s = min(self._requeued_s, scope.came_by_s)
+        return self._backlogs.may_hide_write_for(waiting.pod.uid, requeued_s) and self._has_claims(waiting)
+
+    def _has_claims(self, waiting: _Waiting) -> bool:
+        return not find_claims(waiting.pod.pod, self._claims, of_groups=True)[1]
 
     def _is_being_tried(self, waiting: _Waiting, chance_s: float) -> bool:
         """Return True if another scheduler may be allocating DRA devices for this pending pod at the moment.
@@ -220,10 +273,11 @@ class DeviceCompetitors:
             return False
         elif self._requeued_s > max(waiting.arrival_s, chance_s - LONGEST_WAIT_S):
             since_s = chance_s
+        elif waiting.was_listed:
+            since_s = waiting.arrival_s
         else:
             return False
-        is_recent = self._core.tasks.now_s < since_s + LONGEST_WAIT_S
-        return is_recent and not find_claims(waiting.pod.pod, self._claims, of_groups=True)[1]
+        return self._core.tasks.now_s < since_s + LONGEST_WAIT_S and self._has_claims(waiting)
 
     def _suitable(self, batches: Iterable[Iterator[PodInfo]], row: int | None) -> Iterator[Iterator[PodInfo]]:
         """Yield those *batches* of identical pending pods that could run on the node with the index *row*.

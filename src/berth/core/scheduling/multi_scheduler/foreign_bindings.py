@@ -23,6 +23,7 @@ from berth.core.cluster.table.volumes import claims_of
 from berth.core.framework.events import ASSIGNED_POD_DELETE
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
+from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_pods import ForeignPods, has_valid_requests, is_ready, needs_devices
 from berth.core.scheduling.multi_scheduler.single_node_check import free_on, lacks
 from berth.core.scheduling.wakeups import wake_pods
@@ -49,6 +50,7 @@ class ForeignBindings:
         self,
         core: CoreState,
         foreign: ForeignPods,
+        backlogs: ForeignBacklogs,
         devices: DeviceCompetitors,
         on_assumed: Callable[[PodInfo, str], None],
     ) -> None:
@@ -56,6 +58,7 @@ class ForeignBindings:
         self._cluster = core.cluster
         self._tasks = core.tasks
         self._foreign = foreign
+        self._backlogs = backlogs
         self._devices = devices
         self._on_assumed = on_assumed
         self._users: dict[_ClaimKey, dict[PodUid, Pod]] = {}  # the pending foreign pods of each claim
@@ -82,6 +85,10 @@ class ForeignBindings:
     def claim_changed(self, old: PersistentVolumeClaim | None, new: PersistentVolumeClaim | None) -> None:
         if claim := new or old:
             for pod in self._users.get((claim.metadata.namespace, claim.metadata.name), {}).values():
+                if old and new and _selected(new) not in ("", _selected(old)):
+                    self._backlogs.record_write(pod.uid)
+                elif new and not (old and old.is_bound == new.is_bound):
+                    self._backlogs.record_change(pod.uid)
                 self._sync_pod(self._cluster.info(pod), is_sign_new=True)
 
     def _sync_pod(self, pod: PodInfo, *, is_sign_new: bool) -> None:

@@ -33,6 +33,7 @@ from berth.core.framework.profile import Profile
 from berth.core.framework.traits import Checks
 from berth.core.plugins.node_ports import WantedPorts
 from berth.core.scheduling.core_state import CoreState
+from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import UNUSED_LAGS, ForeignSchedulerLag
 from berth.core.scheduling.multi_scheduler.single_node_check import amounts_of, as_if, free_on, lacks, run_on_node
 
@@ -90,9 +91,10 @@ class Template(msgspec.Struct, eq=False):
 class ForeignPods:
     """The pending pods of other schedulers, grouped by spec. Falsy if no such pod is pending or expected soon."""
 
-    def __init__(self, core: CoreState, lag: ForeignSchedulerLag) -> None:
+    def __init__(self, core: CoreState, lag: ForeignSchedulerLag, backlogs: ForeignBacklogs) -> None:
         self._core = core
         self._lag = lag
+        self._backlogs = backlogs
         self._cluster = core.cluster
         self._table = core.cluster.table
         self._tasks = core.tasks
@@ -152,6 +154,7 @@ class ForeignPods:
     def was_bound(self, pod: Pod) -> None:
         """Record that another scheduler has bound *pod*, which shows that identical pods are schedulable too."""
         self.mark_active(pod.spec.scheduler_name)
+        self._backlogs.record_write(pod.uid, self._freed_s.get(self._table.row_of(pod.spec.node_name), 0.0))
         if template := self._template_of.get(pod.uid):
             template.count_again()
             self._lag.record_decision(pod.spec.scheduler_name, template.arrivals_s[pod.uid])
@@ -208,7 +211,8 @@ class ForeignPods:
         now_s = self._tasks.now_s
         for each in templates:
             since_s = self._chance_since_s(each, row)
-            if not self._lag.is_behind(each.scheduler_name, since_s):
+            name = each.scheduler_name
+            if not (self._lag.is_behind(name, since_s) or self._backlogs.may_hide_binding(name, since_s)):
                 each.unused_s += now_s - max(each.counted_s, since_s)
             each.counted_s = now_s
             if each.unused_s >= UNUSED_LAGS * self._lag.lag_s:
@@ -358,7 +362,9 @@ class ForeignPods:
         return [each for each in pods if self._cluster.is_assumed(each.uid) and not self.is_foreign(each.pod)]
 
     def _has_left_unused(self, template: Template, row: int) -> bool:
-        return self._lag.has_declined(template.scheduler_name, self._chance_since_s(template, row))
+        name = template.scheduler_name
+        since_s = self._chance_since_s(template, row)
+        return self._lag.has_declined(name, since_s) and not self._backlogs.may_hide_binding(name, since_s)
 
     def _chance_since_s(self, template: Template, row: int) -> float:
         return max(template.newest_s, self._freed_s.get(row, 0.0))
@@ -399,7 +405,8 @@ class ForeignPods:
 
         *templates* has those pending pods, grouped by spec, and *free* is what the node has left with *pod* on it. All
         unschedulable pods count. Pods that their scheduler has not tried yet will spread over the cluster, so only this
-        node's share counts, plus a margin of 2: for 100 such pods and 50 nodes, that is 4 pods.
+        node's share counts, plus a margin of 2: for 100 such pods and 50 nodes, that is 4 pods. In a backlog, the
+        pods have been placed long before that shows, so each template counts with a share of its own.
         """
         num_new = sum(len(each.arrivals_s) for each in templates if each.verdict is None)
         share = num_new // len(self._table) + 2  # rounded up, and one more for an uneven spread
@@ -408,7 +415,9 @@ class ForeignPods:
             if exclude_each_other(self._cluster, pod, each.sample):
                 return True
             count = len(each.arrivals_s)
-            if each.verdict is None:
+            if each.verdict is None and self._backlogs.may_hide_binding(each.scheduler_name, each.newest_s):
+                count = min(count, count // len(self._table) + 2)
+            elif each.verdict is None:
                 count = min(count, share)
                 share -= count
             for name, amount in amounts_of(each.sample.asked).items():

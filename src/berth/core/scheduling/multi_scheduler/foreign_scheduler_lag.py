@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-LONGEST_WAIT_S: Final = 30.0  # at its default rate, kube-scheduler binds 1500 pods in this time
+LONGEST_WAIT_S: Final = 30.0  # for a scheduler without a backlog; a webhook can hold a write for so long
 # The time for the other scheduler to see a change, and for Berth to see that scheduler's earlier decisions.
 _LEAST_LAG_S: Final = 0.4
 _LONGEST_LAG_S: Final = 5.0  # one stalled request must not stop all contested bindings
@@ -25,11 +25,12 @@ _ROUNDING_S: Final = 1e-6
 _POLL_S: Final = 0.1  # a foreign pod on the node itself ends a wait at once
 # The interval grows to this share of the time waited, since hundreds of pods may poll on a busy machine.
 _POLL_SHARE: Final = 0.1
+_LONGEST_POLL_S: Final = 3.0  # a wait of many minutes must still end soon after its cause
 
 
 def pause_after(waited_s: float) -> float:
     """Return the polling interval in seconds for a binding that has waited *waited_s* for another scheduler."""
-    return max(_POLL_S, _POLL_SHARE * waited_s)
+    return min(max(_POLL_S, _POLL_SHARE * waited_s), _LONGEST_POLL_S)
 
 
 class _Writes(msgspec.Struct):
@@ -70,7 +71,7 @@ class ForeignSchedulerLag:
         """Return True if another scheduler seems to be still writing its results for pods that arrived before *time_s*.
 
         That is presumed if it has written a result just now, but none for a pod that arrived later. From 30 s after
-        *time_s*, the result is always False.
+        *time_s*, the result is always False; `ForeignBacklogs` covers longer delays.
         """
         writes = self._writes.get(scheduler_name)
         if writes is None or self._clock() >= time_s + LONGEST_WAIT_S:

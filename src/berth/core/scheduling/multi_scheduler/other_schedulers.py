@@ -20,6 +20,7 @@ from berth.core.scheduling.multi_scheduler.binding_wait import BindingWait
 from berth.core.scheduling.multi_scheduler.claim_wait import ClaimWait
 from berth.core.scheduling.multi_scheduler.device_collisions import Collisions
 from berth.core.scheduling.multi_scheduler.device_competitors import DeviceCompetitors
+from berth.core.scheduling.multi_scheduler.foreign_backlogs import ForeignBacklogs
 from berth.core.scheduling.multi_scheduler.foreign_bindings import ForeignBindings
 from berth.core.scheduling.multi_scheduler.foreign_pods import (
     ForeignPods,
@@ -27,7 +28,7 @@ from berth.core.scheduling.multi_scheduler.foreign_pods import (
     needs_devices,
     on_resources_taken,
 )
-from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import ForeignSchedulerLag
+from berth.core.scheduling.multi_scheduler.foreign_scheduler_lag import LONGEST_WAIT_S, ForeignSchedulerLag, pause_after
 from berth.core.scheduling.multi_scheduler.placeholders import Placeholders
 from berth.core.scheduling.multi_scheduler.starved_pods import StarvedPods
 
@@ -42,15 +43,16 @@ class OtherSchedulers:
         self._tasks = core.tasks
         self._is_live = core.settings.shares_nodes
         lag = ForeignSchedulerLag(core.tasks.clock)
-        self._foreign = ForeignPods(core, lag)
+        self._backlogs = ForeignBacklogs(core.tasks.clock)
+        self._foreign = ForeignPods(core, lag, self._backlogs)
         self._starved = StarvedPods(core, self._foreign)
         self.placeholders = Placeholders(core, self._foreign, self._starved, lag)
-        self.binding_wait = BindingWait(core, self._foreign, self.placeholders, lag)
+        self.binding_wait = BindingWait(core, self._foreign, self.placeholders, lag, self._backlogs)
         ledger = DeviceLedger(shares_hold_counters=core.features.behaviours.dra_shares_hold_counters)
-        self._device_competitors = DeviceCompetitors(core, self._foreign, lag, ledger)
+        self._device_competitors = DeviceCompetitors(core, self._foreign, lag, self._backlogs, ledger)
         self._in_claim_wait: set[PodUid] = set()
         self._bindings = ForeignBindings(
-            core, self._foreign, self._device_competitors, self.binding_wait.on_foreign_pod
+            core, self._foreign, self._backlogs, self._device_competitors, self.binding_wait.on_foreign_pod
         )
         if self._is_live:
             claim_wait = partial(ClaimWait, core, self._device_competitors, ledger, lag, self._in_claim_wait)
@@ -62,6 +64,7 @@ class OtherSchedulers:
             feed(PERSISTENT_VOLUME_CLAIM).follow(self._bindings.claim_changed)
             feed(RESOURCE_SLICE).follow(ledger.slice_changed)
             feed(RESOURCE_SLICE).follow(lambda _old, _new: self._device_competitors.note_retry_event())
+            feed(RESOURCE_CLAIM).follow(self._backlogs.claim_changed)
             feed(RESOURCE_CLAIM).follow(collisions.claim_changed)
             feed(RESOURCE_CLAIM).follow(self._device_competitors.claim_changed)
 
@@ -87,6 +90,7 @@ class OtherSchedulers:
         if not self._is_live:
             return
         info = self._cluster.info(pod)
+        self._backlogs.pod_waits(pod)
         self._bindings.pod_waits(info)
         self._device_competitors.pod_waits(info)
         if self._foreign.update(info):
@@ -100,6 +104,7 @@ class OtherSchedulers:
         """Handle the deletion of a pending pod or a placeholder pod."""
         self._foreign.remove(pod.uid)
         self._bindings.pod_left(pod)
+        self._backlogs.pod_left(pod.uid)
         self._device_competitors.pod_left(pod.uid)
         self.placeholders.deleted(pod)
 
@@ -125,6 +130,7 @@ class OtherSchedulers:
         is_foreign = self._is_live and self._foreign.is_foreign(pod)
         if is_foreign:
             self._foreign.note_priority(pod)
+            self._device_competitors.note_bound_pod(pod.spec.scheduler_name)
         if not was_pending:
             return
         if is_foreign:
@@ -133,6 +139,7 @@ class OtherSchedulers:
             self._starved.own_pod_bound(placed.info)
         self._foreign.remove(pod.uid)
         self._bindings.pod_left(pod)
+        self._backlogs.pod_left(pod.uid)
         self._device_competitors.pod_left(pod.uid)
         self.placeholders.pod_bound(pod.uid)
 
@@ -194,8 +201,11 @@ class OtherSchedulers:
         *pre_bind* only waits for an API write, because a placeholder needs writes itself, or while it waits for other
         schedulers to allocate DRA devices.
         """
+        start_s = self._tasks.now_s
         while not pre_bind.is_done:
-            await self._tasks.sleep_until(self._tasks.now_s + _POLL_S)
+            waited_s = self._tasks.now_s - start_s
+            poll_s = _POLL_S if waited_s < LONGEST_WAIT_S else pause_after(waited_s)  # a backlog can last for long
+            await self._tasks.sleep_until(self._tasks.now_s + poll_s)
             if not (pre_bind.is_done or pre_bind.awaits_write or pod.uid in self._in_claim_wait):
                 self.keep_for_binding(pod)
                 return

@@ -17,12 +17,11 @@ import logging
 import math
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable, Sequence
-from datetime import UTC, datetime
 from typing import Any, Final
 
 import msgspec
 
-from berth.api.json_objects import rfc3339
+from berth.api.json_objects import rfc3339_at
 from berth.api.meta import PodUid
 from berth.api.placeholders import changes_by_admission, is_placeholder, placeholder_for, placeholder_name
 from berth.api.pod import Pod
@@ -394,9 +393,7 @@ class Placeholders:
             return 0.0
         target.written_s = self._tasks.now_s
         # The timestamp makes each patch a real change, so the other scheduler gets an update event.
-        message = (
-            f"Keeps room for the pod {target.pod.key}, as of {rfc3339(datetime.fromtimestamp(target.written_s, UTC))}"
-        )
+        message = f"Keeps room for the pod {target.pod.key}, as of {rfc3339_at(target.written_s)}"
         is_new = target.nominated_s == math.inf
         patch = {"status": {"nominatedNodeName": target.node_name, "message": message}}
         answer = await self._tasks.write(

@@ -34,6 +34,7 @@ from berth.core.scheduling.attempt import Attempt, NeedsTimeSlice
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.extenders.extenders import Extenders
 from berth.core.scheduling.resizes import waiting_version
+from berth.core.scheduling.waiting.held_pods import wait_until_fresh
 from berth.core.scheduling.waiting.namespace_cpu_budgets import QUICK_S, SLICE_S, TimeBudgets
 from berth.core.search.gangs.chunk_interleaving import RemainingMembers, endangers
 from berth.core.search.nodes.extender_queries import Unanswered
@@ -174,8 +175,8 @@ class WaitingAttempts:
     def resume(self) -> Attempt | None:
         """Remove and return the next scheduling attempt that can continue after waiting for an extender or CPU time.
 
-        Returns None if a plugin's slow work for that attempt is still unfinished, or if the attempt must wait until a
-        partly placed gang is complete. Call this only if `goes_next` is True.
+        Returns None if a plugin's slow work for that attempt is still unfinished, or if the attempt must wait for a
+        stale kind or a partly placed gang. Call this only if `goes_next` is True.
         """
         self._sync_order_with_queue()
         extender = next(filter(self._extenders.is_free, self._busy_extenders), None)
@@ -190,12 +191,22 @@ class WaitingAttempts:
             attempt = self._take_slice()
         if attempt is None:
             return None
+        if self._queue.stale.since_s and self._queue.stale.needed_by(attempt.entry.members):
+            self._core.tasks.start(self._await_fresh(attempt))
+            return None
         if self._remaining_members and not attempt.has_chunks and self._endangers(attempt.entry.members):
             self._blocked_by_gangs.append(attempt)
             return None
         attempt.run_start_s = self._observer.stopwatch()
         self._remaining_members.pop(attempt.entry.key, None)
         return attempt
+
+    async def _await_fresh(self, attempt: Attempt) -> None:
+        attempt.consultation = None  # the extenders have answered for an outdated cluster
+        self._queue.pause(attempt.entry.uid)
+        await wait_until_fresh(self._core, attempt.entry.members)
+        self._queue.resume(attempt.entry.uid)
+        self.answered.append(attempt)
 
     def run_ended(self, attempt: Attempt) -> None:
         """Charge the scheduling cycle that *attempt* has just run to its namespace's budget of scheduler time.

@@ -14,6 +14,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from berth.api.groups import PodGroup
+from berth.api.short_lists import short_list
 from berth.core.cluster.columns import Amounts, Indices, Rows
 from berth.core.cluster.jobs.group import Group
 from berth.core.cluster.jobs.groups import Groups
@@ -59,7 +60,6 @@ from berth.core.search.nodes.find_nodes import Found
 
 _MOST_SHAPES: Final = 8  # each costs a dry run on all nodes
 _STEPS_PER_S_OF_OVERTIME: Final = 100_000  # so a search that is out of time soon is out of steps too
-_NAMED_NODES: Final = 3  # more names would make the message hard to read
 _WHAT_IF_PODS_PER_STEP: Final = 5000  # a dry run handles its pods as arrays
 
 
@@ -357,7 +357,6 @@ def after_post_filter(failed: RootDecision, result: GroupPostFilterResult) -> Ro
 
 def _waiting_cause(victims: Sequence[PodInfo], num_members: int) -> Cause:
     names = sorted({victim.pod.spec.node_name for victim in victims})
-    more = f" and {len(names) - _NAMED_NODES} more" if len(names) > _NAMED_NODES else ""
     members = "1 member waits" if num_members == 1 else f"{num_members} members wait"
     pods = "1 victim" if len(victims) == 1 else f"{len(victims)} victims"
-    return Cause("preemption", f"{members} for the end of {pods} on {', '.join(names[:_NAMED_NODES])}{more}")
+    return Cause("preemption", f"{members} for the end of {pods} on {short_list(names)}")

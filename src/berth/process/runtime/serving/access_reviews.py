@@ -12,6 +12,7 @@ from typing import Any, Final, Generic, TypeVar
 
 import msgspec
 
+from berth.kube.caller_tokens import UserInfo
 from berth.kube.clock import SYSTEM_CLOCK, Backoff, Clock
 from berth.kube.errors import ApiError, KubeError, ServerError, TooManyRequestsError, TransportError
 from berth.kube.rate_limit import TokenBucket
@@ -34,6 +35,15 @@ S = TypeVar("S", bound=msgspec.Struct)
 
 class ReviewError(Exception):
     """A review failed or its response is invalid. The text names the kind of review and the reason."""
+
+
+class TokenReviewStatus(msgspec.Struct):
+    """The status of a TokenReview. *audiences* are those of the review that the token has too."""
+
+    authenticated: bool = False
+    user: UserInfo = msgspec.field(default_factory=UserInfo)
+    audiences: list[str] = []
+    error: str = ""
 
 
 class Reviewer(Generic[S]):

@@ -1,7 +1,7 @@
 """Authenticates requests by front proxy, client certificate or bearer token, in this order.
 
 A request with invalid credentials is rejected. One without any is anonymous. The API server checks tokens with a
-TokenReview.
+TokenReview. Berth's own commands send caller tokens, which `caller_review` checks.
 
 Source: k8s apiserver pkg/authentication/authenticatorfactory/delegating.go; pkg/authentication/request/.
 """
@@ -25,7 +25,8 @@ from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.rate_limit import TokenBucket
 from berth.kube.session import Api
 from berth.process.metrics.auth_metrics import AuthMetrics
-from berth.process.runtime.serving.access_reviews import ReviewCache, Reviewer, ReviewError
+from berth.process.runtime.serving.access_reviews import ReviewCache, Reviewer, ReviewError, TokenReviewStatus
+from berth.process.runtime.serving.caller_review import CallerReview, caller_claims
 from berth.process.runtime.serving.client_cas import FrontProxy, Trust
 
 AUTHENTICATED: Final = "system:authenticated"
@@ -83,23 +84,6 @@ class TrustSource(Protocol):
     def current(self) -> Trust: ...
 
 
-class UserInfo(msgspec.Struct):
-    """A user in the status of a TokenReview."""
-
-    username: str = ""
-    uid: str = ""
-    groups: list[str] = []
-    extra: dict[str, list[str]] = {}
-
-
-class TokenReviewStatus(msgspec.Struct):
-    """The status of a TokenReview."""
-
-    authenticated: bool = False
-    user: UserInfo = msgspec.field(default_factory=UserInfo)
-    error: str = ""
-
-
 class Authenticator:
     """Determines the user of a request.
 
@@ -108,6 +92,7 @@ class Authenticator:
         pace: the rate limit of reviews, shared with authorization.
         trust: the client CAs.
         token_ttl_s: the time for which a review is cached.
+        callers: verifies caller tokens; None to reject them.
         metrics: count attempts and reviews.
         clock: for the cache and retries.
     """
@@ -119,11 +104,13 @@ class Authenticator:
         trust: TrustSource,
         *,
         token_ttl_s: float,
+        callers: CallerReview | None = None,
         metrics: AuthMetrics | None = None,
         clock: Clock = SYSTEM_CLOCK,
     ) -> None:
         self._trust = trust
         self._ttl_s = token_ttl_s
+        self._callers = callers
         self._metrics = metrics
         self._clock = clock
         self._key = secrets.token_bytes(32)  # so that the cache's keys reveal no token
@@ -203,10 +190,13 @@ class Authenticator:
         return hmac.digest(self._key, token.encode("utf-8", "surrogateescape"), "sha256")
 
     async def _look_up(self, reviewer: Reviewer[TokenReviewStatus], token: str) -> tuple[User | None, float]:
-        status = await reviewer.review({"token": token})
-        if not status.authenticated:
+        if self._callers is not None and (claims := caller_claims(token)):
+            info = await self._callers.user_of(token, claims, reviewer)
+        else:
+            status = await reviewer.review({"token": token})
+            info = status.user if status.authenticated else None
+        if info is None:
             return None, self._ttl_s
-        info = status.user
         extra = {key: tuple(values) for key, values in info.extra.items()}
         return User(info.username, tuple(info.groups), info.uid, extra), self._ttl_s
 

@@ -36,8 +36,10 @@ _IDLE_S: Final = 90.0  # longer than usual scrape intervals, so that scrapers ke
 _CLOSING_S: Final = 5.0  # for running requests at a stop; well within a pod's grace period
 _RETRY_ACCEPT_S: Final = 1.0  # after an error such as too many open files, which an immediate retry would meet again
 _FLUSH_S: Final = 0.1  # lets the last responses leave before their connections are closed
+_MOST_HEAD_BYTES: Final = 128 << 10  # a caller token names all groups of its user, and a directory may have 1000
+"""The limit for a request's first line and headers together."""
 _MOST_BYTES: Final = 16 << 10
-"""The limit for a request's first line and headers together, and for its body."""
+"""The limit for a request's body, and for one read."""
 _MOST_HEADERS: Final = 64  # several times what browsers and proxies send
 _SHOWN: Final = 100
 """Characters of a path that are logged."""
@@ -151,7 +153,7 @@ class Connection(asyncio.StreamReaderProtocol):
         self._reader = asyncio.StreamReader(limit=_MOST_BYTES)
         super().__init__(self._reader)
         self._connections = connections
-        self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=_MOST_BYTES)
+        self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=_MOST_HEAD_BYTES)
         self.answering = False
         """True while a request waits for its response."""
         self.transport: asyncio.Transport | None = None
@@ -277,7 +279,7 @@ def _check(head: h11.Request) -> None:
         raise _MalformedError
     names = [name for name, _ in head.headers]
     size = len(head.target) + sum(len(name) + len(value) for name, value in head.headers)
-    if size > _MOST_BYTES or len(names) > _MOST_HEADERS or {b"content-length", b"transfer-encoding"} <= {*names}:
+    if size > _MOST_HEAD_BYTES or len(names) > _MOST_HEADERS or {b"content-length", b"transfer-encoding"} <= {*names}:
         raise _MalformedError
 
 

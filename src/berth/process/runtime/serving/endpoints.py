@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from typing import Self
 
 from berth.core.config.options import RunOptions
+from berth.kube.caller_tokens import CallerAccount
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.credentials import CredentialKeeper, CredentialSource, InCluster, choose_source
 from berth.kube.errors import CredentialsError
@@ -25,11 +26,14 @@ from berth.process.metrics.auth_metrics import AuthMetrics
 from berth.process.runtime.serving.access_reviews import REVIEW_BURST, REVIEW_QPS
 from berth.process.runtime.serving.authentication import Authenticator
 from berth.process.runtime.serving.authorization import Authorizer
+from berth.process.runtime.serving.caller_review import CallerReview
 from berth.process.runtime.serving.client_cas import TrustKeeper
 from berth.process.runtime.serving.messages import PageHandler
 from berth.process.runtime.serving.server import SecureServer, open_listener
 from berth.process.runtime.serving.serving_certificates import TlsKeeper
 from berth.process.runtime.start_errors import ServingError
+
+_HEARTBEAT_EVERY_S = 60.0  # rare, because the watch of client CAs is not urgent, and a lost review starts a check
 
 
 class Delegates:
@@ -57,7 +61,7 @@ class Delegates:
                 self._keepers[source] = await CredentialKeeper.open(source)
                 self._own.append(self._keepers[source])
             if source not in self._sessions:
-                self._sessions[source] = ApiSession(self._keepers[source])
+                self._sessions[source] = ApiSession(self._keepers[source], heartbeat_every_s=_HEARTBEAT_EVERY_S)
         except CredentialsError as error:
             raise ServingError(str(error)) from error
         return self._sessions[source]
@@ -100,12 +104,14 @@ class Endpoints:
         options: RunOptions,
         keepers: Mapping[CredentialSource, CredentialKeeper],
         *,
+        caller_account: CallerAccount | None = None,
         metrics: AuthMetrics | None = None,
         clock: Clock = SYSTEM_CLOCK,
     ) -> Self | None:
         """Open the port and load the certificates. Returns None for ``--secure-port 0``.
 
-        *keepers* are the credentials that the process already has, by source.
+        *keepers* are the credentials that the process already has, by source. Without a *caller_account*, the port
+        rejects caller tokens.
 
         Raises:
             ServingError: the port, a file or a flag is unusable.
@@ -124,11 +130,15 @@ class Endpoints:
             tls = TlsKeeper(options, trust, clock=clock)
             tls.open()
             pace = TokenBucket(REVIEW_QPS, REVIEW_BURST, clock=clock)
+            callers = None
+            if authn_session is not None and caller_account is not None:
+                callers = CallerReview(authn_session, caller_account, lambda: tls.certificate_sha256)
             authenticator = Authenticator(
                 authn_session,
                 pace,
                 trust,
                 token_ttl_s=options.authentication_token_webhook_cache_ttl.seconds,
+                callers=callers,
                 metrics=metrics,
                 clock=clock,
             )

@@ -13,6 +13,7 @@ from wsgiref.handlers import format_date_time
 import msgspec
 import yaml
 
+from berth.api.json_objects import rfc3339_at
 from berth.process.metrics.exposition import CONTENT_TYPE, Exposer, Exposes
 from berth.process.metrics.pod_resources import PodResources
 from berth.process.runtime.logs import LogControl
@@ -202,7 +203,7 @@ def _typed(media_type: str, version: str, kind: str, facts: Mapping[str, Any]) -
 
 def _status_facts(status: ProcessStatus, paths: list[str]) -> dict[str, Any]:
     return {
-        "startTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(status.started_s)),
+        "startTime": rfc3339_at(int(status.started_s)),
         "uptimeSeconds": int(status.now_s() - status.started_s),
         "goVersion": "",  # there is none, and the field is not optional
         "binaryVersion": status.binary_version,

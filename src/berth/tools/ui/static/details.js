@@ -20,6 +20,16 @@ export function drawDetails(view) {
   fill(byId("details"), head, pod ? aboutPod(view) : aboutNode(view));
 }
 
+/** The saved page of one pod has no cluster to draw. The paragraphs of its text are the cause, remedies and evidence. */
+export function drawOnlyAnswer({ opened, summary }) {
+  const [cause, ...others] = summary.split("\n\n");
+  const lines = cause.split("\n").map((line) => make("p.cause", {}, line));
+  const answer = make("section", { id: "answer", "aria-label": "Answer" }, make("h2", {}, opened), lines, others.map((text) => make("pre", { tabindex: 0 }, text)));
+  document.title = `${opened} · Berth`;
+  for (const each of document.querySelectorAll("main, [role=search]")) each.hidden = true;
+  byId("notes").before(answer);
+}
+
 function aboutNode({ nodes, chosen, podsByNode, progress }) {
   const node = nodes.find((each) => each.name === chosen.node);
   if (!node) return make("p", {}, "The cluster has no such node.");

@@ -1,5 +1,5 @@
 // The state of the page, and all that changes it. The address names the chosen pod, node or queue.
-import { drawDetails } from "./details.js";
+import { drawDetails, drawOnlyAnswer } from "./details.js";
 import { byId, fill, make, moveByArrow } from "./dom.js";
 import { drawLists, drawNamespaces } from "./lists.js";
 import { drawNodes } from "./nodes.js";
@@ -216,6 +216,9 @@ byId("namespace").addEventListener("change", ({ target }) => {
 });
 byId("find").addEventListener("input", find);
 byId("job-search").addEventListener("input", () => drawLists(view));
-if (saved?.opened && !location.hash) history.replaceState(null, "", podLink(saved.opened).hash);
-if (saved) showRun(0);
-else follow();
+if (!saved) follow();
+else if (!saved.runs.length) drawOnlyAnswer(saved);
+else {
+  if (saved.opened && !location.hash) history.replaceState(null, "", podLink(saved.opened).hash);
+  showRun(0);
+}

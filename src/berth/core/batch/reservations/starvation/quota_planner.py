@@ -83,8 +83,11 @@ class QuotaReservationPlanner:
         self.sync_at_s = math.inf
         before = dict(self._reservations)
         for reservation in before.values():
-            self._advance(reservation.entry, reservation.members)
+            if not (queue.stale.since_s and queue.stale.needed_by(reservation.members)):
+                self._advance(reservation.entry, reservation.members)
         for pods in (rejection.pods for rejection in self._rejections() if rejection.excess):
+            if queue.stale.since_s and queue.stale.needed_by(pods):
+                continue
             entry = queue.groups.entry_of(pods[0].pod) or queue.get(pods[0].key)
             if entry is not None and not any(self._reserved_quota.is_for(pod.uid) for pod in pods):
                 self._advance(entry, pods)
