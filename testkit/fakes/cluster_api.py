@@ -39,6 +39,7 @@ class ClusterApi:
         bodies: the request bodies, by method and path.
         lists: the paths of the full lists, in order.
         sends_bookmarks: False for a server without the watch cache.
+        notifies_progress: True if etcd keeps telling the watch cache its revision, which kubeadm turns on.
         replay_s: the delay of each event that a new watch has missed.
     """
 
@@ -50,6 +51,7 @@ class ClusterApi:
         self.bodies: defaultdict[tuple[str, str], list[Any]] = defaultdict(list)
         self.lists: list[str] = []
         self.sends_bookmarks = True
+        self.notifies_progress = False
         self.replay_s = 0.001
         self.outages = 0
         self._listeners: list[Callable[[], None]] = []
@@ -58,6 +60,7 @@ class ClusterApi:
         self._watches: dict[str, list[asyncio.Queue[bytes | KubeError]]] = {PODS: [], NODES: []}
         self._history = defaultdict[str, list[tuple[int, bytes]]](list)  # watch events, with their versions
         self._version = 0
+        self._read_at = defaultdict[str, int](int)  # by path: the revision of the last consistent read
 
     # -- what a test does and sees --------------------------------------------------------------------------------
 
@@ -139,7 +142,7 @@ class ClusterApi:
         return json.dumps(self._answer(method, path, content)).encode()
 
     @asynccontextmanager
-    async def stream(self, path: str, **_: object) -> AsyncIterator[AsyncIterator[bytes]]:
+    async def stream(self, path: str, *, idle_timeout_s: float) -> AsyncIterator[AsyncIterator[bytes]]:
         path, _mark, text = path.partition("?")
         query = {name: value for name, (value,) in parse_qs(text).items()}
         if "watch" not in query:
@@ -152,10 +155,11 @@ class ClusterApi:
             raise fault
         lines: asyncio.Queue[bytes | KubeError] = asyncio.Queue()
         self._watches[path].append(lines)
-        missed = [line for version, line in self._history[path] if version > int(query["resourceVersion"])]
-        timer = asyncio.create_task(self._end_on_time(lines, int(query["timeoutSeconds"])))
+        first_version = int(query["resourceVersion"])
+        missed = [line for version, line in self._history[path] if version > first_version]
+        timer = asyncio.create_task(self._end_on_time(path, lines, first_version, int(query["timeoutSeconds"])))
         try:
-            yield _each(missed, lines, self.replay_s)
+            yield _each(missed, lines, self.replay_s, idle_timeout_s)
         finally:
             timer.cancel()
             self._watches[path].remove(lines)
@@ -168,6 +172,7 @@ class ClusterApi:
 
     async def _page(self, path: str, *, is_short: bool) -> bytes:
         body = await self.request("GET", path)
+        self._read_at[path] = self._version
         if not is_short:
             self.lists.append(path)
             return body
@@ -176,15 +181,23 @@ class ClusterApi:
             page["metadata"]["continue"] = "more"
         return json.dumps({**page, "items": page["items"][:1]}).encode()
 
-    async def _end_on_time(self, lines: asyncio.Queue[bytes | KubeError], timeout_s: int) -> None:
-        """Send a bookmark each minute, and two seconds before the end."""
+    def _cached_version(self, path: str) -> int:
+        if self.notifies_progress:
+            self._version += 1  # somebody has renewed a lease
+            return self._version
+        return max([self._read_at[path], *(version for version, _ in self._history[path][-1:])])
+
+    async def _end_on_time(
+        self, path: str, lines: asyncio.Queue[bytes | KubeError], first_version: int, timeout_s: int
+    ) -> None:
+        """Send a bookmark each minute, and two seconds before the end, if the cache has passed *first_version*."""
         left_s = timeout_s
         while left_s > 2:
             step_s = min(60, left_s - 2)
             await asyncio.sleep(step_s)
             left_s -= step_s
-            if self.sends_bookmarks:
-                lines.put_nowait(a_bookmark(self._version))
+            if self.sends_bookmarks and (version := self._cached_version(path)) > first_version:
+                lines.put_nowait(a_bookmark(version))
         await asyncio.sleep(left_s)
         lines.put_nowait(b"")
 
@@ -248,11 +261,21 @@ class ClusterApi:
         return self.lease
 
 
-async def _each(missed: list[bytes], lines: asyncio.Queue[bytes | KubeError], replay_s: float) -> AsyncIterator[bytes]:
+async def _next(lines: asyncio.Queue[bytes | KubeError], idle_timeout_s: float) -> bytes | KubeError:
+    try:
+        async with asyncio.timeout(idle_timeout_s):
+            return await lines.get()
+    except TimeoutError:
+        return TransportError(f"nothing came for {idle_timeout_s:g} s", may_be_applied=True)
+
+
+async def _each(
+    missed: list[bytes], lines: asyncio.Queue[bytes | KubeError], replay_s: float, idle_timeout_s: float
+) -> AsyncIterator[bytes]:
     for line in missed:
         await asyncio.sleep(replay_s)  # so that the client can act before it has read them all
         yield line
-    while line := await lines.get():
+    while line := await _next(lines, idle_timeout_s):
         if isinstance(line, KubeError):
             raise line
         yield line

@@ -94,6 +94,32 @@ async def test_an_idle_kind_stays_fresh_with_one_request_in_five_minutes(has_cac
 
 
 @in_virtual_time
+async def test_a_kind_that_falls_quiet_is_not_taken_for_frozen():
+    async with watched() as it:
+        it.add_nodes(1)
+        await asyncio.sleep(1)
+        for _ in range(3600):
+            await asyncio.sleep(1)
+            assert it.reflector.is_fresh
+
+
+@in_virtual_time
+async def test_a_watch_whose_regular_bookmarks_cease_is_replaced_once():
+    async with watched() as it:
+        it.api.notifies_progress = True
+        await asyncio.sleep(700)
+        watches = it.api.asked.count(("WATCH", NODES))
+        while it.api.asked.count(("WATCH", NODES)) == watches:
+            await asyncio.sleep(1)
+        it.api.notifies_progress = False
+        it.api.asked.clear()
+        await asyncio.sleep(91)
+        assert it.api.asked.count(("GET", NODES)) == 1
+        await asyncio.sleep(3600)
+        assert it.api.asked.count(("GET", NODES)) == 1
+
+
+@in_virtual_time
 async def test_a_single_reset_is_proven_by_a_bookmark_without_a_list_or_a_warning():
     async with watched() as it:
         it.api.lose_connection()
@@ -149,13 +175,19 @@ async def test_a_proxy_that_ends_idle_streams_costs_a_moment_and_no_list(has_cac
         assert (it.relists(), it.problems) == (0, [])
 
 
-@pytest.mark.parametrize(("page_limit", "stale_s"), [(500, 0.2), (2, 2.2)], ids=["a small kind", "a large kind"])
+@pytest.mark.parametrize(
+    ("page_limit", "first_s", "later_s"), [(500, 3.2, 0.2), (2, 4.2, 2.2)], ids=["a small kind", "a large kind"]
+)
 @in_virtual_time
-async def test_without_the_watch_cache_a_list_is_the_proof(page_limit, stale_s):
+async def test_without_the_watch_cache_a_list_is_the_proof(page_limit, first_s, later_s):
     async with watched(has_cache=False, page_limit=page_limit) as it:
         it.api.lose_connection()
-        assert await it.stale_s() == pytest.approx(stale_s, abs=0.05)
-        assert it.relists() == 1
+        assert await it.stale_s() == pytest.approx(first_s, abs=0.05), "a watch shows that no bookmark comes"
+        await asyncio.sleep(10)
+        it.api.add(a_pod())
+        it.api.lose_connection()
+        assert await it.stale_s() == pytest.approx(later_s, abs=0.05)
+        assert it.relists() == 2
 
 
 @in_virtual_time
@@ -179,7 +211,7 @@ async def test_a_watch_that_keeps_failing_stays_stale_and_causes_no_storm_of_lis
             await asyncio.sleep(1)
             it.api.add(a_pod())
             assert it.reflector.is_stale
-        assert it.relists() == (0 if has_cache else 1)
+        assert it.relists() == 0
         it.api.fault = refusing(error)
         assert await it.stale_s() < 5
 

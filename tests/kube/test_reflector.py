@@ -14,6 +14,7 @@ from testkit.fakes.http_api import Answer, FakeServer, keeper_for, status_answer
 
 from berth.kube import reflector as reflector_module
 from berth.kube.errors import GoneError, KubeError
+from berth.kube.freshness import Freshness
 from berth.kube.list_watch_json import LineSplitter, early_token
 from berth.kube.reflector import ListWatch, Reflector
 from berth.kube.session import ApiSession
@@ -176,7 +177,8 @@ async def test_a_cut_watch_resumes_from_the_last_event_without_a_list() -> None:
 
 
 async def test_a_watch_that_falls_silent_is_resumed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reflector_module, "_LATE_S", -2.95)  # of a watch of 3 s, this leaves 50 ms
+    monkeypatch.setattr(Freshness, "watch_timeout_s", lambda *_: 3)
+    monkeypatch.setattr(reflector_module, "_LATE_S", -2.95)  # this leaves 50 ms
     silent = Answer(chunks=[a_line("ADDED", a_thing("b", version=2))], stay=True)
     async with scene(Answer(body=a_list(version=1)), silent, STAY) as it:
         await until(lambda: len(it.watches()) >= 3)

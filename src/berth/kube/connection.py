@@ -235,7 +235,8 @@ class Connection:
 
     def _use(self, successor: CurlTransport) -> CurlTransport:
         """Replace the transport, and return the old one."""
-        old, self.transport = self.transport, successor
+        old = self.transport
+        self.transport = successor
         self._retire(old)
         self._end_check()
         return old

@@ -1,7 +1,7 @@
 """A stream over libcurl: a GET whose body is read while it arrives.
 
-libcurl fills a buffer that `read` empties. If the reader is behind, libcurl stops granting the server room for this
-stream. The other streams of an HTTP/2 connection go on.
+libcurl fills a buffer that `read` empties. If the reader is behind, libcurl stops extending this stream's
+flow-control window. The other streams of an HTTP/2 connection go on.
 """
 
 from __future__ import annotations

@@ -14,6 +14,8 @@ version. The copy is fresh again when that watch has *settled*, and one of these
 
 Kubernetes guarantees no bookmarks, and sends none without the watch cache. So a list follows two short watches without
 proof. If the server is known to send none, these watches are shorter, and a kind that fits one page skips them.
+The cache sends a bookmark only after it has passed the version at which the watch began. So a silent watch of a quiet
+kind shows nothing, unless a consistent read has just moved the cache on.
 """
 
 from collections.abc import Callable
@@ -33,13 +35,14 @@ class Freshness:
     Attributes:
         is_fresh: see the module.
         revision: that of a consistent read since the last interruption, or empty.
-        has_bookmarks: whether the server sends bookmarks. It is None until the first watch has shown that.
+        expects_bookmarks: True if the cache of this kind moves on by itself, so that each watch gets bookmarks.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.is_fresh = False
         self.revision = ""
-        self.has_bookmarks: bool | None = None
+        self.expects_bookmarks = False
+        self._lacks_bookmarks = False  # True if a bookmark that was due for a proof did not come
         self._changed = changed
         self._may_resume = False  # True if a watch without a replay is proof enough
         self._unproven_watches = 0
@@ -49,7 +52,7 @@ class Freshness:
         """True if a list is the quickest proof that is left."""
         if self.is_fresh or self._may_resume:
             return False
-        if self.has_bookmarks is False and fits_one_page and not self._has_listed:
+        if self._lacks_bookmarks and fits_one_page and not self._has_listed:
             return True
         return self._unproven_watches >= _WATCHES_FOR_PROOF
 
@@ -59,9 +62,9 @@ class Freshness:
 
     def watch_timeout_s(self, chance: float) -> int:
         """Return the length of the next watch. *chance* is in [0, 1), and keeps watches from ending together."""
-        if self.is_fresh and self.has_bookmarks is not None:
+        if self.is_fresh:
             return round(_LONG_WATCH_S * (1 + chance))
-        return _EVENT_WATCH_S if self.has_bookmarks is False else _BOOKMARK_WATCH_S
+        return _EVENT_WATCH_S if self._lacks_bookmarks else _BOOKMARK_WATCH_S
 
     def interrupt(self, *, may_resume: bool = False) -> None:
         """Require a new proof. *may_resume* says that a healthy stream has ended on a healthy connection."""
@@ -91,9 +94,16 @@ class Freshness:
         self._has_listed = True
         self._unproven_watches = 0
 
-    def note_watch_ended(self, timeout_s: int, *, has_missed_bookmark: bool) -> None:
-        """Take note of a watch that has worked. *has_missed_bookmark* says that it ran to its end without one."""
-        if has_missed_bookmark and timeout_s >= _BOOKMARK_WATCH_S:
-            self.has_bookmarks = False
+    def note_bookmark(self, *, is_ahead: bool) -> None:
+        """Take note of a bookmark. *is_ahead* says that it is newer than the last event or bookmark."""
+        self._lacks_bookmarks = False
+        if self.is_fresh:  # otherwise our own read has moved the cache on
+            self.expects_bookmarks = is_ahead
+
+    def note_watch_ended(self, *, has_missed_bookmark: bool) -> None:
+        """Take note of a watch that has worked. *has_missed_bookmark* says that it ended or timed out without one."""
+        if has_missed_bookmark:
+            self.expects_bookmarks = False
         if not self.is_fresh:
+            self._lacks_bookmarks |= has_missed_bookmark
             self._unproven_watches += 1

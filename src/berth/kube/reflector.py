@@ -62,7 +62,7 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
-_BOOKMARK_EVERY_S = 60.0  # if the server sends any
+_BOOKMARK_EVERY_S = 60.0  # if they are expected at all
 _LATE_S = 30.0  # a stream is frozen if a bookmark or its end is this late
 _REOPEN_S = 1.0  # a routine renewal that takes longer is an interruption
 _SETTLE_STEP_S = 0.1  # etcd serves new watchers at this interval
@@ -531,7 +531,7 @@ class Reflector(Generic[T]):
         started_from = self._resource_version
         bookmarks = self._bookmarks
         timeout_s = self._freshness.watch_timeout_s(self._clock.chance())
-        silence_s = _LATE_S + (min(timeout_s, _BOOKMARK_EVERY_S) if self._freshness.has_bookmarks else timeout_s)
+        silence_s = _LATE_S + (min(timeout_s, _BOOKMARK_EVERY_S) if self._freshness.expects_bookmarks else timeout_s)
         stream = self._session.stream(self._resource.watch_path(started_from, timeout_s), idle_timeout_s=silence_s)
         asked_s = self._clock.monotonic()
         opened_s = math.inf
@@ -557,11 +557,13 @@ class Reflector(Generic[T]):
         now_s = self._clock.monotonic()
         is_on_time = cut is None and now_s - asked_s >= timeout_s * _ON_TIME
         has_worked = is_on_time or now_s - opened_s >= _SHORT_WATCH_S
+        has_timed_out = now_s - self._heard_s >= silence_s * _ON_TIME
         if has_worked:
-            self._freshness.note_watch_ended(timeout_s, has_missed_bookmark=is_on_time and bookmarks == self._bookmarks)
+            has_missed_bookmark = has_timed_out or (is_on_time and bookmarks == self._bookmarks)
+            self._freshness.note_watch_ended(has_missed_bookmark=has_missed_bookmark)
         if not is_on_time:
             reason = "the server ended the watch early, as it does if a client reads too slowly"
-            was_idle = _SHORT_WATCH_S <= now_s - self._heard_s < silence_s
+            was_idle = now_s - self._heard_s >= _SHORT_WATCH_S and not has_timed_out
             self._note_interruption(str(cut or reason), may_resume=was_idle)
         return has_worked or self._resource_version != started_from
 
@@ -642,9 +644,9 @@ class Reflector(Generic[T]):
         """Move on to *resource_version*. If it is older than ours, etcd was restored."""
         if is_older(resource_version, self._resource_version):
             raise _RestoredError(410, "Expired", f"bookmark {resource_version} lies before {self._resource_version}")
+        self._freshness.note_bookmark(is_ahead=is_older(self._resource_version, resource_version))
         self._resource_version = resource_version or self._resource_version
         self._bookmarks += 1
-        self._freshness.has_bookmarks = True
 
     # -- store --------------------------------------------------------------------------------------------------
 
