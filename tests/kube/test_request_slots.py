@@ -38,6 +38,8 @@ class Server:
 
 SLOW = {
     "one workload": lambda n: binding("a", f"slow-{n}"),
+    "twenty workloads of its namespace": lambda n: binding("a", f"slow{n % 20}x-{n}"),
+    "one workload in each of twenty namespaces": lambda n: binding(f"n{n % 20}", f"slow-{n}"),
     "all workloads of another namespace": lambda n: binding("b", f"slow{n}x-0"),
     "the events of all namespaces": lambda n: f"/apis/events.k8s.io/v1/namespaces/n{n}/events",
     "the statuses of all workloads": lambda n: f"/api/v1/namespaces/a/pods/slow{n}x-0/status",

@@ -7,6 +7,7 @@ Whether a request is slow shows only after it has taken its slot. So no set of r
 slot only while it has fewer than a multiple of the free ones. The sets are a workload's group (see `group_of`), the
 bindings of a namespace, and those of the cluster. Other requests have such sets too. For example, beside 20 watches
 there are 68 slots. The bindings of one Deployment may take 41, those of its namespace 49, and all bindings 59.
+A group without a running request may go a little further, so that it also gets a slot beside dozens of slow groups.
 
 Source: Choudhury and Hahne, Dynamic Queue Length Thresholds for Shared-Memory Packet Switches (1998).
 """
@@ -24,6 +25,7 @@ _FEWEST_SLOTS: Final = 16  # with more than 72 kinds, libcurl opens another conn
 _GROUP_FACTOR: Final = 1.5
 _NAMESPACE_FACTOR: Final = 2.5
 _CLUSTER_FACTOR: Final = 6.0
+_FIRST_REQUEST_FACTOR: Final = 1.5
 
 
 class _Sets(NamedTuple):
@@ -101,9 +103,10 @@ class RequestSlots:
                 self._count(sets)
 
     def _next_in_turn(self) -> _Sets | None:
-        free = self._free()
         counts = self._counts
+        free_slots = self._free()
         for sets in self._waiting:
+            free = free_slots if sets.group in counts else _FIRST_REQUEST_FACTOR * free_slots
             if (
                 counts.get(sets.in_cluster, 0) < _CLUSTER_FACTOR * free
                 and counts.get(sets.in_namespace, 0) < _NAMESPACE_FACTOR * free
