@@ -108,8 +108,8 @@ async def test_a_watch_whose_regular_bookmarks_cease_is_replaced_once():
     async with watched() as it:
         it.api.notifies_progress = True
         await asyncio.sleep(700)
-        watches = it.api.asked.count(("WATCH", NODES))
-        while it.api.asked.count(("WATCH", NODES)) == watches:
+        it.api.asked.clear()
+        while not it.api.asked:  # noqa: ASYNC110 - virtual time, until the next watch
             await asyncio.sleep(1)
         it.api.notifies_progress = False
         it.api.asked.clear()
