@@ -312,10 +312,14 @@ class SchedulingQueue:
         self._held[entry] = victims
 
     def set_stale(self, kinds: Iterable[Kind[Any]]) -> None:
-        """Replace the stale kinds, and activate the held entries that need none of them. These keep their positions."""
         self.stale.replace(kinds, self._clock())
+        self.review_held()
+
+    def review_held(self) -> None:
+        """Activate the held entries that need no stale kind, in their old positions. Forget those that have left."""
         for entry, victims in list(self._held.items()):
-            pods = self._pods_of(entry) if self.sub_queues.get(entry.key) is entry else ()
+            has_left = self.sub_queues.get(entry.key) is not entry and entry.uid not in self.in_flight
+            pods = () if has_left else self._pods_of(entry)
             if not (pods and self.stale.needed_by(pods, victims)):
                 del self._held[entry]
                 self.activate(pod.pod for pod in pods[:1])

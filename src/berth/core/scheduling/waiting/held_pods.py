@@ -1,8 +1,10 @@
 """Makes bindings, evictions and suspended attempts wait for stale kinds, and tells the user about a long wait.
 
-`StaleKinds` decides which pods are *held*, and the scheduling queue holds those that wait in it. Most interruptions of
-a watch end within seconds, so nothing is written at first. Once a kind has been stale for 30 s, the pods that it holds
-get a condition that names it. The reason is never ``Unschedulable``, because a new node would not help.
+`StaleKinds` decides which pods are *held*, and the scheduling queue itself holds the queued ones.
+
+Most interruptions of a watch end within seconds, so nothing is written at first. Once a kind has been stale for 30 s,
+the pods that it holds get a condition that names it. The reason is never ``Unschedulable``, because that would make an
+autoscaler add a node, which would not help.
 """
 
 from collections.abc import Iterator, Sequence
@@ -27,7 +29,7 @@ _PATCHES_AT_ONCE: Final = 50  # so that an outage does not leave thousands of ou
 
 
 async def wait_until_fresh(core: CoreState, pods: Sequence[PodInfo], victims: Sequence[PodInfo] = ()) -> bool:
-    """Wait while *pods* need a stale kind, to be bound or to evict *victims*. Return True if there was a wait."""
+    """Wait until no stale kind keeps *pods* from binding or from evicting *victims*. Return True after a wait."""
     has_waited = False
     while core.queue.stale.needed_by(pods, victims):
         has_waited = True
@@ -64,6 +66,7 @@ class HeldPods:
             while self._stale.since_s:
                 due_s = min(self._stale.since_s.values()) + _REPORT_AFTER_S
                 await self._tasks.sleep_until(max(due_s, self._tasks.now_s + _REPORT_EVERY_S))
+                self._core.queue.review_held()  # a kind can stay stale for days, while pods come and go
                 held = {pod.uid: (pod, kind) for pod, kind in self._held() if self._is_long_stale(kind)}
                 reported = {uid: kind for uid, kind in reported.items() if uid in held}
                 new = [(pod, kind) for pod, kind in held.values() if reported.get(pod.uid) != kind]
@@ -87,7 +90,7 @@ class HeldPods:
             pod = self._core.cluster.newest(old)
             if pod is not None and not pod.spec.node_name and self._is_long_stale(kind):
                 failure = Failure(unschedulable(_message(kind)), nominated_node_name=None, rejection=WAITING_FOR_WATCH)
-                self._core.queue.activate([pod])  # only an attempt replaces this condition, so none may be skipped
+                self._core.queue.activate([pod])  # the next attempt must not be skipped: it replaces this condition
                 writes.append((pod, kind, self._tasks.write(failure.patch(pod))))
         reported = {}
         for pod, kind, write in writes:
