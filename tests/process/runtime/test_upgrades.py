@@ -88,6 +88,11 @@ async def test_the_old_scheduler_is_freed(running):
         assert sum(isinstance(each, Process) for each in gc.get_objects()) <= before + 1
 
 
+async def test_a_restart_for_an_upgrade_names_the_version(running, caplog):
+    async with running([OLD, NEW]):
+        assert f"starting again, with the rules for the API server's version {NEW}" in caplog.messages
+
+
 async def test_an_emulated_version_stays(running):
     async with running([OLD, NEW], "--emulated-version=1.35") as starts:
         assert starts == ["1.35"]
@@ -125,7 +130,8 @@ async def test_the_scheduler_restarts_for_a_new_time_but_not_without_end(running
             await until(lambda count=count: caplog.text.count("; deciding as Kubernetes") == count)
         set_clock()
         await until(lambda: "once the clock has been stable for an hour" in caplog.text)
-    assert caplog.text.count("starting again") == 3
+    restarts = [text for text in caplog.messages if "starting again" in text]
+    assert restarts == ["starting again, with the new time of the machine's clock"] * 3
 
 
 @pytest.mark.slow

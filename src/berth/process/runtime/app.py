@@ -92,7 +92,8 @@ async def run(options: RunOptions, log: LogControl) -> int:
         version = None
         clock_steps = StepHistory()
         while next_start := await _App(options, log, stop, loader, files, clock_steps).run(version):
-            version, loader = next_start
+            version = next_start.version
+            loader = next_start.loader
             collect_all()
     except ConfigError as fault:
         raise StartError(str(loader.locate(fault))) from fault
@@ -309,8 +310,10 @@ class _App:
             await end(watching)
         if self._stop.is_set():
             return None
-        _LOG.info("starting again, with the rules for the API server's version %s", watch.version.release)
-        return watching.result()
+        next_start = watching.result()
+        if next_start is not None:
+            _LOG.info("starting again, %s", next_start.purpose)
+        return next_start
 
     async def _wait_for_version(self, session: ApiSession, effective: EffectiveConfig) -> ServerVersion:
         """Wait for the API server's version. Logs the reason for waiting.

@@ -41,10 +41,11 @@ SAMPLES: Final = 30  # new connections; they miss one old API server of three on
 
 
 class NextStart(NamedTuple):
-    """The version of the cluster for a restart, and a configuration that is valid for it."""
+    """The version of the cluster for a restart, a configuration that is valid for it, and words for the log."""
 
     version: ServerVersion
     loader: ConfigLoader
+    purpose: str
 
 
 class UpgradeWatch(msgspec.Struct, kw_only=True):
@@ -89,7 +90,15 @@ class UpgradeWatch(msgspec.Struct, kw_only=True):
                 refused = attempt
                 self._refuse(row, error)
             else:
-                return NextStart(self.version, loader)
+                return NextStart(self.version, loader, self._purpose(row))
+
+    def _purpose(self, row: VersionRow) -> str:
+        changes = []
+        if not _same_rules(row, self.row):
+            changes.append(f"the rules for the API server's version {self.version.release}")
+        if self.process.steady_clock.needs_restart:
+            changes.append("the new time of the machine's clock")
+        return f"with {' and '.join(changes)}"
 
     async def _poll(self) -> None:
         try:
