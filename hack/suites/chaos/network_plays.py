@@ -27,7 +27,7 @@ _VOLCANO_DEFINITIONS = Path(__file__).parents[3] / "deploy" / "volcano-crds.yaml
 
 
 class Outcome(NamedTuple):
-    """What a fault did to one scheduler. *longest_wait_s* leaves out the pods whose own binding was in flight."""
+    """The effects of a fault on one scheduler. *longest_wait_s* omits the pods whose own binding was in flight."""
 
     pods: int
     longest_wait_s: float

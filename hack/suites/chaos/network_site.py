@@ -38,7 +38,7 @@ Ingress = TlsProxy | ChaosProxy
 
 
 class Setup(NamedTuple):
-    """What a scene needs besides one API server.
+    """The servers, proxies and settings that a scene needs besides one API server.
 
     Attributes:
         two_servers: a `RedundantPlane`. The schedulers connect to its weak server, unless *begins_healthy*.

@@ -1,18 +1,19 @@
 """The connection of a session: judges it by a heartbeat, replaces it, and counts outages.
 
 A connection can freeze, and its server can lose etcd. Watches then fall silent without an error. The *heartbeat* is a
-regular request that needs etcd: the lease's if there is an election, and a *probe* whenever that leaves a gap.
+regular request that needs etcd. With leader election, the requests for the lease are heartbeats. After three seconds
+without one, a *probe* is sent: a GET of the lease, or of ``/readyz`` if there is no election.
 
 A late or failed heartbeat proves nothing, because a webhook or the whole server may be slow. It starts a *check*, which
 sends a probe on the present connection. If that is late too, probes follow on new connections. The present connection
 is given up only if a new one has answered, and the present one stays silent for a while longer. Any status below 500 is
-an answer, so a 429 moves nothing.
+an answer, so a 429 does not replace the connection.
 
 For example, a connection freezes at second 0. The lease is renewed at second 2 at the latest, and is late at 2.5. The
 probe is late at 3, a new connection answers at 3.1, and it takes over at 3.6.
 
-An *outage* is a time of two seconds in which the connection was lost and no new one worked. etcd may have been restored
-meanwhile. The time that a slow server takes for its answer does not count.
+An *outage* means that the connection was lost, and no new one worked for at least two seconds. etcd may have been
+restored meanwhile. The time that a slow server takes for its answer does not count.
 """
 
 from __future__ import annotations
@@ -34,21 +35,21 @@ _LOG = logging.getLogger(__name__)
 
 PROBE_PATH: Final = "/readyz?timeout=10s"  # needs etcd, each account may read it, and it is never throttled
 HEARTBEAT_EVERY_S: Final = 3.0  # longer than the lease's usual period, so that an election needs no probes
-_PATIENCE_S: Final = 0.5  # with a heartbeat or probe; twice its last time if that is longer, to spare a slow server
-_LONGEST_PATIENCE_S: Final = 2.0  # so that a move fits into the lease's renew deadline
+_PATIENCE_S: Final = 0.5  # a heartbeat or probe is late after this, or after twice the last latency if that is longer
+_LONGEST_PATIENCE_S: Final = 2.0  # so that a change of connection fits into the lease's renew deadline
 _PAUSE_FACTOR: Final = 1.3  # from one probe to the next
 _OUTAGE_S: Final = 2.0  # no restore of etcd is faster
 _SLOWEST_ANSWER_S: Final = 5.0  # a request that took longer may have waited for the end of an outage
-# A replaced transport stays open this long. No request takes longer, and neither does a name server.
+# A replaced transport stays open this long. No request takes longer, and neither does a DNS lookup.
 _RETIRE_AFTER_S: Final = LONGEST_REQUEST_S
-_NO_SERVER: Final = (HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE)  # from a proxy that ends TLS
+_NO_SERVER: Final = (HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE)  # from a proxy that terminates TLS
 
 
 class Connection:
     """Owns the transport that all requests and streams of a session use. *connect* makes another one.
 
     Attributes:
-        listeners: called when the connection is lost or given up, before a checked write can use another one.
+        listeners: called when the connection is lost or given up, before a write with `may_send` can use another one.
         lease_path: if set, the requests for this path are heartbeats, and probes read it.
         is_down: True from a failure of the connection until `note_answer` sees that one works.
     """

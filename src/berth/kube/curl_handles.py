@@ -1,6 +1,6 @@
 """Prepares libcurl's handles for one API server, and reads their results.
 
-libcurl reads the CAs from its own build's path. Here it reads Python's.
+If the credentials have no CA, the handles trust Python's default CAs, and not those at the path built into libcurl.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from berth.kube.transport import CONNECT_TIMEOUT_S, DROPPED, FIRST_ERROR_STATUS,
 from berth.kube.urls import login_of, without_login
 
 _IDLE_S = 60  # API servers close idle connections after 90 s; we must be first
-_NAME_KEPT_S = 2  # libcurl's own 60 s outlast the lease if the server's name gets another address
+_NAME_KEPT_S = 2  # the DNS cache; with libcurl's 60 s, a change of the server's address would cost the lease
 _PROBE_AFTER_S = 10  # of silence; keepalive probes then find a vanished server under an idle watch
 _PROBE_EVERY_S = 5
 _UNACKNOWLEDGED_MS = 15_000  # a lost connection of HTTP/2 holds up every request
@@ -32,7 +32,7 @@ class Handles:
     """Makes the handles for the server of *credentials*. They call *on_socket* before each attempt to connect.
 
     Attributes:
-        authorization: the header of new handles; none if it is empty.
+        authorization: the Authorization header of new handles, or empty for none.
         base_url: the start of all URLs.
 
     Raises:
@@ -67,11 +67,11 @@ class Handles:
             curl.setopt(pycurl.POST, 1)
             curl.setopt(pycurl.CUSTOMREQUEST, method)
         if method != "GET" and not has_body:
-            # Without a body nothing keeps libcurl from sending it again, except that the connection was never used.
+            # Only a body keeps libcurl from resending a request on a reused connection, so this one gets a new one.
             curl.setopt(pycurl.POSTFIELDSIZE, 0)
             curl.setopt(pycurl.FRESH_CONNECT, 1)
-        # The first requests wait to see whether one connection will do for all. Over HTTP/1.1 none waits: libcurl would
-        # let it wait for another's answer.
+        # Requests wait for a connection that is being opened, so that they share it. Over HTTP/1.1 they must not,
+        # because libcurl would make each wait for another request's answer.
         curl.setopt(pycurl.PIPEWAIT, may_multiplex)
         curl.setopt(pycurl.SOCKOPTFUNCTION, self._set_up_socket)
         _set_up_connection(curl, self._address)
@@ -144,7 +144,7 @@ def _set_up_connection(curl: Any, address: _Address) -> None:
 
 
 def _set_up_proxy(curl: Any, proxy: SplitResult | None, credentials: Credentials) -> None:
-    """As in client-go, an HTTPS proxy is checked with the server's CAs, and a SOCKS proxy resolves its name."""
+    """As in client-go, an HTTPS proxy is checked with the server's CAs, and a SOCKS proxy does the DNS lookup."""
     curl.setopt(pycurl.NOPROXY, "")  # `usable_proxy` has applied NO_PROXY
     curl.setopt(pycurl.PROXY, without_login(proxy.geturl()).replace("socks5:", "socks5h:") if proxy else "")
     if proxy is None:

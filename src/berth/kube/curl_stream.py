@@ -17,7 +17,7 @@ from berth.kube.errors import TransportError
 from berth.kube.transport import CONNECT_TIMEOUT_S, FIRST_ERROR_STATUS, HttpResponse, no_answer
 
 _FULL_BYTES: Final = 1 << 20  # unread bytes of a stream; beyond that the server has to wait
-_LAST_PART: Final = 0.1  # of an idle timeout
+_LAST_PART: Final = 0.1  # the share of an idle timeout that has a timer of its own; see `_check_silence`
 
 
 class CurlStream:
@@ -31,7 +31,7 @@ class CurlStream:
         on_end: called once when libcurl is done with the stream, with libcurl's error if it broke.
 
     Attributes:
-        header_lines: of the response.
+        header_lines: the response's headers.
         is_open: True once the headers have come.
         is_paused: True while the server has to wait for the reader.
         has_broken: True if libcurl has ended the stream with an error.
@@ -125,7 +125,7 @@ class CurlStream:
         return int(self.curl.getinfo(pycurl.RESPONSE_CODE)) if self.header_lines[-1:] == [b"\r\n"] else 0
 
     async def _wait(self, timeout_s: float) -> bool:
-        """Wait for news. False if the response has ended properly."""
+        """Wait for headers, data or the end of the stream. False if the response has ended properly."""
         if self._has_ended:
             if self._error is not None:
                 raise self._error
@@ -142,7 +142,11 @@ class CurlStream:
         self._silence_check = self._loop.call_at(due_s, self._check_silence, self._waits_since_s, timeout_s, False)
 
     def _check_silence(self, since_s: float, timeout_s: float, is_final: bool) -> None:
-        """After a stall of this process, data may be unread. So a late timer only starts the last part of the wait."""
+        """End the stream if it has been silent for *timeout_s*.
+
+        If this process has stalled, a timer can fire before libcurl has read the socket. So the first timer covers most
+        of the timeout and starts a second one, which leaves libcurl time to read.
+        """
         self._silence_check = None
         if self._waiter is None or self._waiter.done():
             return

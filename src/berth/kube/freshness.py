@@ -1,21 +1,23 @@
-"""Decides whether a reflector's copy is *fresh*: known to lack nothing but the changes that are on their way.
+"""Decides whether a reflector's copy is *fresh*, which means that it lacks only the changes that are in transit.
 
-A watch shares its connection with the lease and the writes. So a fresh copy stays fresh while its watch is open, and
-when a watch that has ended on time, or has to move after a GOAWAY, opens again at once.
-Anything else is an *interruption*.
+A watch shares its connection with the lease and the writes. So a fresh copy stays fresh while its watch is open. It
+also stays fresh if the watch ends on time or after a GOAWAY, and reopens at once. Anything else is an *interruption*.
 
 After an interruption, the reflector reads the collection's revision with a consistent read, and watches from its own
-version. The copy is fresh again when that watch has *settled*, and one of these holds:
+version. That watch has *settled* when it has been open long enough to replay the missed changes. The copy is then fresh
+again as soon as there is one of these *proofs*:
 
 - The copy has reached the revision, by an event, a bookmark or a list.
-- Only an idle stream has ended, and the new watch has had nothing to replay. The copy was fresh a moment
-  ago, and the server that has just answered the read would send a missed change at once. Proxies cut idle streams
-  all the time, and a bookmark would hold pods for up to two seconds after each cut.
+- The interruption was only the end of an idle stream, and the new watch has had nothing to replay. The copy was fresh a
+  moment ago, and the server that has just answered the read would send a missed change at once. Proxies cut idle
+  streams all the time, and waiting for a bookmark would hold pods for up to two seconds after each cut.
 
-Kubernetes guarantees no bookmarks, and sends none without the watch cache. So a list follows two short watches without
-proof. If the server is known to send none, these watches are shorter, and a kind that fits one page skips them.
-The cache sends a bookmark only after it has passed the version at which the watch began. So a silent watch of a quiet
-kind shows nothing, unless a consistent read has just moved the cache on.
+Kubernetes guarantees no bookmarks, and sends none without the watch cache. So the reflector lists again if two
+short watches bring no proof. If the server is known to send no bookmarks, these watches are shorter, and a kind that
+fits one page is listed at once.
+
+The watch cache sends a bookmark only if its revision is newer than the version at which the watch began. So a quiet
+kind may get none from a healthy server. A bookmark is due only if a consistent read has just advanced the cache.
 """
 
 from collections.abc import Callable
@@ -34,8 +36,8 @@ class Freshness:
 
     Attributes:
         is_fresh: see the module.
-        revision: that of a consistent read since the last interruption, or empty.
-        expects_bookmarks: True if the cache of this kind moves on by itself, so that each watch gets bookmarks.
+        revision: the revision of a consistent read since the last interruption, or empty.
+        expects_bookmarks: True if the watch cache advances without events of this kind, so each watch gets bookmarks.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
@@ -81,7 +83,7 @@ class Freshness:
         self._may_resume = False
 
     def confirm(self) -> None:
-        """Take the copy as fresh."""
+        """Mark the copy as fresh."""
         self._unproven_watches = 0
         self._has_listed = False
         if not self.is_fresh:
@@ -97,7 +99,7 @@ class Freshness:
     def note_bookmark(self, *, is_ahead: bool) -> None:
         """Take note of a bookmark. *is_ahead* says that it is newer than the last event or bookmark."""
         self._lacks_bookmarks = False
-        if self.is_fresh:  # otherwise our own read has moved the cache on
+        if self.is_fresh:  # otherwise our own read has advanced the watch cache
             self.expects_bookmarks = is_ahead
 
     def note_watch_ended(self, *, has_missed_bookmark: bool) -> None:

@@ -62,12 +62,12 @@ from berth.kube.session import Api
 _LOG = logging.getLogger(__name__)
 
 PAGE_LIMIT = 500  # objects of the first page, as in client-go
-_BOOKMARK_EVERY_S = 60.0  # if they are expected at all
+_BOOKMARK_EVERY_S = 60.0  # the server's interval, if `Freshness.expects_bookmarks`
 _LATE_S = 30.0  # a stream is frozen if a bookmark or its end is this late
 _REOPEN_S = 1.0  # a routine renewal that takes longer is an interruption
 _SETTLE_STEP_S = 0.1  # etcd serves new watchers at this interval
 _SETTLE_STEPS = 2  # two sleeps, so that the loop reads the stream in between even if the process has stalled
-_ON_TIME = 0.98  # of a watch's timeout; the server's clock may run a little faster
+_ON_TIME = 0.98  # the share of its timeout that a watch must last; the server's clock may run a little faster
 _YIELD_AFTER_LINES = 64  # lines handled in one go before other tasks get the loop
 _SHORT_WATCH_S = 1.0  # a server sends what we missed, or its rejection, within this time; a longer watch has worked
 _BACKOFF_FIRST_S = 0.4  # short, because pods wait meanwhile
@@ -216,23 +216,23 @@ class Reflector(Generic[T]):
         self._on_freshness = on_freshness
         self._freshness = Freshness(self._freshness_changed)
         self._failing: set[str] = set()  # the lists and watches that did not work when last tried
-        self._initializing_since_s: float | None = None  # None since a watch has worked
+        self._initializing_since_s: float | None = None  # reset when a watch works
         self._page_limit = page_limit
         self._backoff = Backoff(initial_s=_BACKOFF_FIRST_S, cap_s=_BACKOFF_CAP_S, clock=clock)
         self._quick_backoff = Backoff(initial_s=_QUICK_FIRST_S, cap_s=_QUICK_CAP_S, clock=clock)
         self._was_gone = False  # True if the last error was a 410, and no watch has worked since
         self._resource_version = ""  # where to watch from; empty when a list is due
         self._has_listed = False
-        self._outages = 0  # of the session, when the last list began
+        self._outages = 0  # the session's count of outages when the last list began
         self._lost_connections = 0
         self._bookmarks = 0
         self._heard_s = 0.0  # when the running watch opened, or last delivered something
-        self._reopen_s = _REOPEN_S  # longer while the server is slow, or no long watch would ever open
+        self._reopen_s = _REOPEN_S  # grows while the server is slow; otherwise each renewal would time out
         self._is_settled = False  # True once the running watch has had time for its replay
         self._refusal = Refusal(session, clock, on_freshness)
         self._synced = asyncio.Event()
         self._decode = self._wanted_decode = Decoders(resource.kind)
-        self._compares_contents = False  # True until the end of a list in which equal versions prove nothing
+        self._compares_contents = False  # True if the next list must compare objects, and not only their versions
         self._interrupt: asyncio.Timeout | None = None
         self._pause: asyncio.Timeout | None = None  # ends the running backoff
         self._attempt: asyncio.Timeout | None = None  # ends the running watch
@@ -254,7 +254,7 @@ class Reflector(Generic[T]):
         return self._has_listed and not self.is_fresh and not self._refusal.is_final
 
     def retry_now(self) -> None:
-        """End the backoff, because the server is known to answer again. A refused kind is stale until it answers."""
+        """End the backoff, because the server is known to answer again. A refused kind counts as stale again."""
         self._backoff.reset()
         if self._has_listed:
             self._refusal.doubt()
@@ -471,7 +471,7 @@ class Reflector(Generic[T]):
     # -- watch --------------------------------------------------------------------------------------------------
 
     async def _follow(self) -> None:
-        """Watch once, after a read of the revision if a proof needs it, or find that a list is due."""
+        """Read the revision if the store is not fresh. Then watch once, or make the caller list again."""
         has_worked = self.is_fresh
         try:
             async with asyncio.timeout(None) as self._attempt:
@@ -482,7 +482,7 @@ class Reflector(Generic[T]):
                     return
                 has_worked = await self._watch()
         except TimeoutError as error:
-            if self.failing_for_s:  # a single reset is no problem, also if the watch broke just before it
+            if self.failing_for_s:  # report the lost connection only if earlier attempts have failed too
                 raise TransportError(_CONNECTION_LOST, may_be_applied=False) from error
         finally:
             self._attempt = None
@@ -497,7 +497,9 @@ class Reflector(Generic[T]):
         return self._freshness.needs_list(fits_one_page=len(self.store) <= self._page_limit)
 
     async def _read_revision(self) -> None:
-        """Read the revision that the store has to reach. A kind with at most one object may prove to be there.
+        """Read the revision that the store has to reach, with a list of at most one object.
+
+        If that list is complete and equals the store, the store has reached the revision.
 
         Raises:
             _RestoredError: the revision is older than ours. A watch would stay silent until the server has caught up.
@@ -545,7 +547,7 @@ class Reflector(Generic[T]):
         except TimeoutError:
             self._note_interruption("the API server is slow to renew the watch", may_resume=True)
             return True
-        except StreamMovedError:  # like a routine renewal: a balancing server sends a GOAWAY every second of a burst
+        except StreamMovedError:  # no interruption: with `--goaway-chance`, a burst can get a GOAWAY each second
             return True
         except TransportError as error:
             if self._clock.monotonic() - opened_s < _SHORT_WATCH_S:

@@ -1,4 +1,4 @@
-"""Tells a missing permission or an absent API from the 403 or 404 that a starting API server gives for a moment."""
+"""Distinguishes a missing permission or an absent API from the brief 403 or 404 of a starting API server."""
 
 import logging
 import math
@@ -13,7 +13,7 @@ from berth.kube.session import Api
 
 _LOG = logging.getLogger(__name__)
 
-_LASTING_S: Final = 10.0  # a starting server loads its roles sooner; until then, it may refuse to tell its readiness
+_LASTING_S: Final = 10.0  # a starting server loads its RBAC roles within this time; until then, even /readyz may be 403
 _STARTING_S: Final = 60.0  # as for discovery; a server that is unready for longer has another fault
 
 
@@ -33,7 +33,7 @@ class Refusal:
         self._unready_s = -math.inf  # when the server was last seen unready
 
     async def note_error(self, error: KubeError, *, was_served: bool) -> None:
-        """Judge *error*. If the kind *was_served* before, a refusal has to last."""
+        """Judge *error*. If the kind *was_served* before, a refusal is final only after it has lasted 10 s."""
         cannot_watch = isinstance(error, ApiError) and error.status == HTTPStatus.METHOD_NOT_ALLOWED
         if not (cannot_watch or isinstance(error, ForbiddenError | NotFoundError)):
             self._since_s = math.inf
@@ -56,7 +56,7 @@ class Refusal:
         self.doubt()
 
     def doubt(self) -> None:
-        """Withdraw the verdict until the next answer."""
+        """Reset `is_final`, so that the next answer decides again."""
         if self.is_final:
             self.is_final = False
             self._changed()

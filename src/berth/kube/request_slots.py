@@ -3,11 +3,14 @@
 An API server allows 100 streams on a connection. Some are set aside for lists, watches, the lease and probes, which
 never wait. All other requests need a slot.
 
-Whether a request is slow shows only after it has taken its slot. So no set of requests may take all: it gets another
-slot only while it has fewer than a multiple of the free ones. The sets are a workload's group (see `group_of`), the
-bindings of a namespace, and those of the cluster. Other requests have such sets too. For example, beside 20 watches
-there are 68 slots. The bindings of one Deployment may take 41, those of its namespace 49, and all bindings 59.
-A group without a running request may go a little further, so that it also gets a slot beside dozens of slow groups.
+Whether a request is slow shows only after it has taken its slot. So no set of requests may take all slots. A set
+gets another slot only while the number that it holds is below a factor times the number of free slots. Each binding is
+in three sets: the bindings of its workload (a *group*, see `group_of`), of its namespace, and of the cluster. The other
+requests form three such sets of their own.
+
+For example, beside 20 watches there are 68 slots. The bindings of one Deployment may take 41, those of its namespace
+49, and all bindings 59. The factors are higher for a group without a running request. So that group still gets a slot
+beside dozens of slow groups, and the last two limits become 54 and 62.
 
 Source: Choudhury and Hahne, Dynamic Queue Length Thresholds for Shared-Memory Packet Switches (1998).
 """
@@ -20,7 +23,7 @@ from typing import Final, NamedTuple
 from berth.kube.in_flight_limits import group_of
 
 STREAMS: Final = 100  # the default of kube-apiserver, and the least that RFC 9113 recommends
-_SET_ASIDE: Final = 12  # beyond one for each kind: the lease, a probe, and the second pages of lists
+_SET_ASIDE: Final = 12  # streams besides one for each kind: for the lease, a probe, and the second pages of lists
 _FEWEST_SLOTS: Final = 16  # with more than 72 kinds, libcurl opens another connection for the rest
 _GROUP_FACTOR: Final = 1.5
 _NAMESPACE_FACTOR: Final = 2.5
@@ -49,7 +52,7 @@ class RequestSlots:
         self._kinds = kinds
         self._running = 0
         self._counts = Counter[str]()  # by set
-        self._uncounted: list[str] = []  # paths; naming their sets can wait until slots are scarce
+        self._uncounted: list[str] = []  # paths of running requests, which enter `_counts` when slots are scarce
         self._waiting: dict[_Sets, deque[asyncio.Future[None]]] = {}  # the group that has waited longest is first
 
     def try_take(self, path: str) -> bool:

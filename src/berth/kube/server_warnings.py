@@ -16,10 +16,10 @@ _LONGEST_BYTES: Final = 1024
 
 
 class ServerWarnings:
-    """Remembers the warnings that came last."""
+    """Remembers the 1000 most recently seen warnings, and logs only the others."""
 
     def __init__(self) -> None:
-        self._logged: dict[bytes, None] = {}  # the one that has not come for the longest time is first
+        self._logged: dict[bytes, None] = {}  # least recently seen first
 
     def take(self, header_lines: list[bytes]) -> None:
         """Log the new warnings in the headers of one response."""

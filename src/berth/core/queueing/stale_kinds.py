@@ -3,9 +3,9 @@
 A pod *needs* a kind if an unseen change of that kind could alter the decision about the pod. For example, while the
 watch of PersistentVolumes is interrupted, a pod with a claim is *held*, and a pod without volumes is scheduled.
 
-The rules must not trust the stale objects themselves. Any pod needs the tenant queues, because a queue for its
+The rules must not trust the stale objects themselves. Every pod needs the tenant queues, because a queue for its
 namespace may have been created unseen. A kind without a rule is needed by all pods of the profiles that watch it.
-A system-critical pod needs no custom resource, because that pod may be the one that repairs the resource's webhook.
+A system-critical pod needs no custom resource, because that pod may serve the resource's conversion webhook.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -32,7 +32,7 @@ _Rule = Callable[[Cluster, PodInfo], bool]
 
 _NEEDED_BY_ALL: Final = frozenset((kinds.NODE, kinds.POD))
 
-# The name does not tell: custom resources such as NodeResourceTopology have a group below k8s.io too.
+# The suffix k8s.io does not identify these groups, because custom resources such as NodeResourceTopology have it too.
 _BUILT_IN_GROUPS: Final = frozenset(("", "apps", "autoscaling", "batch", "policy")) | {
     f"{name}.k8s.io"
     for name in (
@@ -161,12 +161,14 @@ class StaleKinds:
         return not _NEEDED_BY_ALL.isdisjoint(self.since_s)
 
     def needed_by(self, pods: Sequence[PodInfo], victims: Sequence[PodInfo] = ()) -> Kind[Any] | None:
-        """Return a stale kind that one of *pods* needs to be decided or bound, or to evict *victims*, or else None."""
+        """Return a stale kind that is needed to schedule one of *pods* or to evict *victims* for them, or None."""
         for pod in pods:
             for kind, rule in self._rules_of(pod.pod.spec.scheduler_name):
                 if (rule is None or rule(self._cluster, pod)) and not _is_exempt(pod.pod, kind):
                     return kind
-        for kind in self.since_s if victims else ():
+        if not victims:
+            return None
+        for kind in self.since_s:
             if self._protects(kind, victims) and not all(_is_exempt(pod.pod, kind) for pod in pods):
                 return kind
         return None

@@ -8,8 +8,9 @@ machine's clock:
     up to a minute  NTP; a live migration               run up to 10% faster or slower, until the difference is gone
     larger          a wrong time zone; a suspended VM   restart within the process, which loses the reservations
 
-A restart waits until two checks agree on the machine's clock. If two time sources fight over that clock, a restart
-would be of no use. So from the fourth large step within a day on, the clock must first be stable for an hour.
+A restart waits until two consecutive checks find the same difference. If two time sources keep setting the machine's
+clock, a restart would be of no use. So after three large steps within a day, a further step causes a restart only when
+that clock has been stable for an hour.
 """
 
 import logging
@@ -23,9 +24,9 @@ from berth.kube.clock import Clock
 _LOG = logging.getLogger(__name__)
 
 _LARGEST_SLEW_S: Final = 60.0  # takes ten minutes to correct, and is small beside minimum run times and deadlines
-_SLEW_S: Final = 1.0  # at most, for each check
+_SLEW_S: Final = 1.0  # the largest correction between two checks
 _SLEW_PERIOD_S: Final = 10.0  # so a timer is off by at most 10%
-_PROMPT_STEPS: Final = 3  # a wrong setting, its correction, and one to spare
+_PROMPT_STEPS: Final = 3  # steps a day with an immediate restart: a wrong setting, its correction, and one to spare
 _DAY_S: Final = 24 * 3600.0
 _UNSTABLE_WAIT_S: Final = 3600.0  # longer than the 1024 s after which NTP steps a clock again
 
@@ -41,7 +42,7 @@ class StepHistory:
 
     @property
     def is_unstable(self) -> bool:
-        """True if the latest step was one too many within a day."""
+        """True if the latest step was at least the fourth within a day."""
         return len(self._times_s) > _PROMPT_STEPS and self._times_s[-1] - self._times_s[0] < _DAY_S
 
     def has_settled(self, now_s: float) -> bool:

@@ -4,9 +4,9 @@ A binding is *interrupted* if a kind that its pod needs becomes stale during its
 answer or a server error. It waits until the kind is fresh, and its node and its queue's limit are checked again before
 each POST. If they still pass, the binding continues, so the pod loses only the time of the interruption.
 
-The members of a gang are interrupted together. While none of them is bound, one member that fails its check releases
-them all. Later, only that member is requeued, and the gang is completed on another node. The core does not know the
-gangs that a Permit plugin forms, so their pods are checked one by one.
+The members of a gang are interrupted together. If one fails its check while none is bound, all are *released*: they
+give up their nodes and are requeued. Once a member is bound, only the member that fails is requeued, to get another
+node. The core does not know the gangs that a Permit plugin forms, so their pods are checked one by one.
 """
 
 from collections.abc import Sequence
@@ -43,7 +43,9 @@ class InterruptedBindings:
         """Mark the binding cycles that need a stale kind as interrupted, and delay only their requests."""
         stale = self._scheduler.stale
         self._held = set()
-        for unit in self._running_units() if stale.since_s else ():
+        if not stale.since_s:
+            return
+        for unit in self._running_units():
             if stale.needed_by([each.info for each in unit.placements.values()]):
                 self._mark(unit)
                 self._held.update(unit.placements)
@@ -66,7 +68,7 @@ class InterruptedBindings:
         for uid, placement in unit.placements.items():
             known = self._units.get(uid)
             is_released = known and known.verdict and known.placements[uid] is placement
-            if not is_released:  # other members have given up their nodes already
+            if not is_released:  # a release is final, because other members have given up their nodes already
                 self._units[uid] = unit
 
     def must_wait(self, uid: PodUid) -> bool:
@@ -79,7 +81,7 @@ class InterruptedBindings:
             return ""
         dry_runs = self._scheduler.dry_runs()
         with dry_runs.asking():
-            if unit.root is not None and unit.verdict is None:  # once, or a gang would cost the square of its size
+            if unit.root is not None and unit.verdict is None:  # once for all members, to avoid quadratic time
                 unit.verdict = self._recheck_gang(dry_runs.cluster, unit.root, unit)
             return _recheck(dry_runs.cluster, unit.placements[uid]) or unit.verdict or ""
 

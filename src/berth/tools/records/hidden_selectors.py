@@ -27,9 +27,11 @@ def tabulate_device_selectors(lines: Sequence[JsonObject]) -> dict[str, str]:
     """Give each device in a dump's *lines* its group, and return the replacement of each CEL expression."""
     expressions = sorted(set(_expressions_in(list(lines))))
     valid = list(filter(_compiles, expressions))
+    if not valid:
+        return dict.fromkeys(expressions, _INVALID)
     specs = [section(line["now"], "spec") for line in lines if line.get("in") == RESOURCE_SLICE.name.lower()]
     distinct: dict[bytes, tuple[CelDevice, list[JsonObject]]] = {}
-    for spec in specs if valid else ():
+    for spec in specs:
         for device in items(spec, "devices"):
             driver = spec.get("driver", "")
             key = msgspec.json.encode(
@@ -80,7 +82,9 @@ def expand_patterns(lines: Sequence[JsonObject]) -> None:
     hyper_nodes += [item["manifest"] for item in lines if section(item, "manifest").get("kind") == "HyperNode"]
     objects = {"Node": [item["node"] for item in lines if "row" in item], "HyperNode": hyper_nodes}
     names = {kind: sorted({item["metadata"]["name"] for item in found}) for kind, found in objects.items()}
-    for each in (item for item in hyper_nodes if items(section(item, "spec"), "members")):
+    for each in hyper_nodes:
+        if not items(section(each, "spec"), "members"):
+            continue
         members = each["spec"]["members"]
         each["spec"]["members"] = [new for item in members for new in _by_name(item, names.get(item.get("type"), ()))]
 

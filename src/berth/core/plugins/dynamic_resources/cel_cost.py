@@ -109,7 +109,7 @@ _SCALAR: Final = ValueSize()
 
 
 class _Allowance(msgspec.Struct):
-    """What the rest of an expression may still cost to read."""
+    """The remaining budget for reading an expression."""
 
     patterns_ns: float  # if positive, literal patterns are compiled for their real size
     terms: int = MAX_TERMS

@@ -1,4 +1,4 @@
-"""What the evaluator's functions for bytes must do if the bytes stand for a value of one of Kubernetes' types.
+"""Guards for the evaluator's functions on bytes, for bytes that encode a value of one of Kubernetes' types.
 
 For example, ``size()`` of a version fails in Kubernetes, but the evaluator would count its bytes.
 """

@@ -52,7 +52,7 @@ class _Waiting(NamedTuple):
 
 
 class Scope(NamedTuple):
-    """Which pending pods of other schedulers count as competitors for a device.
+    """Selects the pending pods of other schedulers that count as competitors for a device.
 
     Attributes:
         free_s: since when the device has been free, at the latest.

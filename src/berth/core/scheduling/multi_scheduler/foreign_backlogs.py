@@ -63,7 +63,7 @@ class _Pending(msgspec.Struct):
 
 
 class _Line(msgspec.Struct):
-    """What the writes under one scheduler name have shown.
+    """The observations from the writes under one scheduler name.
 
     Attributes:
         backlog_s: when a write last showed a backlog.
