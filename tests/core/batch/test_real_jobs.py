@@ -1,6 +1,6 @@
 """Quotas with the objects that Spark, KubeRay and Volcano's controllers write."""
 
-from itertools import count
+from itertools import count, permutations
 
 import pytest
 from testkit.drivers.group_simulation import GroupSimulation
@@ -8,6 +8,7 @@ from testkit.live.quotas import GPU, a_gpu_node, a_quota, a_team_pod, quantities
 
 from berth.api import volcano
 from berth.api.json_objects import merge_patch
+from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.messages.instructions import DeletePod
 
 ADMITTED = volcano.ADMITTED_ANNOTATION
@@ -419,6 +420,43 @@ def test_a_restored_pod_is_not_charged_to_the_queue_of_its_annotation(namespace,
         cluster.restart()
     assert sorted(cluster.arrive(*job("other", "b")).bound()) == ["other-0", "restored"]
     assert cluster.listed("pods")["restored"]["metadata"]["annotations"][ADMITTED] == charged
+
+
+def charges(cluster):
+    """The GPUs that each queue uses, if any. The stored totals must equal a recount."""
+    quotas = quotas_of(cluster.cluster)
+    assert quotas.differences() == []
+    return {each.name: used for each in quotas if (used := each.use.amounts.get(GPU))}
+
+
+@pytest.mark.parametrize("annotation", [ADMITTED, volcano.QUEUE_ANNOTATION])
+@pytest.mark.parametrize(
+    ("namespace", "named", "charged"),
+    [
+        ("a", "parent", {"a": 1}),
+        ("a", "b", {"a": 1}),
+        ("a", "default", {"a": 1}),
+        ("without-queue", "parent", {}),
+        ("without-queue", "default", {"default": 1}),
+    ],
+)
+def test_a_bound_pod_counts_only_where_its_namespace_may_submit(annotation, namespace, named, charged):
+    pod = a_team_pod(namespace, "foreign", schedulerName="other", nodeName="n0")
+    annotations = {volcano.QUEUE_ANNOTATION: named, annotation: named}
+    pod = merge_patch(pod, {"metadata": {"annotations": annotations}})
+    objects = pod, queue("a", namespaces="a"), queue("parent"), queue("b", namespaces="b", parent="parent")
+    for order in permutations(objects):
+        cluster = Cluster(4, queues=[queue("default")])
+        assert charges(cluster.arrive(*order)) == charged
+
+
+def test_a_running_pod_leaves_a_queue_that_gets_a_child_and_may_return():
+    cluster = Cluster(4, queues=[queue("a")]).arrive(*job("old", "a"))
+    child = queue("child", namespaces="b", parent="a")
+    assert charges(cluster.arrive(child)) == {}
+    cluster.delete(child)
+    assert charges(cluster.settle(1)) == {"a": 1}
+    assert charges(cluster.arrive(queue("child", namespaces="a", parent="a"))) == {"a": 1, "child": 1}
 
 
 def test_a_binding_without_quotas_leaves_no_queue_for_quotas_that_are_enabled_later():

@@ -2,7 +2,7 @@
 
 A bound or assumed pod is pinned to the queue that admitted it. Otherwise a tenant could escape limits and reclaim by
 editing or deleting the PodGroup. The binding records that queue in an annotation, so the pin survives a scheduler
-failover. Editing the annotation can move a pod only to a queue that its namespace may use.
+failover. Editing the annotation can move a pod only to a queue to which its namespace may submit.
 
 A pod that names no queue joins the queue that lists its namespace, or the alphabetically first of several.
 """
@@ -83,21 +83,23 @@ class QueueLookup:
         if leaf := self._admitted.get(pod.uid):
             return leaf
         leaf = self.reader.leaf_of(pod, self._linked(pod))
-        if default := self._namespace_defaults.get(pod.metadata.namespace):
-            is_chosen = leaf and self.reader.needs_queue(leaf)  # naming `default` must not evade a limit
-            return leaf if is_chosen and (not pod.spec.node_name or self.queue_named(leaf, pod)) else default
-        return leaf
+        default = self._namespace_defaults.get(pod.metadata.namespace, "")
+        if pod.spec.node_name and self.reader.link_kind is not None:
+            return leaf if self._may_count_toward(leaf, pod) else default
+        is_chosen = leaf and self.reader.needs_queue(leaf)  # naming `default` must not evade a limit
+        return leaf if is_chosen or not default else default
 
     def keys_of(self, pod: Pod, leaf: str) -> tuple[Hashable, ...]:
         """Return the index keys of the objects that determine a pod's tenant queue: queues, its PodGroup and namespace.
 
         `PodIndex` lists the pod under each key, so that a change of one of these objects recounts the pod. *leaf* is
-        the name of the pod's current queue. It is the only key if the pod cannot move to another queue: with
-        ElasticQuotas, or once the pod has a node and is pinned to its queue.
+        the name of the pod's current queue. With ElasticQuotas, it is the only key.
         """
-        if self.reader is None or self.reader.link_kind is None or (pod.spec.node_name and pod.uid in self._admitted):
+        if self.reader is None or self.reader.link_kind is None:
             return (leaf,)
         namespace = pod.metadata.namespace
+        if pod.spec.node_name and pod.uid in self._admitted:  # a pod leaves `default` once its namespace has a queue
+            return leaf, namespace_key(namespace)
         named = self.reader.leaf_of(pod, self._linked(pod))
         annotated = pod.metadata.annotations.get(ADMITTED_ANNOTATION, leaf)
         link = link_key(namespace, self.reader.link_of(pod) or self._owners_group_of(pod))
@@ -121,18 +123,29 @@ class QueueLookup:
         decides the queue.
         """
         reader = self.reader
-        if reader is None or reader.link_kind is None or self.queue_named(self._admitted.get(pod.uid, ""), pod):
+        if reader is None or reader.link_kind is None or self._may_count_toward(self._admitted.get(pod.uid, ""), pod):
             return
-        self.release(pod.uid)  # an administrator has deleted its queue, or closed it to the namespace
+        self.release(pod.uid)  # an administrator has deleted its queue, given it children, or moved the namespace
         if is_assumed:
             leaf = self.leaf_of(pod)
         elif not (leaf := pod.metadata.annotations.get(ADMITTED_ANNOTATION, "")):
             linked = self._linked(pod)
             leaf = reader.leaf_of(pod, linked) if linked or not reader.link_of(pod) else ""
             leaf = leaf if reader.needs_queue(leaf) else ""  # the namespace's default queue may arrive later
-        if self.queue_named(leaf, pod):
+        if self._may_count_toward(leaf, pod):
             self._admitted[pod.uid] = leaf
             self._cached.pop(pod.uid, None)
+
+    def _may_count_toward(self, leaf: str, pod: Pod) -> bool:
+        """Return True if the pod's namespace may submit to the queue *leaf*, or could do so if the queue were open.
+
+        Berth may not have placed the pod, and its owner writes the annotations. So the rules for pending pods apply: a
+        parent takes no pods, and `default` takes none from a namespace that has another queue.
+        """
+        queue = self.queue_named(leaf, pod)
+        if queue is None or queue.children or self.reader is None:
+            return False
+        return self.reader.needs_queue(leaf) or self._namespace_defaults.get(pod.metadata.namespace, leaf) == leaf
 
     def release(self, uid: PodUid) -> None:
         self._admitted.pop(uid, None)

@@ -4,7 +4,7 @@ While no queue exists, no pod handler is registered, so clusters without quotas 
 """
 
 import heapq
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from operator import attrgetter
 from typing import Any, Final
 
@@ -189,8 +189,7 @@ class QueueSync:
         reader = self.reader
         if reader is None or not self.is_on or (old and new and self._names_same_queue(old, new)):
             return
-        for uid in list(self._ledger.index.under(key)):
-            self._ledger.count(uid)
+        self._recount(key)
         pending = self._pending.under(key).values()
         moved = [pod for pod in pending if reader.leaf_of(pod, old) != reader.leaf_of(pod, new)]
         for pod in moved:
@@ -227,6 +226,8 @@ class QueueSync:
         if old is None or new is None or _hierarchy_fields(old) != _hierarchy_fields(new):
             names = self._tree.dependents(name)
             moved = [*self._rebuild(names, new), *self._sync_namespace_defaults()]
+            for parent in dict.fromkeys(spec.parent for spec in (old, new) if spec and spec.parent):
+                self._recount(parent)  # a queue takes pods only while it has no children
         elif old != new:
             self._tree.update(new)
         if old != new:
@@ -272,12 +273,15 @@ class QueueSync:
         """Recount the pods of each namespace whose default queue changed, and return the pending ones."""
         pending: list[Pod] = []
         for key in map(namespace_key, self._lookup.update_namespace_defaults()):
-            for uid in list(self._ledger.index.under(key)):
-                self._ledger.count(uid)
+            self._recount(key)
             pending += self._pending.under(key).values()
         for pod in pending:
             self.pending_changed(pod, pod)
         return pending
+
+    def _recount(self, key: Hashable) -> None:
+        for uid in list(self._ledger.index.under(key)):
+            self._ledger.count(uid)
 
     def _publish_moves(self, moved: list[Pod]) -> None:
         for pod in sorted(moved, key=lambda pod: pod.key):
