@@ -86,9 +86,8 @@ class CapacitySchedulingArgs(ArgsStruct, frozen=True):
     """After a failure, a gang may evict later and much smaller jobs of its queue and priority."""
     model_label: str = ""
     """The node label that tells GPU models apart. Quotas can then name one model as `RESOURCE.model.VALUE`."""
-    max_reclaim_grace_period: Duration | None = None
-    """Longest termination grace period of a pod that Berth evicts because another queue reclaims its resources. Whole
-    seconds, at least 1s. Unset: each victim gets its own `terminationGracePeriodSeconds`."""
+    max_reclaim_grace_period: Duration = Duration.of_seconds(600)
+    """Longest termination grace period of a pod whose resources another queue reclaims. Whole seconds, at least 1s."""
 
 
 class NetworkTopologyArgs(ArgsStruct, frozen=True):

@@ -64,10 +64,10 @@ def _capacity_scheduling(args: CapacitySchedulingArgs, path: str) -> list[Fault]
     if args.model_label and (fault := label_key_fault(args.model_label)):
         faults.append(invalid(f"{path}.modelLabel", args.model_label, fault))
     cap = args.max_reclaim_grace_period
-    if cap is not None and cap.seconds < 1:
-        rule = "must be at least 1s, because a grace period of 0 force-deletes a pod; omit the field for no cap"
+    if cap.seconds < 1:
+        rule = "must be at least 1s, because a grace period of 0 force-deletes a pod"
         faults.append(invalid(f"{path}.maxReclaimGracePeriod", str(cap), rule))
-    elif cap is not None and not cap.seconds.is_integer():
+    elif not cap.seconds.is_integer():
         faults.append(invalid(f"{path}.maxReclaimGracePeriod", str(cap), "must be a whole number of seconds"))
     return faults
 

@@ -204,7 +204,7 @@ class EventHandlers:
             self._others.on_resources_freed(pod.status.nominated_node_name)
             return
         start_s = self._now()
-        self._cluster.preemptions.pod_terminates(pod.uid)
+        self._cluster.preemptions.pod_deleted(pod.uid)
         known = self._cluster.newest(pod) or pod
         if known.spec.node_name:
             eventhandlers.pod_deleted(pod, has_node=True)

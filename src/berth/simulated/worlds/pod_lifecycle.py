@@ -164,6 +164,8 @@ class PodLifecycle:
             return
         if is_terminating(new) and not is_terminating(old):
             self._deleted(old, new)
+        elif is_terminating(new) and _deletion_s(new) < _deletion_s(old):  # a second deletion has shortened the period
+            self._set_timer(new, "gone", _deletion_s(new))
         elif is_active(old) and not is_active(new):
             self._record("finished", new)
             self._stopped(new)

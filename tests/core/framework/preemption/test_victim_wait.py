@@ -76,19 +76,33 @@ def test_the_job_starts_at_the_end_of_the_capped_period_that_all_are_told(teams,
 
 
 @pod_or_gang
-def test_without_a_cap_all_are_told_the_end_of_the_victims_own_period(size):
-    world = borrowed()
+def test_with_a_high_cap_all_are_told_the_end_of_the_victims_own_period(size):
+    world = borrowed(maxReclaimGracePeriod="48h")
     until = time_text(int(world.now_s) + DAY_S)
     assert_all_are_told(world, submit(world, size), f"evicted pods to end, which may take until {until}")
 
 
 @pod_or_gang
-def test_pods_that_their_owner_has_deleted_are_not_called_evicted(size):
-    world = borrowed(maxReclaimGracePeriod="10m")
-    until = time_text(int(world.now_s) + DAY_S)
+def test_all_are_told_the_capped_end_of_pods_that_their_owner_has_deleted(size):
+    world = borrowed()
+    until = time_text(int(world.now_s) + 600)
     for pod in running(world, "slow"):
         world.delete(pod)
-    assert_all_are_told(world, submit(world, size), f"terminating pods to end, which may take until {until}")
+    assert_all_are_told(world, submit(world, size), f" pods to end, which may take until {until}")
+
+
+@pod_or_gang
+@pytest.mark.parametrize("teams", [TEAMS, SIBLINGS], ids=["full nodes", "a parent's limit"])
+@pytest.mark.parametrize(("deleted_for_s", "wait_s"), [(0, 600), (3600, 1)])
+def test_a_borrower_that_its_owner_has_deleted_delays_the_job_by_at_most_the_cap(teams, size, deleted_for_s, wait_s):
+    world = borrowed(teams=teams)
+    for pod in running(world, "slow"):
+        world.delete(pod)
+    world.run(deleted_for_s)
+    submit(world, size)
+    world.run(wait_s + 10)
+    assert len(running(world, "mine")) == size
+    assert len([pod for pod in world.all("Pod") if "deletionTimestamp" in pod["metadata"]]) == 2 - size
 
 
 @pod_or_gang

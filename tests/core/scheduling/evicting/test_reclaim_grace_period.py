@@ -1,6 +1,7 @@
 """`maxReclaimGracePeriod` shortens the grace period of reclaimed pods, and of no other victim."""
 
 import pytest
+from msgspec.structs import replace
 from testkit.drivers.reclaiming_teams import Teams
 from testkit.failures.jobs import IndexedJob
 from testkit.failures.stage import FailureStage, failure_config
@@ -9,6 +10,7 @@ from testkit.live.quotas import GPU, a_team_pod, quota_profile, team_pods
 from berth.api.json_objects import merge_patch
 from berth.core.batch.quotas.quotas import quotas_of
 from berth.core.cluster.reservations.message_formatting import time_text
+from berth.core.messages.core_events import Answered, WriteResult
 from berth.core.messages.instructions import DeletePod
 
 DAY_S = 86_400
@@ -29,9 +31,9 @@ class StuckTeams(Teams):
         requested_s: the grace period in each victim's deletion, by name.
     """
 
-    def __init__(self, cap="10m"):
+    def __init__(self, cap="10m", nodes=2, **guarantees):
         self.requested_s = {}
-        super().__init__(1, 1, profile=capped(cap), a=0, b=2)
+        super().__init__(*[1] * nodes, profile=capped(cap), **(guarantees or {"a": 0, "b": 2}))
 
     def apply(self, write):
         request = write.request
@@ -67,7 +69,8 @@ PERIODS = {
     "no period is not prolonged": ("10m", 0, None),
     "the default period is not prolonged": ("10m", None, None),
     "the default period is capped": ("10s", None, 10),
-    "without a cap, a period stays": (None, DAY_S, None),
+    "the default cap is ten minutes": (None, DAY_S, CAP_S),
+    "a raised cap leaves the period": ("48h", DAY_S, None),
 }
 
 
@@ -122,13 +125,88 @@ def test_a_system_critical_pod_without_a_queue_does_not_reclaim():
     assert list(teams.requested_s.values()) == [None]
 
 
-@pod_or_gang
-def test_a_pod_that_is_already_terminating_keeps_its_period_and_is_awaited(size):
-    teams = StuckTeams().arrive(*slow_pods("a"))
+def deleted_by_owner(teams, team, grace_s=DAY_S, own_s=DAY_S):
+    teams.arrive(*slow_pods(team, own_s))
     for name in ("slow-0", "slow-1"):
-        teams.terminate(name, DAY_S)
-    teams.arrive(*teams.job("b", "new", size)).settle(CAP_S + 2 * PATIENCE_S)
-    assert (teams.requested_s, teams.is_nominated("new-0")) == ({}, True)
+        teams.terminate(name, grace_s)
+    return teams.settle(1)
+
+
+@pod_or_gang
+@pytest.mark.parametrize("own_s", [DAY_S, 30], ids=["its own period is long", "only the deletion's period is long"])
+def test_a_terminating_borrower_gets_the_cap_and_is_stuck_only_after_it(own_s, size):
+    teams = deleted_by_owner(StuckTeams(), "a", own_s=own_s)
+    teams.arrive(*teams.job("b", "new", size)).settle(CAP_S)
+    assert list(teams.requested_s.values()) == [CAP_S] * size
+    assert len([event for event in teams.recorded if "is shortened to 600s" in event.note]) == size
+    assert (list(teams.cluster.preemptions.stuck), teams.is_nominated("new-0")) == ([], True)
+    assert len(teams.settle(2 * PATIENCE_S).cluster.preemptions.stuck) == size
+    assert not teams.end_victims().cluster.preemptions.capped
+
+
+KEEPS_ITS_PERIOD = {
+    "the pod ends within the cap": ({"a": 0, "b": 2}, "a", CAP_S, {}),
+    "the pod's queue borrows nothing": ({"a": 2, "b": 2}, "a", DAY_S, {}),
+    "the job has no guarantee": ({"a": 0, "b": 0, "c": 2}, "a", DAY_S, {}),
+    "the pod is of the job's own queue": ({"a": 2, "b": 0}, "b", DAY_S, {"priority": 10}),
+    "the pod has no queue": ({"b": 2}, "a", DAY_S, {}),
+}
+
+
+@pod_or_gang
+@pytest.mark.parametrize(("guarantees", "team", "grace_s", "spec"), KEEPS_ITS_PERIOD.values(), ids=KEEPS_ITS_PERIOD)
+def test_other_terminating_pods_keep_their_period(guarantees, team, grace_s, spec, size):
+    teams = deleted_by_owner(StuckTeams(**guarantees), team, grace_s)
+    assert teams.arrive(*teams.job("b", "new", size, **spec)).settle(40).requested_s == {}
+
+
+def test_a_job_that_may_not_preempt_shortens_no_period():
+    teams = deleted_by_owner(StuckTeams(), "a")
+    assert teams.arrive(a_team_pod("b", "new", preemptionPolicy="Never")).settle(40).requested_s == {}
+
+
+@pytest.mark.parametrize("is_gang", [False, True], ids=["two pods", "a gang"])
+def test_terminating_pods_get_the_cap_only_as_far_as_their_queue_borrows(is_gang):
+    teams = deleted_by_owner(StuckTeams(a=1, b=2), "a")
+    teams.arrive(*(teams.job("b", "new", 2) if is_gang else team_pods("b", 2, prefix="new"))).settle(40)
+    assert list(teams.requested_s.values()) == [CAP_S]
+
+
+@pod_or_gang
+@pytest.mark.parametrize(("grace_s", "victims"), [(DAY_S, ["running-0", "running-1"]), (CAP_S, [])])
+def test_a_running_borrower_is_preferred_to_a_slow_pod_within_its_guarantee(grace_s, victims, size):
+    teams = deleted_by_owner(StuckTeams(nodes=4, a=2, b=2, c=0), "a", grace_s)
+    teams.arrive(*team_pods("c", 2, prefix="running")).arrive(*teams.job("b", "new", size))
+    assert (len(teams.requested_s), set(teams.requested_s) <= set(victims)) == (min(size, len(victims)), True)
+
+
+@pod_or_gang
+def test_a_victim_whose_owner_wins_the_race_to_delete_it_gets_the_cap(size):
+    class RacingOwner(StuckTeams):
+        def apply(self, write):
+            request = write.request
+            if isinstance(request, DeletePod) and request.grace_period_s is None:
+                write = replace(write, request=replace(request, grace_period_s=DAY_S))
+            return super().apply(write)
+
+    teams = RacingOwner().arrive(*slow_pods("a", 30))
+    assert list(teams.arrive(*teams.job("b", "new", size)).settle(5).requested_s.values()) == [CAP_S] * size
+
+
+@pod_or_gang
+def test_a_second_deletion_that_fails_is_repeated(size):
+    class Refusing(StuckTeams):
+        def apply(self, write):
+            if isinstance(write.request, DeletePod) and self.now_s < refuses_until_s:
+                refused.append(write.request)
+                return Answered(write.id, WriteResult.REFUSED, error="an administrator has stopped the evictions")
+            return super().apply(write)
+
+    refused = []
+    teams = deleted_by_owner(Refusing(), "a")
+    refuses_until_s = teams.now_s + 20
+    teams.arrive(*teams.job("b", "new", size)).settle(70)
+    assert (len(refused), list(teams.requested_s.values())) == (size, [CAP_S] * size)
 
 
 @pytest.mark.parametrize("periods_s", [(DAY_S, 5), (5, DAY_S)], ids=["the older is slow", "the younger is slow"])
@@ -139,7 +217,7 @@ def test_the_cap_does_not_change_the_choice_of_victims(periods_s):
             teams.arrive(a_team_pod("a", name, terminationGracePeriodSeconds=grace_s)).settle(100)
         return teams.arrive(a_team_pod("b", "new")).evicted
 
-    assert victims("10m") == victims(None) == ["younger"]
+    assert victims("10m") == victims("48h") == ["younger"]
 
 
 @pytest.mark.parametrize(("team", "requested_s"), [("a", CAP_S), ("b", None)], ids=["reclaim", "within a queue"])
@@ -156,7 +234,7 @@ def test_a_new_leader_finishes_the_eviction_of_a_gang_with_the_same_period(team,
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "requested_s"), [(None, "10m", CAP_S), ("1h", "10m", CAP_S), ("10m", None, None)]
+    ("old", "new", "requested_s"), [("48h", "10m", CAP_S), ("1h", None, CAP_S), ("10m", "48h", None)]
 )
 def test_a_reload_changes_the_cap(old, new, requested_s):
     teams = StuckTeams(old).arrive(*slow_pods("a"))
@@ -165,14 +243,14 @@ def test_a_reload_changes_the_cap(old, new, requested_s):
 
 
 @pod_or_gang
-@pytest.mark.parametrize("event", ["nothing", "a restart", "a lower cap", "no cap"])
+@pytest.mark.parametrize("event", ["nothing", "a restart", "a lower cap", "a higher cap"])
 def test_a_victim_counts_as_stuck_after_the_period_that_it_got(event, size):
     teams = StuckTeams().arrive(*slow_pods("a"))
     teams.arrive(*teams.job("b", "new", size))
     if event == "a restart":
         teams.restart()
     elif event != "nothing":
-        teams.reload(profiles=[capped("1s" if event == "a lower cap" else None)])
+        teams.reload(profiles=[capped("1s" if event == "a lower cap" else "48h")])
     stuck = teams.settle(CAP_S).cluster.preemptions.stuck
     assert (list(stuck), teams.is_nominated("new-0")) == ([], True)
     teams.settle(2 * PATIENCE_S)

@@ -5,6 +5,7 @@ pkg/apis/scheduling/v1beta1, for the fields.
 """
 
 import re
+from collections.abc import Iterable
 from typing import Any, Final
 
 from berth.api import volcano
@@ -45,6 +46,9 @@ class ElasticQuotaReader:
             limit=limit,
             faults=fields.faults,
         )
+
+    def namespaces_named_by(self, spec: QueueSpec) -> Iterable[str]:
+        return (spec.name,)
 
     def link_of(self, _pod: Pod) -> str:
         return ""
@@ -105,6 +109,9 @@ class VolcanoReader:
             is_reclaimable=spec.reclaimable is not False,
             faults=fields.faults,
         )
+
+    def namespaces_named_by(self, spec: QueueSpec) -> Iterable[str]:
+        return spec.namespaces or ()
 
     def link_of(self, pod: Pod) -> str:
         return CUSTOM_FORMS[Form.VOLCANO].name_in(pod.metadata)

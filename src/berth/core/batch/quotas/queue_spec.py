@@ -1,5 +1,6 @@
 """The API-independent description of a tenant queue, and helpers that parse and validate quota objects."""
 
+from collections.abc import Iterable
 from typing import Any, Final, Protocol
 
 import msgspec
@@ -89,6 +90,9 @@ class Reader(Protocol):
         With *strict*, an ElasticQuota is read as scheduler-plugins reads it, so omitted CPU and memory count as 0. The
         queue's name must not depend on a field that an update can change.
         """
+
+    def namespaces_named_by(self, spec: QueueSpec, /) -> Iterable[str]:
+        """Return the namespaces that a queue names. A queue that is open to all namespaces names none."""
 
     def link_of(self, pod: Pod, /) -> str:
         """Return the name of the object, such as a PodGroup, that assigns a pod to a queue, or an empty string."""

@@ -51,6 +51,12 @@ class TenantQueues(QueueSync):
     def queue_of(self, pod: Pod) -> TenantQueue | None:
         return self._lookup.queue_of(pod)
 
+    def named_namespaces(self) -> set[str]:
+        """Return the namespaces that some queue names."""
+        if (reader := self.reader) is None:
+            return set()
+        return {name for queue in self._tree.by_name.values() for name in reader.namespaces_named_by(queue.spec)}
+
     def refusal(self, pod: Pod) -> str:
         """Return why a pod may not use the queue that it names, such as a closed queue, or else an empty string."""
         return self._lookup.refusal(pod)
@@ -144,6 +150,14 @@ class TenantQueues(QueueSync):
         """Return a pod's quota accounting record, or None unless it is placed in a queue and not terminating."""
         charge = self._ledger.charges.get(uid)
         return charge if charge and charge.stage is ChargeStage.RUNNING else None
+
+    @property
+    def has_terminating_pods(self) -> bool:
+        return self.root.use is not self.root.booked
+
+    def terminating(self) -> list[Charge]:
+        """Return the quota accounting records of the terminating pods that are not overdue."""
+        return self._ledger.terminating()
 
     def placed_units(self, queue: TenantQueue) -> Sequence[PlacedUnit]:
         """Return all pods and gangs that run directly in a queue, whether within guarantee or borrowing."""

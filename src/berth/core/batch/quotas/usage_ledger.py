@@ -73,6 +73,11 @@ class UsageLedger:
             heapq.heappop(self._overdue_at)
         return self._overdue_at[0][0] if self._overdue_at else math.inf
 
+    def terminating(self) -> list[Charge]:
+        """Return the usage records of the terminating pods, by name."""
+        found = {uid: self.charges[uid] for _, uid in self._overdue_at if uid in self.charges}
+        return sorted(found.values(), key=lambda charge: charge.info.key)
+
     def drop_overdue(self) -> None:
         while self._overdue_at and self.next_overdue_s <= self._history.now_s:
             self.count(heapq.heappop(self._overdue_at)[1])

@@ -25,7 +25,8 @@ class Preemptions:
 
     Attributes:
         is_enabled: the setting `preemption` of the configuration.
-        max_reclaim_grace_s: the argument `maxReclaimGracePeriod` of CapacityScheduling, or None if it is unset.
+        max_reclaim_grace_s: the argument `maxReclaimGracePeriod` of CapacityScheduling. Unused without quotas.
+        capped: pods that were already terminating, and are deleted again with that period.
         policy: the cluster's policy. A reload may replace it, and a plugin may choose victims by another policy.
         gated: the preemptors whose last victim is not terminating yet.
         stuck: victims that did not terminate in time, oldest first. They are not chosen again.
@@ -40,7 +41,8 @@ class Preemptions:
 
     def __init__(self) -> None:
         self.is_enabled = True
-        self.max_reclaim_grace_s: int | None = None
+        self.max_reclaim_grace_s = 0
+        self.capped: set[PodUid] = set()
         self.policy = PriorityPolicy()
         self.leaving: dict[PodUid, Reclaim | None] = {}
         self.undeletable: frozenset[PodUid] = frozenset()
@@ -65,10 +67,12 @@ class Preemptions:
         shorter.
         """
         cap_s = self.max_reclaim_grace_s
-        return cap_s if is_reclaimed and cap_s is not None and cap_s < grace_period_s(victim) else None
+        return cap_s if is_reclaimed and cap_s < grace_period_s(victim) else None
 
     def victim_grace_s(self, victim: Pod) -> int:
         """Return the grace period that a chosen victim will get, or that a terminating one has got."""
+        if victim.uid in self.capped:
+            return self.max_reclaim_grace_s
         reclaim = self.leaving.get(victim.uid)
         is_reclaimed = reclaim is not None and reclaim.is_between_queues
         return self.capped_grace_s(victim, is_reclaimed=is_reclaimed) or grace_period_s(victim)
@@ -84,6 +88,10 @@ class Preemptions:
         """Record that a pod is terminating or gone. A preemptor whose last victim it was may then be retried."""
         self.leaving.pop(uid, None)
         self.gated.difference_update(self._by_last_victim.pop(uid, ()))
+
+    def pod_deleted(self, uid: PodUid) -> None:
+        self.pod_terminates(uid)
+        self.capped.discard(uid)
 
     def ended(self, preemptor: PodUid, last_victim: PodUid) -> None:
         self.gated.discard(preemptor)

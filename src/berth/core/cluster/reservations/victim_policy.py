@@ -21,6 +21,9 @@ from berth.core.cluster.pods import PodInfo
 LEAVING_RANK: Final = -(2**31) - 1
 """The rank of a victim that is leaving anyway. It is below all priorities, and disruption budgets ignore the pod."""
 
+SLOW_RANK: Final = -(2**29)
+"""With quotas, the rank of a terminating pod that would take so long that a running borrower is the better victim."""
+
 ABOVE_PRIORITIES: Final = 2**31  # the priority of the unused cells of `PlacedPods`
 
 WITHOUT_VICTIMS: Final = "without victims"
@@ -294,6 +297,15 @@ class PriorityPolicy:
         A value is None for an ordinary preemption by priority. This policy has no queues, so its result is empty.
         """
         return {}
+
+    def terminating_borrowers(
+        self, _preemptors: Sequence[PodInfo], _victims: Sequence[PodInfo], _now_s: float, /
+    ) -> Sequence[PodInfo]:
+        """Return the victims that are already terminating, and must get `maxReclaimGracePeriod`.
+
+        This policy has no queues, so its result is empty.
+        """
+        return ()
 
     def counted_work(self, _victim: PodInfo, /) -> Iterable[tuple[str, str, int]]:
         """Return the quota that a victim uses, as (tenant queue, resource, amount), to measure the work that is lost.

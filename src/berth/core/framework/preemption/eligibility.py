@@ -111,6 +111,17 @@ def _is_preempted(pod: Pod) -> bool:
     return pod.metadata.deletion_timestamp is not None and preemption_condition(pod) is not None
 
 
+def new_preemption_condition(victim: Pod, scheduler_name: str, cause: str) -> Condition:
+    """Build the DisruptionTarget condition that marks *victim* as preempted."""
+    return Condition(
+        type=DISRUPTION_TARGET,
+        status="True",
+        reason=PREEMPTION_BY_SCHEDULER,
+        message=f"{scheduler_name}: {cause}",
+        observed_generation=victim.metadata.generation,
+    )
+
+
 def preemption_condition(pod: Pod) -> Condition | None:
     """Return the condition that a scheduler gives a victim before it deletes it."""
     targets = (condition for condition in pod.status.conditions if condition.type == DISRUPTION_TARGET)

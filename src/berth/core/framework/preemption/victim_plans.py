@@ -21,6 +21,7 @@ class VictimUnit(msgspec.Struct, eq=False):
         is_likely: True if a dry run for one member has chosen it.
         running: the number of pods that are not terminating.
         budgets: the numbers of the disruption budgets, once for each running pod that they cover.
+        is_slow: True if the pods are terminating, but have the `SLOW_RANK`.
     """
 
     membership: Membership
@@ -31,10 +32,15 @@ class VictimUnit(msgspec.Struct, eq=False):
     is_likely: bool = False
     running: int = 0
     budgets: list[int] = []
+    is_slow: bool = False
+
+    @property
+    def has_cost(self) -> bool:
+        return self.running > 0 or self.is_slow
 
 
 class Loss(NamedTuple):
-    """The cost of a preemption plan, compared lexicographically. Victims that are already terminating cost nothing.
+    """The cost of a preemption plan, compared lexicographically. Victims that will soon be gone anyway cost nothing.
 
     Attributes:
         unplaced: the preemptor's members that get no node.
@@ -73,7 +79,7 @@ def best_of(plans: Iterable[VictimPlan | None]) -> VictimPlan | None:
 def loss_of(
     victims: Sequence[VictimUnit], allowed: Sequence[int], unplaced: int = 0, domains: tuple[int, ...] = ()
 ) -> Loss:
-    units = [unit for unit in victims if unit.running]
+    units = [unit for unit in victims if unit.has_cost]
     highest = max((unit.rank for unit in units), default=-RANK_OFFSET)
     return Loss(
         unplaced,

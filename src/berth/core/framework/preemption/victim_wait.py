@@ -25,11 +25,13 @@ def victim_wait_clause(cluster: Cluster, victims: Sequence[PodInfo], now_s: floa
     """Say when the last grace period of the *victims* ends, or return "" if all of them are gone.
 
     A victim that is not terminating yet is taken to be deleted at *now_s*. The clause says "terminating" instead of
-    "evicted" if no scheduler has preempted the slowest victim, because `maxReclaimGracePeriod` does not apply to it.
+    "evicted" if no scheduler has preempted the slowest victim.
     """
 
     def end_s(victim: Pod) -> float:
-        return seconds_of(victim.metadata.deletion_timestamp, int(now_s) + cluster.preemptions.victim_grace_s(victim))
+        from_now_s = int(now_s) + cluster.preemptions.victim_grace_s(victim)
+        deleted_s = seconds_of(victim.metadata.deletion_timestamp, from_now_s)
+        return min(deleted_s, from_now_s) if victim.uid in cluster.preemptions.capped else deleted_s
 
     placed = filter(None, (cluster.placed(victim.uid) for victim in victims))
     slowest = max((each.info.pod for each in placed), key=end_s, default=None)

@@ -9,6 +9,7 @@
 4. `displaced_nominations` finds the nominations whose resources another pod has taken.
 5. `preemption_pauses` and `stale_node_reports` stop a preemptor from evicting repeatedly for nothing.
 6. `refused_deletions` handles the victims that the API server refuses to delete.
+7. `grace_cap` shortens the grace period of borrowers that are already terminating.
 
 With tenant queues, `cluster.preemptions.leaving` lists the victims that are being evicted, so that two preemptors do
 not evict the same pod. A preemptor that adds a victim there must either evict the victim or remove it from the list.

@@ -11,8 +11,8 @@ written afterwards. Other pods are still scheduled meanwhile.
 
 With quotas, many pods can reclaim at once, and a victim is evicted only by the first preemptor that chose it. All
 victims in one gang get their condition before the first is deleted, so that a new leader can finish the eviction.
-A reclaimed victim gets at most `maxReclaimGracePeriod` to terminate. A victim that is already terminating is not
-deleted again, so it keeps its grace period.
+A reclaimed victim gets at most `maxReclaimGracePeriod` to terminate. `grace_cap` applies that period to borrowers that
+are already terminating.
 
 Source: k8s pkg/scheduler/framework/preemption/executor.go.
 """
@@ -25,12 +25,12 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from berth.api.meta import Condition, PodUid
+from berth.api.meta import PodUid
 from berth.api.pod import Pod
 from berth.core.cluster.pods import PodInfo
 from berth.core.cluster.reservations.victim_policy import Reclaim
 from berth.core.framework.interface import Eviction, WaitingPod
-from berth.core.framework.preemption.eligibility import DISRUPTION_TARGET, PREEMPTION_BY_SCHEDULER
+from berth.core.framework.preemption.eligibility import new_preemption_condition
 from berth.core.framework.preemption.victim_units import whole_units
 from berth.core.framework.preemption.victim_wait import victim_wait_clause
 from berth.core.framework.status import unschedulable
@@ -43,6 +43,7 @@ from berth.core.scheduling.binding_cycle import Bindings
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.coroutine_runner import Task
 from berth.core.scheduling.evicting.displaced_nominations import DisplacedNominations
+from berth.core.scheduling.evicting.grace_cap import cap_awaited
 from berth.core.scheduling.evicting.inherited_evictions import finish_evictions, restore_nominations
 from berth.core.scheduling.evicting.preemption_pauses import begin_round, sync_pauses
 from berth.core.scheduling.evicting.refused_deletions import RefusedDeletions
@@ -165,6 +166,7 @@ class Evictions:
         new = [victim for victim in running if victim.uid not in preemptions.leaving]
         preemptions.leaving.update(preemptions.policy.reclaims(preemptors, new))
         self._stale_reports.begin(preemptors if victims else ())
+        cap_awaited(self._core, preemptors, victims)
         return new
 
     def spare(self, victims: Sequence[PodInfo]) -> None:
@@ -488,11 +490,13 @@ class Evictions:
             elif self.spared(left):
                 del self._terminating[uid]
                 self._queue.activate([eviction.preemptor.pod])
-            elif terminating.deadline_s is None:
-                terminating.deadline_s = self.deadline_s(left)
-            elif now_s >= terminating.deadline_s:
+            elif terminating.deadline_s is not None and now_s >= terminating.deadline_s:
                 cluster.preemptions.mark_stuck(victim.uid for victim in left)
                 self.give_up(eviction.preemptor, eviction.node_name, f"pod {left[0].key} does not go")
+            else:
+                cap_awaited(self._core, [eviction.preemptor], left)  # an owner's deletion may have preceded ours
+                if terminating.deadline_s is None:
+                    terminating.deadline_s = self.deadline_s(left)
         self._queue.activate(cluster.preemption_backoff.pop_ended(now_s))
         sync_pauses(self._core)
         self._stale_reports.sync()
@@ -541,13 +545,7 @@ def _clear_nomination(pod: Pod) -> PatchPodStatus:
 def _disruption_target(victim: Pod, eviction: Eviction, reclaim: Reclaim | None) -> PatchPodStatus:
     scheduler_name = eviction.preemptor.pod.spec.scheduler_name
     cause = f"preempting to accommodate a higher priority {eviction.preemptor_type}"
-    condition = Condition(
-        type=DISRUPTION_TARGET,
-        status="True",
-        reason=PREEMPTION_BY_SCHEDULER,
-        message=f"{scheduler_name}: {reclaim.note if reclaim else cause}",
-        observed_generation=victim.metadata.generation,
-    )
+    condition = new_preemption_condition(victim, scheduler_name, reclaim.note if reclaim else cause)
     return PatchPodStatus(victim, condition, urgent=True, only_as_leader=True)
 
 

@@ -21,6 +21,7 @@ from berth.core.messages.instructions import PatchPodStatus
 from berth.core.queueing.group_entries import GroupEntry
 from berth.core.scheduling.core_state import CoreState
 from berth.core.scheduling.evicting.evictions import Evictions
+from berth.core.scheduling.evicting.grace_cap import cap_awaited
 from berth.core.scheduling.evicting.preemption_pauses import begin_round
 
 _ALL_NODES: Final = "cluster"
@@ -175,6 +176,7 @@ class GroupEvictions:
                         self._evictions.give_up(member, name, f"pod {left[0].key} does not go")
                 self._end(key)
             else:
+                cap_awaited(self._core, waiting, left)  # an owner's deletion may have preceded ours
                 nominated = (
                     each for each in waiting if not cluster.placed(each.uid) and cluster.nominations.node_of(each.uid)
                 )
