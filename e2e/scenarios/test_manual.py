@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
@@ -9,8 +10,19 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from e2e import helm, pages
-from e2e.scenarios.cluster import Object, condition, get, is_ready, kubectl, name_of, node_of, until, workers
+from e2e import earlier, helm, pages
+from e2e.scenarios.cluster import (
+    Object,
+    condition,
+    get,
+    is_ready,
+    kubectl,
+    load_image,
+    name_of,
+    node_of,
+    until,
+    workers,
+)
 from e2e.scenarios.gpus import GPU, TEAMS, apply, pytorch_job
 from e2e.scenarios.installations import RELEASE, StaticPod
 from e2e.scenarios.workloads import Workloads, container, only_on
@@ -28,6 +40,8 @@ pytestmark = [
 INSTALL = "operate/install.md"
 EMERGENCY = "operate/emergency.md"
 GUIDE = "start/gpus.md"
+NAMESPACES = "operate/namespaces.md"
+WAITING_PODS = "List Berth's waiting pods"
 DEFAULT = "default-scheduler"
 POLICY = "berth-stop-evictions"
 NOWHERE: Object = {"nodeSelector": {"example.com/rack": "none"}}
@@ -42,14 +56,16 @@ profiles: [{schedulerName: default-scheduler}, {schedulerName: packing}]
 
 
 class Shell:
-    """An operator's shell in the repository's root. A block sees the variables of the blocks before it."""
+    """An operator's shell in the repository's root. A block sees the variables and functions of earlier blocks."""
 
     def __init__(self, folder: Path) -> None:
         self._variables = folder / "variables"
         self._variables.touch()
+        self._functions: list[str] = []
 
     def attempt(self, *blocks: str) -> subprocess.CompletedProcess[str]:
-        script = "\n".join([f"set -a; . {self._variables}", *blocks, f"export -p >{self._variables}"])
+        self._functions += re.findall(r"^\w+\(\) \{$.*?^\}$", "\n".join(blocks), re.MULTILINE | re.DOTALL)
+        script = "\n".join([f"set -a; . {self._variables}", *self._functions, *blocks, f"export -p >{self._variables}"])
         environment = os.environ | {"PATH": os.pathsep.join([str(helm.find().parent), os.environ["PATH"]])}
         return subprocess.run(
             ["sh", "-ec", script], cwd=pages.DOCS.parent, env=environment, capture_output=True, text=True, check=False
@@ -124,17 +140,22 @@ def waiting_for_berth() -> set[str]:
     return set(map(name_of, ours))
 
 
-def admission(shell: Shell, scheduler: str = DEFAULT) -> str:
+def admission(shell: Shell, scheduler: str = DEFAULT, gpus: int = 0) -> str:
     """The scheduler of a new pod of ``vision`` that names *scheduler*, or "rejected"."""
-    overrides = f"""--overrides='{{"spec": {{"schedulerName": "{scheduler}"}}}}'"""
-    output = "--output=jsonpath={.spec.schedulerName}"
-    done = shell.attempt(f"kubectl run probe --namespace=vision --image=probe --dry-run=server {overrides} {output}")
+    spec = {"schedulerName": scheduler, "containers": [container(resources={"limits": {GPU: gpus}})]}
+    flags = f"--overrides='{json.dumps({'spec': spec})}' --output=jsonpath={{.spec.schedulerName}}"
+    done = shell.attempt(f"kubectl run probe --namespace=vision --image=probe --dry-run=server {flags}")
     assert done.returncode == 0 or "Berth must schedule" in done.stderr, done.stderr
     return done.stdout or "rejected"
 
 
+def until_gpus_are_protected(shell: Shell) -> None:
+    wanted = ["berth", "rejected"]
+    until("the queue protects vision", lambda: [admission(shell, name, 1) for name in (DEFAULT, "third")] == wanted)
+
+
 def until_enforced(shell: Shell) -> None:
-    until("the quotas are enforced", lambda: (admission(shell), admission(shell, "third")) == ("volcano", "rejected"))
+    until("the quotas are enforced", lambda: (admission(shell), admission(shell, "third")) == ("berth", "rejected"))
 
 
 def until_protected(shell: Shell, pod: str, user: str) -> None:
@@ -159,28 +180,42 @@ class GpuCluster:
         self.speech = Workloads("speech", DEFAULT)
         self.bystanders: set[str] = set()
 
-    def install(self) -> None:
+    def install(self, *, is_upgrade: bool) -> None:
         # The chart would leave the CRDs of an earlier scenario alone, and so would the removal.
         kubectl("delete", "customresourcedefinitions", f"--selector=app.kubernetes.io/instance={RELEASE}")
         build_and_install, _ = commands(INSTALL, "Install beside kube-scheduler")
         install = build_and_install[build_and_install.index("helm install") :]
         repository, _, tag = os.environ["IMAGE"].rpartition(":")
         image = f"--set-string image.repository={repository},image.tag={tag}"
-        self.shell.run(install.replace("--set image.registry=registry.example.com", image))
-        self.shell.run(*commands(INSTALL, "Add profiles, such as bin packing"))
-        self.shell.run(*commands(GUIDE, "Turn it on"), *commands(GUIDE, "Give each team a queue"))
+        steps = [install.replace("--set image.registry=registry.example.com", image)]
+        steps += [*commands(INSTALL, "Add profiles, such as bin packing"), *commands(GUIDE, "Turn it on")]
+        if is_upgrade:
+            load_image(Path(os.environ["EARLIER_ARCHIVE"]))
+            old_image = f"--set-string image.tag={earlier.COMMIT}"
+            steps = [each.replace("charts/berth", str(earlier.CHART)).replace(image, old_image) for each in steps]
+        self.shell.run(*steps, *commands(GUIDE, "Give each team a queue"))
         self.bystanders = create_bystanders(self.vision)
+        if is_upgrade:
+            self.shell.run(f"helm upgrade berth charts/berth -n kube-system --reset-then-reuse-values --wait {image}")
+
+    def protect(self) -> None:
+        (probe,) = commands(GUIDE, "What the queues protect")
+        until_gpus_are_protected(self.shell)
+        assert admission(self.shell) == DEFAULT
+        assert "Forbidden" in self.shell.attempt(probe).stderr
+        warn, count_warnings, end_stage = commands(NAMESPACES, "Warn first")
+        self.shell.run(warn)
+        until("the policies only warn", lambda: admission(self.shell, gpus=1) == DEFAULT)
+        assert "Berth must schedule" in self.shell.attempt(probe).stderr
+        assert "protect-namespaces" in self.shell.run(count_warnings)
+        self.shell.run(end_stage)
+        until_gpus_are_protected(self.shell)
 
     def enforce(self) -> None:
-        list_rejected, warn, count_warnings, enforce, probe = commands(GUIDE, "Enforce the quotas")
+        list_rejected, enforce = (each.replace("team-a", "vision") for each in commands(NAMESPACES, "Enforce quotas"))
         assert "of-a-third-scheduler" in self.shell.run(list_rejected)
-        self.shell.run(warn)
-        until("the policy warns", lambda: "Berth must schedule" in self.shell.attempt(probe).stderr)
-        assert admission(self.shell, "third") == "third"
-        assert "enforce-quotas" in self.shell.run(count_warnings)
         self.shell.run(enforce)
         until_enforced(self.shell)
-        assert "Forbidden" in self.shell.attempt(probe).stderr
         for profile in ("berth", "packing"):
             for team in (self.vision, self.speech):
                 team.pod(f"of-{profile}-in-{team.namespace}", "unplaceable", schedulerName=profile, **NOWHERE)
@@ -225,12 +260,12 @@ class GpuCluster:
         self.until_reclaimed()
 
     def send_pods_to_kube_scheduler(self) -> None:
-        lift, list_waiting, undo = commands(EMERGENCY, "Send new pods to kube-scheduler")
+        lift, undo = commands(EMERGENCY, "Send new pods to kube-scheduler")
         self.shell.run(lift)
-        until("the policies are lifted", lambda: admission(self.shell) == DEFAULT)
+        until("the policies are lifted", lambda: admission(self.shell) == admission(self.shell, gpus=1) == DEFAULT)
         self.vision.pod("unguarded")
         assert self.vision.running("unguarded")[0]["spec"]["schedulerName"] == DEFAULT
-        assert listed(self.shell.run(list_waiting)) == waiting_for_berth()
+        assert listed(self.shell.run(*commands(EMERGENCY, WAITING_PODS))) == waiting_for_berth()
         self.shell.run(undo)
         until_enforced(self.shell)
 
@@ -240,7 +275,7 @@ class GpuCluster:
         self.vision.controller("Deployment", "early", 1)
         assert get("pods", "--selector=app.kubernetes.io/name=berth") == []
         assert get("pods", namespace="berth-placeholders") == []
-        assert pending_pod(self.vision, "early")["spec"]["schedulerName"] == "volcano"
+        assert pending_pod(self.vision, "early")["spec"]["schedulerName"] == "berth"
         self.shell.run(undo)
         self.vision.running("early")
 
@@ -251,7 +286,8 @@ class GpuCluster:
         waiting = uids([pending_pod(self.vision, "late"), *pods_of(self.vision, "unplaceable")])
         others = uids([*self.vision.get("pods", "--field-selector=spec.nodeName!="), *self.speech.get("pods")])
         block = commands("operate/rollout.md", "Run a second scheduler for one namespace")[-1]
-        self.shell.run(block.replace("team-a", "vision"))
+        self.shell.run(*commands(EMERGENCY, WAITING_PODS), block.replace("team-a", "vision"))
+        assert admission(self.shell, gpus=1) == DEFAULT
         left = uids(get("pods", "--all-namespaces"))
         assert not waiting & left, "pods still wait for Berth"
         assert others | self.bystanders <= left
@@ -268,13 +304,19 @@ class GpuCluster:
         assert self.speech.running("afterwards")[0]["spec"]["schedulerName"] == DEFAULT
 
 
-@pytest.mark.timeout(1800)  # six upgrades, and a Job whose backoff doubles with each eviction
+@pytest.mark.timeout(1800)  # seven upgrades, and a Job whose backoff doubles with each eviction
 @pytest.mark.usefixtures("gpu_nodes")
-def test_from_the_gpu_guide_through_each_emergency_stop_to_the_removal(work: Workloads, shell: Shell) -> None:
+@pytest.mark.parametrize("is_upgrade", [False, True], ids=["a new installation", "after an upgrade"])
+def test_from_the_gpu_guide_through_each_emergency_stop_to_the_removal(
+    work: Workloads, shell: Shell, *, is_upgrade: bool
+) -> None:
+    if is_upgrade and "EARLIER_ARCHIVE" not in os.environ:
+        pytest.skip(f"needs the commit {earlier.COMMIT} in git's history")
     if "mutatingadmissionpolicies" not in kubectl("api-resources", "--output=name"):
         pytest.skip("needs the API MutatingAdmissionPolicy")
     cluster = GpuCluster(shell, work)
-    cluster.install()
+    cluster.install(is_upgrade=is_upgrade)
+    cluster.protect()
     cluster.enforce()
     cluster.stop_reclaim()
     cluster.stop_evictions()
@@ -296,8 +338,10 @@ def test_kube_scheduler_preempts_after_the_rollback_of_a_stopped_static_pod(
 
     stop = commands(EMERGENCY, "Stop all evictions")[0]
     (accounts,) = re.findall(r"`(accounts=.*?)`", pages.section(EMERGENCY, "Stop all evictions"))
-    rollback = pages.section("operate/replace.md", "Roll back").replace("scheduler.yaml --", f"{tmp_path}/config --")
-    preparation, steps, _, afterwards = re.split(r"\n1\. Restore|\*\*With the Deployment|\*\*After either", rollback)
+    (lookup,) = re.findall(r"`(config=\$\(cat .*?)`", pages.section(EMERGENCY, WAITING_PODS))
+    _, definition = commands(EMERGENCY, WAITING_PODS)[0].split("\n", 1)
+    rollback = pages.section("operate/replace.md", "Roll back")
+    _, steps, _, afterwards = re.split(r"\n1\. Restore|\*\*With the Deployment|\*\*After either", rollback)
     (tmp_path / "config").write_text(CONFIG, "utf-8")
 
     berth = StaticPod(CONFIG)
@@ -313,7 +357,7 @@ def test_kube_scheduler_preempts_after_the_rollback_of_a_stopped_static_pod(
         until_it_says(work, "important", UNDELETABLE)
         (victim,) = work.get("pod", "victim")
         assert (is_ready(victim), condition(victim, "DisruptionTarget")["status"]) == (True, "False")
-        shell.run(*pages.blocks(preparation))
+        shell.run(lookup.replace("scheduler.yaml", f"{tmp_path}/config"), definition)
     finally:
         berth.remove()
     shell.run(*pages.blocks(steps))

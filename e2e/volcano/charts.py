@@ -20,7 +20,7 @@ SCHEDULER_CONFIG_MAP = f"{CONFIG_MAPS}/{RELEASE}-scheduler-configmap"
 
 BERTH_NAMESPACE = "kube-system"
 # These are the values of the migration guide. Preemption stays on, because the suites configure Volcano to preempt.
-MIGRATION_VALUES = "volcanoProfile=true,quotas.from=Volcano,podGroups.waitForResourceQuotas=true"
+MIGRATION_VALUES = "volcanoProfile=true,quotas.from=Volcano"
 
 
 def volcano_objects() -> list[JsonObject]:

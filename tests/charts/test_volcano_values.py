@@ -19,9 +19,18 @@ def test_the_configuration_has_the_field_preemption_only_if_it_is_false(value, f
 
 
 @pytest.mark.sampled(all_in_ci=True)
-@pytest.mark.parametrize(("value", "is_on"), [("volcano", False), ("waitForResourceQuotas", True)])
-def test_the_operator_gets_the_flag_and_the_permissions_for_resource_quotas_together(value, is_on):
-    objects = rendered(f"--set=podGroups.{value}=true")
+@pytest.mark.parametrize(
+    ("values", "is_on"),
+    [
+        ("podGroups.volcano=true", True),
+        ("quotas.from=Volcano", True),
+        ("podGroups.waitForResourceQuotas=true", True),
+        ("podGroups.volcano=true,podGroups.waitForResourceQuotas=false", False),
+        ("podGroups.coscheduling=true", False),
+    ],
+)
+def test_the_operator_gets_the_flag_and_the_permissions_for_resource_quotas_together(values, is_on):
+    objects = rendered(f"--set={values}")
     operator = {obj["kind"]: obj for obj in objects if obj["metadata"]["name"].endswith("operator")}
     arguments = operator["Deployment"]["spec"]["template"]["spec"]["containers"][0]["args"]
     resources = {name for rule in operator["ClusterRole"]["rules"] for name in rule["resources"]}

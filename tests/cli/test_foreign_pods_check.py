@@ -27,7 +27,7 @@ class OnePage(ListingApi):
 
 
 def a_running_pod(namespace="vision", name="p", *, asked=None, metadata=None, **spec):
-    pod = a_team_pod(namespace, name, asked or {"cpu": "1"}, **{"nodeName": "n", **spec})
+    pod = a_team_pod(namespace, name, asked or 1, **{"nodeName": "n", **spec})
     return merge_patch(pod, {"metadata": metadata or {}})
 
 
@@ -41,7 +41,10 @@ PODS = {
     "Berth's own pod does not": (a_running_pod(schedulerName="berth"), False),
     "a pending pod does not": (a_running_pod(nodeName=""), False),
     "a pod without a queue does not": (a_running_pod("shop"), False),
-    "a DaemonSet's pod does not": (a_running_pod(metadata=OF_DAEMON_SET), False),
+    "a pod with a limited resource counts": (a_running_pod(asked={"memory": "1Gi"}), True),
+    "a pod with an unlimited resource does not": (a_running_pod(asked={"cpu": "1"}), False),
+    "a pod that outranks one of Berth's counts": (a_running_pod(asked={"cpu": "1"}, priority=1), True),
+    "a DaemonSet's pod does not": (a_running_pod(metadata=OF_DAEMON_SET, asked={"memory": "1Gi"}), False),
     "a DaemonSet's pod with a GPU counts": (a_running_pod(metadata=OF_DAEMON_SET, asked=1), True),
     "a DaemonSet's pod with a claim counts": (a_running_pod(metadata=OF_DAEMON_SET, resourceClaims=CLAIMS), True),
     "a DaemonSet's pod that requests a DeviceClass counts": (
@@ -56,7 +59,8 @@ PODS = {
 @pytest.mark.parametrize(("pod", "counts"), PODS.values(), ids=PODS)
 def test_only_pods_that_should_be_berths_count(pod, counts):
     line = "the queue vision has 1 running pod of another scheduler (default-scheduler), such as vision/p"
-    assert warnings(a_quota("vision", 8), pod) == ([line] if counts else [])
+    of_berth = a_running_pod(name="train", schedulerName="berth")
+    assert warnings(a_quota("vision", 8, {"memory": "8Gi"}), of_berth, pod) == ([line] if counts else [])
 
 
 def test_a_pod_gets_its_queue_from_its_namespace_its_annotation_or_its_pod_group():

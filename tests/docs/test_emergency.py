@@ -1,15 +1,13 @@
 """The commands of "Stop Berth in an emergency" work as written, on a real API server with the chart installed."""
 
 import json
-import os
 import re
-import subprocess
 
 import msgspec
 import pytest
 import yaml
-from e2e import helm, pages
-from e2e.helm import CHART
+from e2e import pages
+from e2e.admin_shell import AdminShell
 from e2e.pages import emergency_scripts
 from hack.manifests import DEPLOY
 from testkit.gpu_teams import queue
@@ -17,7 +15,7 @@ from testkit.live.deployed import PLACEHOLDERS, Deployed
 from testkit.live.manifests import a_pod
 from testkit.live.permissions import until_message
 from testkit.live.quotas import a_gpu_node, a_team_pod
-from testkit.live.scene import Scene, condition_of
+from testkit.live.scene import condition_of
 from testkit.servers.client import PODS, ApiClient, ApiError
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane
@@ -37,34 +35,7 @@ STOPPED = "an administrator has stopped the evictions of Berth"
 UPGRADE = emergency_scripts("Send new pods to kube-scheduler")[-1].strip()
 
 
-class Operator(Scene):
-    """An administrator's shell in the repository's root, whose kubectl and helm know only the test's cluster."""
-
-    def attempt(self, script):
-        environment = {
-            "PATH": os.pathsep.join([str(self.cluster.plane.assets), str(helm.find().parent), os.defpath]),
-            "KUBECONFIG": str(self.cluster.kubeconfig),
-            "HOME": str(self.folder),
-        }
-        command = ["sh", "-ec", script]
-        return subprocess.run(
-            command, cwd=CHART.parents[1], env=environment, capture_output=True, text=True, check=False
-        )
-
-    def run(self, script):
-        done = self.attempt(script)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
-
-    def start_berth(self):
-        """Run the chart's scheduler outside the cluster, with the chart's account and configuration."""
-        config = yaml.safe_load(self.api.get("/api/v1/namespaces/kube-system/configmaps/berth")["data"]["config.yaml"])
-        kubeconfig = Deployed(self.cluster, self.folder).kubeconfig()
-        config["leaderElection"]["leaderElect"] = False
-        return self.start_scheduler(
-            f"--placeholder-namespace={DEFAULT_NAMESPACE}", config=config, kubeconfig=kubeconfig
-        )
-
+class Operator(AdminShell):
     def client_of(self, account, namespace="kube-system"):
         token = Deployed(self.cluster, self.folder).token(account, namespace)
         return ApiClient(self.cluster.plane.server, token, ca_file=self.cluster.plane.ca_file)
@@ -104,7 +75,7 @@ def queued(name, queue_name, gpus):
 
 def borrow_all_gpus(operator):
     operator.create(a_gpu_node("node"), queued("first", "borrower", 4), queued("second", "borrower", 4))
-    operator.start_berth()
+    operator.start_berth(f"--placeholder-namespace={DEFAULT_NAMESPACE}")
     operator.bound("first", "second")
 
 
@@ -185,7 +156,7 @@ def test_the_selector_finds_the_deployments_of_the_plain_manifests(folder):
 
 
 def test_send_new_pods_to_kube_scheduler(operator):
-    lift, _, undo = emergency_scripts("Send new pods to kube-scheduler")
+    lift, undo = emergency_scripts("Send new pods to kube-scheduler")
     labels = {"berth.dev/scheduler": "berth"}
     operator.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team", "labels": labels}})
     has_mutating_policies = operator.attempt("kubectl get mutatingadmissionpolicybindings").returncode == 0
@@ -203,21 +174,23 @@ def test_send_new_pods_to_kube_scheduler(operator):
 
 
 def waiting_pods_script(page, heading, source):
-    """A section's lookup of the profiles in *source*, and its command for their waiting pods, as a dry run."""
+    """The function for waiting pods, with its lookup of the profiles in *source*, and a section's call as a dry run."""
+    listing = pages.section("operate/emergency.md", "List Berth's waiting pods")
+    lookup, *definition, _ = pages.blocks(listing)[0].splitlines()
+    if source not in lookup:
+        (lookup,) = re.findall(r"`(config=.*?)`", listing.rpartition("```")[2])
     text = "".join(pages.blocks(pages.section(f"operate/{page}", heading)))
-    (lookup,) = [each for each in re.findall(r"^profiles=.*?\)\n", text, re.MULTILINE | re.DOTALL) if source in each]
-    (command,) = re.findall(r"^.*--field-selector.*$", text, re.MULTILINE)
-    command = command.replace("delete pods --namespace team-a", "delete pods --dry-run=server")
-    return f"{lookup}{command} --output name"
+    (command,) = re.findall(r"^waiting_pods .*$", text, re.MULTILINE)
+    command = command.replace("delete --namespace team-a", "delete --dry-run=server")
+    return "\n".join([lookup, *definition, f"{command} --output name"])
 
 
 @pytest.mark.parametrize(
     "place",
     [
-        ("emergency.md", "Send new pods to kube-scheduler", "configmap"),
+        ("emergency.md", "List Berth's waiting pods", "configmap"),
         ("rollout.md", "Run a second scheduler for one namespace", "configmap"),
         ("install.md", "Remove", "configmap"),
-        ("replace.md", "Roll back", "configmap"),
         ("replace.md", "Roll back", "scheduler.yaml"),
     ],
     ids=" ".join,

@@ -16,7 +16,7 @@ from testkit.builders.config import a_document, names
 from testkit.live import device_claims, shared_nodes
 from testkit.live.manifests import a_node, a_pod
 from testkit.live.pod_groups import COSCHEDULING_PROFILE, BuiltInGroups
-from testkit.live.quotas import a_quota, install_quota_crd, quota_profile, remove_quota_crd
+from testkit.live.quotas import a_quota, a_team_pod, install_quota_crd, quota_profile, remove_quota_crd
 from testkit.live.scene import Scene
 from testkit.servers.client import object_path
 from testkit.servers.controlplane import free_ports
@@ -293,7 +293,10 @@ def test_it_names_a_queue_with_running_pods_of_another_scheduler(real_scene, cap
     scene.api.patch(f"{object_path(ended)}/status", {"status": {"phase": "Succeeded"}})
     assert "ok     no queue has running pods of another scheduler" in report()[1]
 
-    scene.create(a_pod("stray", nodeName="node"))
+    scene.create(a_pod("harmless", nodeName="node"))
+    assert "ok     no queue has running pods of another scheduler" in report()[1]
+
+    scene.create(a_team_pod("default", "stray", 1, nodeName="node"))
     code, printed = report()
     assert code == 0
     assert "note   the queue default has 1 running pod of another scheduler (default-scheduler)" in printed

@@ -26,7 +26,7 @@ from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION
 pytestmark = pytest.mark.timeout(300)
 
 ROOT = CHART.parents[1]
-GUIDE = (ROOT / "docs" / "start" / "gpus.md").read_text("utf-8")
+GUIDE = (ROOT / "docs" / "operate" / "namespaces.md").read_text("utf-8")
 DRY = {"dryRun": "All"}
 LABEL = "berth.dev/scheduler"
 DEFAULT = "default-scheduler"
@@ -397,8 +397,8 @@ def test_the_binding_empties_the_annotation_of_a_restored_pod_without_a_queue(in
 
 
 def test_the_guides_first_stage_warns_and_counts_and_its_second_stage_rejects(installed):
-    [metric] = re.findall(r"kubectl get --raw /metrics \| grep '(.*)'", GUIDE)
-    stages = re.findall(r"--set (namespaceLabel\.\w+=true)", GUIDE)
+    [metric] = re.findall(r"kubectl get --raw /metrics \| grep -E '(.*)'", GUIDE)
+    stages = re.findall(r"--set (namespaceLabel\.(?:warn|enforce)=true)", GUIDE)
     installed.install("staged", f"--set={stages[0]}")
     installed.add_namespace("staged", {LABEL: "staged-berth"})
     installed.until_sent("staged", "staged-berth")

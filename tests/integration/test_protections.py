@@ -1,25 +1,22 @@
 """`berth doctor` and a tenant's `kubectl why` name the protections that are off, on a real API server."""
 
 import json
-import os
 import re
 import socket
-import subprocess
 from contextlib import ExitStack, contextmanager
 
 import pytest
 import yaml
 from e2e import helm
+from e2e.admin_shell import AdminShell
 from e2e.helm import CHART
 from e2e.pages import emergency_scripts
 from testkit.gpu_teams import queue
 from testkit.live import device_claims
-from testkit.live.deployed import Deployed
 from testkit.live.manifests import a_pod
 from testkit.live.permissions import until_message
 from testkit.live.pod_groups import VolcanoGroups
 from testkit.live.quotas import a_gpu_node, a_team_pod, in_namespace
-from testkit.live.scene import Scene
 from testkit.servers.client import collection_path, object_path
 from testkit.servers.clusters import RealCluster
 from testkit.servers.controlplane import ControlPlane, free_ports
@@ -47,26 +44,8 @@ kubectl --namespace kube-system create role forward --verb get,create --resource
 kubectl --namespace kube-system create rolebinding forward --role forward --user explainer"""
 
 
-class Installation(Scene):
+class Installation(AdminShell):
     """The release `berth` with the values of the GPU guide."""
-
-    def run(self, script):
-        environment = {
-            "PATH": os.pathsep.join([str(self.cluster.plane.assets), str(helm.find().parent), os.defpath]),
-            "KUBECONFIG": str(self.cluster.kubeconfig),
-            "HOME": str(self.folder),
-        }
-        command = ["sh", "-ec", script]
-        done = subprocess.run(
-            command, cwd=CHART.parents[1], env=environment, capture_output=True, text=True, check=False
-        )
-        assert done.returncode == 0, done.stderr
-
-    def config(self):
-        return yaml.safe_load(self.api.get("/api/v1/namespaces/kube-system/configmaps/berth")["data"]["config.yaml"])
-
-    def kubeconfig_of_berth(self):
-        return Deployed(self.cluster, self.folder).kubeconfig()
 
     @contextmanager
     def having(self, *objects):
@@ -158,13 +137,24 @@ def test_doctor_names_the_stop_of_evictions_or_says_that_it_could_not_check(scen
 
 def test_doctor_names_a_queue_whose_reclaim_is_stopped(scene, report):
     stop, undo = (script.replace("QUEUE", "team") for script in emergency_scripts("Stop reclaim for one queue"))
-    with scene.having(queue("team", deserved=8)):
+    with scene.having(queue("team", deserved=8, capability=16)):
         scene.run(stop)
         verdict, (first, *_) = report()
         assert verdict == ONE_OFF
         assert first.startswith("note   reclaim is stopped for the queue team,")
         scene.run(undo)
         assert report()[0] == HEALTHY
+
+
+def test_doctor_warns_of_the_queue_for_spark_drivers_only_without_its_limit_of_gpus(scene, report):
+    drivers = yaml.safe_load((CHART.parents[1] / "examples" / "jobs" / "spark-drivers.yaml").read_text("utf-8"))
+    drivers = merge_patch(drivers, {"metadata": {"annotations": None}})
+    with scene.having(queue("team", deserved=8), drivers):
+        assert report()[0] == HEALTHY
+        scene.api.patch(f"{QUEUES}/vision-drivers", {"spec": {"capability": {"nvidia.com/gpu": None}}})
+        verdict, (first, *_) = report()
+    assert verdict == ONE_OFF
+    assert "for the queue vision-drivers, which has no limit of nvidia.com/gpu" in first
 
 
 def test_doctor_says_that_berth_is_stopped(scene, report):

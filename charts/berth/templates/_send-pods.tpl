@@ -18,12 +18,34 @@ v1beta1
 {{- end -}}
 
 {{/*
+Not empty if the protection of the queues' namespaces sends pods to Berth, instead of only rejecting them.
+helm template knows no APIs, but a value that needs the API shows that the cluster has it.
+*/}}
+{{- define "berth.protectionSendsPods" -}}
+{{- $isServed := or (include "berth.mutatingPolicyVersion" .) .Values.namespaceLabel.enabled .Values.claimPods.enabled -}}
+{{- $hasAllPods := has "default-scheduler" (include "berth.profileNames" . | fromJsonArray) -}}
+{{- if and $isServed (not $hasAllPods) (ne (include "berth.labelValidation" .) "warn") }}true{{ end -}}
+{{- end -}}
+
+{{/* A CEL expression for the profile that gets a pod with devices. Policies run in no certain order, so all must agree. */}}
+{{- define "berth.profileOfNamespace" -}}
+{{- $profiles := include "berth.profileNames" . | fromJsonArray -}}
+{{- if include "berth.labelSendsPods" . -}}
+{{- $label := `namespaceObject.metadata.?labels[?"berth.dev/scheduler"].orValue("")` -}}
+{{- printf "%s in %s ? %s : " $label (toJson $profiles) $label -}}
+{{- end -}}
+{{- first $profiles | quote -}}
+{{- end -}}
+
+{{/*
 An admission policy, with its binding, that sends new pods from the default scheduler to Berth. It takes a dict:
   root: the chart's context
   value: the chart value that asks for the policy
   profile: a CEL expression for the profile that gets the pod
   namespaces: optional, a requirement for the labels of the pod's namespace
-  condition: optional, a further match condition
+  params: optional, the namespace and name of the ServiceAccount that is the policy's parameter
+  conditions: optional, further match conditions
+  sendsDaemonSets: optional, true if the pods of DaemonSets go to Berth too
   lateCondition: optional, a CEL expression that must hold too, but may come true only by a mutating webhook
   annotation: optional, a key under which the pod is told that profile, even if it names one of Berth's itself
 */}}
@@ -46,6 +68,9 @@ metadata:
 spec:
   # A pod that the policy fails on still runs, on the default scheduler.
   failurePolicy: Ignore
+  {{- if .params }}
+  paramKind: {apiVersion: v1, kind: ServiceAccount}
+  {{- end }}
   {{- if .lateCondition }}
   # Policies run before webhooks, and again afterwards only if they have matched. So the mutations test the condition.
   reinvocationPolicy: IfNeeded
@@ -72,8 +97,8 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [pods]
   matchConditions:
-    {{- with .condition }}
-    {{- list . | toYaml | nindent 4 }}
+    {{- with .conditions }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
     # The API server has filled in this name before admission.
     - name: names-no-other-scheduler
@@ -88,9 +113,11 @@ spec:
     # A second kubectl apply writes default-scheduler again. The field is immutable, so the pod must keep its profile.
     - name: is-new-or-was-sent
       expression: request.operation == "CREATE" || oldObject.spec.schedulerName in {{ $profiles }}
+    {{- if not .sendsDaemonSets }}
     # A new node may need these pods before any other pod can run on it.
     - name: is-of-no-daemon-set
       expression: '!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == "DaemonSet")'
+    {{- end }}
     # Berth's own pods may need these. In other namespaces, the exemption would let tenants past their quotas.
     - name: is-no-critical-system-pod
       expression: >-
@@ -131,4 +158,7 @@ metadata:
     {{- merge (dict "berth.dev/admission" "send") (include "berth.labels" $root | fromYaml) | toYaml | nindent 4 }}
 spec:
   policyName: {{ $name }}
+  {{- with .params }}
+  paramRef: {namespace: {{ quote .namespace }}, name: {{ quote .name }}, parameterNotFoundAction: Allow}
+  {{- end }}
 {{- end -}}

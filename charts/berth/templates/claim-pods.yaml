@@ -1,12 +1,7 @@
 {{- $profiles := include "berth.profileNames" . | fromJsonArray }}
 {{- /* With the profile default-scheduler, Berth has these pods already. */}}
 {{- if and .Values.claimPods.enabled (not (has "default-scheduler" $profiles)) }}
-{{- $profile := first $profiles | quote }}
-{{- if include "berth.labelSendsPods" . }}
-{{- /* Policies run in no certain order, so both must choose the same profile. */}}
-{{- $label := `namespaceObject.metadata.?labels[?"berth.dev/scheduler"].orValue("")` }}
-{{- $profile = printf "%s in %s ? %s : %s" $label (toJson $profiles) $label $profile }}
-{{- end }}
+{{- $profile := include "berth.profileOfNamespace" . }}
 {{- $hasClaim := "size(object.spec.?resourceClaims.orValue([])) > 0" }}
 # Makes Berth the only scheduler that allocates the devices of these pods. kubectl why reads the annotation.
 {{ include "berth.sendPods" (dict "root" . "value" "claimPods" "profile" $profile "lateCondition" $hasClaim "annotation" "berth.dev/claim-pods") }}

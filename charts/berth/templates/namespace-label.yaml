@@ -10,13 +10,10 @@
 {{- $label := "berth.dev/scheduler" }}
 {{- $namespaces := dict "key" $label "operator" "In" "values" $profiles }}
 {{- $profile := printf "namespaceObject.metadata.labels[%q]" $label }}
-{{- $condition := dict }}
-{{- with .Values.namespaceLabel.exemptResources }}
-{{- /* The API server has copied each limit to the requests before admission. */}}
-{{- $asks := printf "exists(container, container.?resources.?requests.orValue({}).exists(name, name in %s))" (toJson .) }}
-{{- $expression := printf `request.operation == "UPDATE" || !(object.spec.containers + object.spec.?initContainers.orValue([])).%s` $asks }}
-{{- $condition = dict "name" "asks-for-no-exempt-resource" "expression" $expression }}
+{{- $conditions := list }}
+{{- with include "berth.cel.isExempt" . }}
+{{- $conditions = list (dict "name" "asks-for-no-exempt-resource" "expression" (printf `request.operation == "UPDATE" || !%s` .)) }}
 {{- end }}
 # The label of a namespace names a profile, so the policies of two releases leave each other's namespaces alone.
-{{ include "berth.sendPods" (dict "root" . "value" "namespaceLabel" "profile" $profile "namespaces" $namespaces "condition" $condition) }}
+{{ include "berth.sendPods" (dict "root" . "value" "namespaceLabel" "profile" $profile "namespaces" $namespaces "conditions" $conditions) }}
 {{- end }}

@@ -45,7 +45,7 @@ spec:
             {{- if .Values.podGroups.forOwners }}
             - --groups-for-owners
             {{- end }}
-            {{- if .Values.podGroups.waitForResourceQuotas }}
+            {{- if include "berth.waitsForResourceQuotas" . }}
             - --wait-for-resource-quotas
             {{- end }}
           {{- with .Values.extraEnv }}
@@ -113,7 +113,7 @@ rules:
     resourceNames: [root, default]
     verbs: [create, patch]
   {{- end }}
-  {{- if .Values.podGroups.waitForResourceQuotas }}
+  {{- if include "berth.waitsForResourceQuotas" . }}
   # The operator checks whether a PodGroup fits the ResourceQuotas, and posts an event if the PodGroup must wait.
   - apiGroups: [""]
     resources: [resourcequotas]

@@ -142,6 +142,12 @@ rules:
     resources: [noderesourcetopologies]
     verbs: [list, watch]
   {{- end }}
+  {{- if include "berth.namespaceList" . }}
+  # Only with quotas: the default priority, above which a team's pod must go to Berth.
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    verbs: [list, watch]
+  {{- end }}
   {{- if eq $queues "ElasticQuota" }}
   # Only with ElasticQuotas: reading them, and writing their use.
   - apiGroups: [scheduling.x-k8s.io]
@@ -221,6 +227,13 @@ rules:
     resources: [configmaps]
     resourceNames: [{{ $election.resourceName }}-past-use]
     verbs: [get, update]
+  {{- end }}
+  {{- with include "berth.namespaceList" . }}
+  # Only with quotas: the list of the queues' namespaces. It is an account without permissions.
+  - apiGroups: [""]
+    resources: [serviceaccounts]
+    resourceNames: [{{ . }}]
+    verbs: [get, list, watch, patch]
   {{- end }}
   # Events about a new leader, and about reloads of the configuration.
   - apiGroups: [""]

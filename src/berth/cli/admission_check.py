@@ -21,6 +21,7 @@ _STOP_POLICY: Final = "berth-stop-evictions"  # the name in docs/operate/emergen
 _ENFORCES: Final = ".enforce-quotas"
 _SENDS_NAMESPACES: Final = ".namespace-label"
 _SENDS_CLAIM_PODS: Final = ".claim-pods"
+_PROTECTS_NAMESPACES: Final = ".protect-namespaces"  # a validating policy, and a mutating one
 
 
 async def admission_findings(session: Api, profiles: Collection[str]) -> AsyncIterator[Finding]:
@@ -30,9 +31,13 @@ async def admission_findings(session: Api, profiles: Collection[str]) -> AsyncIt
     mutating = await read_policies(session, "mutating")
     enforcing = [each for each in validating if each.name.endswith(_ENFORCES)]
     sending = [each for each in mutating if each.name.endswith(_SENDS_NAMESPACES)]
-    sending_claim_pods = [each for each in mutating if each.name.endswith(_SENDS_CLAIM_PODS)]
-    for finding in _lifted_policies([*enforcing, *sending, *sending_claim_pods]):
+    protecting = [each for each in validating if each.name.endswith(_PROTECTS_NAMESPACES)]
+    sending_others = [each for each in mutating if each.name.endswith((_SENDS_CLAIM_PODS, _PROTECTS_NAMESPACES))]
+    for finding in _lifted_policies([*enforcing, *protecting, *sending, *sending_others]):
         yield finding
+    if any(each.is_bound and not each.denies for each in protecting):
+        fact = "the protection of the queues' namespaces only warns, so their pods can bypass Berth and its quotas"
+        yield Level.PROTECTION_OFF, f"{fact}; to end this stage, unset the chart's namespaceLabel.warn"
     labelled = await labelled_namespaces(session)
     ours = [each for each in labelled if each.metadata.labels[NAMESPACE_LABEL] in profiles]
     for finding in _coverage(ours, enforcing, sending):
@@ -48,7 +53,7 @@ def _eviction_stop(validating: Sequence[Policy]) -> Finding:
 
 
 def _lifted_policies(policies: Sequence[Policy]) -> Iterator[Finding]:
-    if names := [each.name for each in policies if not each.is_bound]:
+    if names := list(dict.fromkeys(each.name for each in policies if not each.is_bound)):
         subject = f"policy {names[0]} has" if len(names) == 1 else f"policies {listed(names)} have"
         harm = "new pods can bypass Berth"
         advice = "to end this emergency stop, upgrade the Helm release"

@@ -1,17 +1,19 @@
 """The check of `berth doctor` for tenant queues that have running pods of another scheduler.
 
 Berth counts such pods against their queue, but does not decide whether they start. So they can exceed the queue's
-limit, and their scheduler can preempt the guaranteed jobs of other teams for them.
+limit, and their scheduler can preempt the guaranteed jobs of other teams for them. A pod is harmless, and is not
+reported, if it requests neither a device nor a limited resource, and outranks none of Berth's pods in the queues.
 """
 
+import math
 from collections.abc import Collection
 from typing import Any, Final
 
 from berth.api.pod import Pod
-from berth.api.requests import DEVICE_CLASS_PREFIX, is_extended, pod_requests
+from berth.api.requests import DEVICE_CLASS_PREFIX, PODS, is_extended, pod_requests
 from berth.cli.paged_lists import Page, list_objects
 from berth.core.batch.quotas.queue_readers import READERS
-from berth.core.batch.quotas.quotas import Quotas, quotas_of
+from berth.core.batch.quotas.quotas import Quotas, TenantQueue, quotas_of
 from berth.core.cluster.cache import Cluster
 from berth.core.cluster.stores.kinds import POD
 from berth.core.config.types import KubeSchedulerConfiguration
@@ -28,9 +30,16 @@ async def queues_with_foreign_pods(session: Api, config: KubeSchedulerConfigurat
     if not quotas.is_on:
         return []
     profiles = {profile.scheduler_name for profile in config.profiles}
-    schedulers_by_queue: dict[str, dict[str, str]] = {}  # the inner key is a pod's namespace and name
+    foreign: list[tuple[Pod, TenantQueue]] = []
+    lowest_priority = math.inf
     async for pod in list_objects(session, POD.path, Page[Pod], fieldSelector=_UNFINISHED):
         if _bypasses_berth(pod, profiles) and (queue := quotas.queue_of(pod)):
+            foreign.append((pod, queue))
+        elif pod.spec.scheduler_name in profiles and pod.priority < lowest_priority and quotas.queue_of(pod):
+            lowest_priority = pod.priority
+    schedulers_by_queue: dict[str, dict[str, str]] = {}  # the inner key is a pod's namespace and name
+    for pod, queue in foreign:
+        if _requests_devices(pod) or _requests_limited_resource(pod, queue) or pod.priority > lowest_priority:
             schedulers_by_queue.setdefault(queue.name, {})[pod.key] = pod.spec.scheduler_name
     return [_described(queue, schedulers) for queue, schedulers in sorted(schedulers_by_queue.items())]
 
@@ -64,6 +73,11 @@ def _requests_devices(pod: Pod) -> bool:
     names = (name for name, nano in pod_requests(pod).items() if nano)
     has_device_resource = any(is_extended(name) or name.startswith(DEVICE_CLASS_PREFIX) for name in names)
     return has_device_resource or bool(pod.spec.resource_claims)
+
+
+def _requests_limited_resource(pod: Pod, queue: TenantQueue) -> bool:
+    names = {PODS, *(name for name, nano in pod_requests(pod).items() if nano)}
+    return any(names & level.spec.limit.keys() for level in queue.path)
 
 
 def _described(queue: str, scheduler_by_pod: dict[str, str]) -> str:

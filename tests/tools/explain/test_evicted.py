@@ -13,7 +13,7 @@ CASES = {
         "kube-scheduler",
         PREEMPTION,
         (f"{NAMED}, which is kube-scheduler and not Berth",),
-        "namespaceLabel.enforce",
+        "give the preempting pod's namespace a queue",
     ),
     "Berth is not, even with kube-scheduler's profile": ("berth", PREEMPTION, (), "if its replacement waits"),
     "an unknown program is named by its profile": ("", PREEMPTION, (NAMED,), "if its replacement waits"),

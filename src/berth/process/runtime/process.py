@@ -36,6 +36,7 @@ from berth.process.runtime.failing_watches import report_failing_watches
 from berth.process.runtime.ignored_objects import LeftOut
 from berth.process.runtime.informers import Informers
 from berth.process.runtime.leadership import Leadership
+from berth.process.runtime.namespace_list_writer import NamespaceListWriter
 from berth.process.runtime.rate_limit_warnings import Slowdowns
 from berth.process.runtime.reload import Reloader
 from berth.process.runtime.scheduler_loop import SchedulerLoop
@@ -108,6 +109,7 @@ class Process:
         self._past_use = UsageHistoryStore(session, self.scheduler, self._loop.take, self.leadership.is_certain, clock)
         left_out = LeftOut(client_metrics.left_out, clock.monotonic)
         self.informers = Informers(session, self.scheduler, self._loop.take, self._loop.set_stale, left_out, clock)
+        self._namespace_list = NamespaceListWriter(session, self.scheduler, self._leads_with_all_objects, clock)
         client_metrics.watch_informers(self.informers.failing_for_s)
         self.pod_resources = PodResources(
             self.informers.pods.store.values, self.leadership.is_leader, shown_rules(features)
@@ -133,8 +135,11 @@ class Process:
         """True while scheduling waits for the first lists, an extender or a user's plugin."""
         return not self.informers.synced or self._loop.calls_under_way > 0
 
+    def _leads_with_all_objects(self) -> bool:
+        return self.leadership.is_leader() and self.informers.synced
+
     def _questions_if_leading(self) -> DryRunScheduler | None:
-        return self.scheduler.dry_runs() if self.leadership.is_leader() and self.informers.synced else None
+        return self.scheduler.dry_runs() if self._leads_with_all_objects() else None
 
     def version_changed(self, server: str) -> None:
         """Take note of another version of the API server. The rules stay."""
@@ -147,7 +152,7 @@ class Process:
         Raises:
             LeadershipLostError: another replica leads now.
         """
-        works = [self._recorder.run(), self.informers.run()]
+        works = [self._recorder.run(), self.informers.run(), self._namespace_list.run()]
         works.append(report_unread_claims(self.scheduler, self.informers, self._writes, self._clock))
         works.append(report_failing_watches(self.informers, self.leadership.is_leader, self._clock))
         if period_s := self._options.self_audit_period.seconds:
@@ -189,6 +194,7 @@ class Process:
 
     async def _schedule(self) -> None:
         await self.informers.sync()
+        self._namespace_list.wake()
         async with self._past_use.kept(), self._recording:
             await self._loop.run()
 
@@ -213,6 +219,7 @@ class Process:
         self._dispatcher.set_rate(connection.qps, connection.burst)
         self._recorder.set_rate(connection.qps, connection.burst)
         self._slowdowns.set_rate(connection.qps, connection.burst)
+        self._namespace_list.wake()
 
     def _write_waited(self, method: str, seconds: float) -> None:
         self._client_metrics.request_waited(method, seconds)

@@ -15,8 +15,8 @@ PREEMPTED: Final = "Preempted"  # the reason of the event
 _AFTER_PREEMPTION: Final = "if its replacement waits, ask about that; a higher PriorityClass makes evictions rarer"
 _AFTER_RECLAIM: Final = "to avoid that, stay within your queue's guarantee, or have it raised"
 _AFTER_OTHER_SCHEDULER: Final = (
-    "if the pod was within a queue's guarantee, ask your cluster admin to enforce the quotas with Berth's chart value "
-    "namespaceLabel.enforce; otherwise a higher PriorityClass makes evictions rarer"
+    "if the pod was within a queue's guarantee, ask your cluster admin to run berth doctor, and to give the "
+    "preempting pod's namespace a queue; otherwise a higher PriorityClass makes evictions rarer"
 )
 
 
