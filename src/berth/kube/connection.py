@@ -229,7 +229,7 @@ class Connection:
     # -- replacing the transport --------------------------------------------------------------------------------
 
     def _give_up(self, successor: CurlTransport) -> None:
-        _LOG.info("the connection to the API server does not work; going on with a new one")
+        _LOG.warning("the connection to the API server does not work; going on with a new one")
         self._note_down()
         self._tell_listeners()
         self._use(successor).abort("the connection does not work, and was replaced")
