@@ -37,8 +37,9 @@ class Namespace:
         status = {"used": {f"requests.{GPU}": str(self.used)}}
         return {"items": [{"metadata": {"namespace": "ns", "name": "team"}, "spec": self.spec, "status": status}]}
 
-    def group(self, name, gpus, phase="Pending", **spec):
+    def group(self, name, gpus, phase="Pending", owners=(), **spec):
         meta = {"namespace": "ns", "name": name, "uid": name, "creationTimestamp": second_time(self.clock.wall_ns())}
+        meta["ownerReferences"] = owners
         obj = {"metadata": meta, "spec": {"minResources": {GPU: gpus}, **spec}, "status": {"phase": phase}}
         group = msgspec.convert(obj, ObservedGroup)
         self.writer.object_changed(group)
@@ -76,6 +77,17 @@ async def test_an_admitted_group_without_pods_counts_until_the_timeout():
         (event,) = ns.events.event.call_args_list
         assert event.args[0].name == "b"
         assert f"ResourceQuota team: it needs 8 {GPU}, and 0 of 8 are in use. Other PodGroups" in event.args[4]
+
+
+@pytest.mark.parametrize("phase", ["Pending", "Inqueue"])
+@in_virtual_time
+async def test_the_group_of_a_suspended_plain_job_keeps_nobody_waiting(phase):
+    async with a_namespace() as ns:
+        job = {"apiVersion": "batch/v1", "kind": "Job", "name": "suspended", "uid": "1", "controller": True}
+        ns.group("podgroup-1", 8, phase, owners=[job])
+        await asyncio.sleep(1)
+        ns.group("a", 3)
+        assert await ns.admitted() == "a"
 
 
 @in_virtual_time

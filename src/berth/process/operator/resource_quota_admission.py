@@ -16,6 +16,7 @@ from typing import Final
 import msgspec
 
 from berth.api.meta import ObjectReference
+from berth.api.owner_groups import owner_group_name
 from berth.api.volcano import GROUP_VERSION
 from berth.kube.clock import SYSTEM_CLOCK, Clock
 from berth.kube.errors import KubeError
@@ -64,7 +65,7 @@ class QuotaAdmission:
         self._next_event_s: dict[Key, float] = {}
 
     def is_admitted(self, group: ObservedGroup) -> bool:
-        return group.metadata.uid in self._admitted_s_by_uid
+        return group.metadata.uid in self._admitted_s_by_uid or _never_waits(group)
 
     def updated(self, obj: ObservedGroup) -> None:
         meta = obj.metadata
@@ -124,7 +125,7 @@ class QuotaAdmission:
             if awaits_admission(group, pods) and not self.is_admitted(group):
                 if not self._writer.queues.is_closed(group.queue_key):
                     namespaces[key[0]].waiting.append(minimum)
-            elif member_count >= group.min_pods or group.status.phase == "Completed":
+            elif member_count >= group.min_pods or group.status.phase == "Completed" or _never_waits(group):
                 self._start_deadlines_s.pop(key, None)
             elif now_s < self._start_deadlines_s.setdefault(key, now_s + START_TIMEOUT_S):
                 namespaces[key[0]].starting.append(minimum)
@@ -159,6 +160,14 @@ class QuotaAdmission:
             controller="berth-operator",
             may_repeat=False,
         )
+
+
+def _never_waits(group: ObservedGroup) -> bool:
+    """Return True for the group of a plain Job or StatefulSet, whose controller creates pods in any phase.
+
+    Such a group lacks pods mostly because its Job is suspended, so it must not keep later groups waiting.
+    """
+    return group.metadata.name == owner_group_name(group.metadata)
 
 
 def _estimated_usage_milli(minimum: Demand, min_pods: int, pod_count: int) -> dict[str, int]:
