@@ -456,7 +456,39 @@ def test_a_running_pod_leaves_a_queue_that_gets_a_child_and_may_return():
     assert charges(cluster.arrive(child)) == {}
     cluster.delete(child)
     assert charges(cluster.settle(1)) == {"a": 1}
-    assert charges(cluster.arrive(queue("child", namespaces="a", parent="a"))) == {"a": 1, "child": 1}
+
+
+HEIRS = {
+    "an open child": ([queue("z", parent="a")], {"a": 1, "z": 1}),
+    "an open grandchild": (
+        [queue("y", namespaces="b", parent="a"), queue("z", parent="a"), queue("zz", parent="z")],
+        {"a": 1, "z": 1, "zz": 1},
+    ),
+    "a child before the namespace's other queue": (
+        [queue("drivers", namespaces="a"), queue("z", namespaces="a", parent="a")],
+        {"a": 1, "z": 1},
+    ),
+}
+
+
+@pytest.mark.parametrize(("queues", "charged"), HEIRS.values(), ids=HEIRS)
+def test_a_running_pod_moves_to_a_new_child_that_it_may_use(queues, charged):
+    cluster = Cluster(4, queues=[queue("a")]).arrive(*job("old", "a"))
+    assert charges(cluster.arrive(*queues)) == charged
+    cluster.restart()
+    assert charges(cluster.settle(1)) == charged
+
+
+@pytest.mark.parametrize("is_launcher_first", [False, True])
+def test_a_member_that_another_scheduler_has_bound_counts_toward_the_minimum(is_launcher_first):
+    launcher = member("train-launcher", "a", {"cpu": 0}, schedulerName="other")
+    bound_launcher = merge_patch(launcher, {"spec": {"nodeName": "n0"}})
+    cluster = Cluster(4, queues=[queue("a")]).arrive(group("train", "a", 3), launcher)
+    if is_launcher_first:
+        cluster.arrive(bound_launcher)
+    assert cluster.arrive(member("train-w0", "a")).bound("train-w") == {}
+    assert len(cluster.arrive(member("train-w1", "a")).bound("train-w")) == 2 * is_launcher_first
+    assert len(cluster.arrive(bound_launcher).settle(10).bound("train-w")) == 2
 
 
 def test_a_binding_without_quotas_leaves_no_queue_for_quotas_that_are_enabled_later():

@@ -120,6 +120,19 @@ def test_a_pods_own_annotation_wins():
     assert set(simulation.bound()) == {"w-0"}
 
 
+@pytest.mark.parametrize("is_group_first", [False, True])
+def test_a_replacement_joins_the_pods_that_another_scheduler_has_bound(is_group_first):
+    simulation, pods = started(a_job(), groupsForOwners=True)
+    simulation.delete(*pods[1:])
+    spec = {"nodeName": "b", "schedulerName": "default-scheduler"}
+    older = [
+        merge_patch(pod, {"metadata": {"name": f"old-{index}"}, "spec": spec}) for index, pod in enumerate(pods[1:])
+    ]
+    simulation.put(a_node("b"), *([GROUP, *older] if is_group_first else [*older, GROUP]))
+    simulation.run(3)
+    assert "w-0" in simulation.bound()
+
+
 def test_volcanos_patches_change_no_membership():
     simulation, pods = started(a_job(), groupsForOwners=True)
     simulation.put(GROUP, a_node("b"), *(FORM.join(pod, "podgroup-w") for pod in pods[:2]))

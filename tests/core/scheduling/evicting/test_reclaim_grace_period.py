@@ -180,6 +180,15 @@ def test_a_running_borrower_is_preferred_to_a_slow_pod_within_its_guarantee(grac
     assert (len(teams.requested_s), set(teams.requested_s) <= set(victims)) == (min(size, len(victims)), True)
 
 
+@pytest.mark.parametrize("quick", ["slow-0", "slow-1"])
+@pytest.mark.parametrize("is_gang", [False, True], ids=["a pod", "a gang"])
+def test_no_period_is_shortened_if_another_terminating_pod_ends_in_time(quick, is_gang):
+    teams = deleted_by_owner(StuckTeams(), "a")
+    teams.terminate(quick, 30)
+    teams.arrive(*(teams.gang("b", "new", 1, 1) if is_gang else teams.job("b", "new", 1))).settle(10)
+    assert (teams.requested_s, teams.is_nominated("new-0")) == ({}, True)
+
+
 @pod_or_gang
 def test_a_victim_whose_owner_wins_the_race_to_delete_it_gets_the_cap(size):
     class RacingOwner(StuckTeams):

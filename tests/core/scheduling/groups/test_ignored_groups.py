@@ -70,12 +70,12 @@ def test_any_other_built_in_group_overrules_the_label_with_a_warning(spec):
 def test_a_pod_with_the_label_and_another_scheduler_is_named(node):
     cluster = GroupSimulation()
     leader = CUSTOM.join(a_pod("leader", schedulerName="other", **node), "g")
-    cluster.put(a_node("n1"), CUSTOM.group("g", 2), leader, *members(CUSTOM, "g", 1))
+    cluster.put(a_node("n1"), CUSTOM.group("g", 3), leader, *members(CUSTOM, "g", 1))
     cluster.run(2)
     assert cluster.notes["g"].endswith('leader has the label but is no member: it has the scheduler name "other"')
     cluster.delete(leader)
     cluster.run(12)
-    assert cluster.notes["g"].endswith("1 of 2 members exist")
+    assert cluster.notes["g"].endswith("1 of 3 members exist")
 
 
 @pytest.mark.parametrize("gates", [{}, {"GenericWorkload": True, "GangScheduling": True}], ids=["off", "on"])

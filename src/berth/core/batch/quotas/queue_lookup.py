@@ -132,6 +132,8 @@ class QueueLookup:
             linked = self._linked(pod)
             leaf = reader.leaf_of(pod, linked) if linked or not reader.link_of(pod) else ""
             leaf = leaf if reader.needs_queue(leaf) else ""  # the namespace's default queue may arrive later
+        if (parent := self._queues.get(leaf)) and parent.children:
+            leaf = self._heir_of(parent, pod)
         if self._may_count_toward(leaf, pod):
             self._admitted[pod.uid] = leaf
             self._cached.pop(pod.uid, None)
@@ -146,6 +148,15 @@ class QueueLookup:
         if queue is None or queue.children or self.reader is None:
             return False
         return self.reader.needs_queue(leaf) or self._namespace_defaults.get(pod.metadata.namespace, leaf) == leaf
+
+    def _heir_of(self, parent: TenantQueue, pod: Pod) -> str:
+        """Return the queue below *parent* that takes over a bound pod, or an empty string if none may.
+
+        A queue may get children while its pods run. They then stay under its limit, and can still be reclaimed.
+        """
+        heirs = [queue.name for queue in self._tree.below(parent) if self._may_count_toward(queue.name, pod)]
+        default = self._namespace_defaults.get(pod.metadata.namespace, "")
+        return default if default in heirs else min(heirs, default="")
 
     def release(self, uid: PodUid) -> None:
         self._admitted.pop(uid, None)

@@ -226,8 +226,9 @@ class QueueSync:
         if old is None or new is None or _hierarchy_fields(old) != _hierarchy_fields(new):
             names = self._tree.dependents(name)
             moved = [*self._rebuild(names, new), *self._sync_namespace_defaults()]
-            for parent in dict.fromkeys(spec.parent for spec in (old, new) if spec and spec.parent):
-                self._recount(parent)  # a queue takes pods only while it has no children
+            for parent in filter(None, (self._tree.by_name.get(spec.parent) for spec in (old, new) if spec)):
+                for ancestor in parent.path:  # a queue's pods move to its children, once it has any
+                    self._recount(ancestor.name)
         elif old != new:
             self._tree.update(new)
         if old != new:

@@ -35,10 +35,10 @@ class TerminatingBorrowers:
                 self._slow[charge.info.uid] = charge
         self._levels = quotas.victims.reclaim_levels(unit) if self._slow else ()
 
-    def exempt(self) -> list[PodUid]:
-        """Return the slow pods that would keep their period although the job is within a guarantee."""
+    def slow_pods(self) -> list[tuple[PodUid, bool]]:
+        """Return each slow pod with whether it could get the cap. The list is empty unless the job may reclaim."""
         charges = self._slow.items() if self._levels else ()
-        return [uid for uid, charge in charges if not self._borrows(charge, self._ending_soon)]
+        return [(uid, self._borrows(charge, self._ending_soon)) for uid, charge in charges]
 
     def among(self, pods: Iterable[PodInfo]) -> list[PodInfo]:
         """Return those of the awaited *pods* that get the cap."""

@@ -38,6 +38,7 @@ class Group(msgspec.Struct, eq=False):
         succeeded_by_owner: `succeeded`, indexed by controller UID.
         owners: reference counts by controller UID, for the pending and placed members that are not terminating.
         outsiders: pods that have the group's label or annotation but are not members, such as another scheduler's pods.
+        bound_outsiders: the number of those that have a node. Each lowers the minimum of the effective spec by one.
         finishing_owners: the UIDs of controllers with a succeeded member, even if that pod has been deleted.
         has_unseen_past: the object's status says that the group has started, but this process has never seen it with
             its minimum.
@@ -69,6 +70,7 @@ class Group(msgspec.Struct, eq=False):
     succeeded_by_owner: dict[str | None, set[str]] = {}
     owners: dict[str | None, int] = {}
     outsiders: dict[PodUid, Pod] = {}
+    bound_outsiders: int = 0
     finishing_owners: set[str] = set()
     has_unseen_past: bool = False
     reached_count: int = 0

@@ -21,6 +21,14 @@ def count_member(group: Group, pod: Pod, delta: int, *, is_scheduled: bool = Fal
         group.owners[owner] = total
 
 
+def count_outsider(group: Group, pod: Pod, *, exists: bool) -> None:
+    if (old := group.outsiders.pop(pod.uid, None)) and old.spec.node_name:
+        group.bound_outsiders -= 1
+    if exists:
+        group.outsiders[pod.uid] = pod
+        group.bound_outsiders += bool(pod.spec.node_name)
+
+
 def run_continues(group: Group) -> bool:
     """Return True if the group's job is still in progress, as opposed to finished or replaced by a new job.
 

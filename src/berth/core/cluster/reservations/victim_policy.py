@@ -21,6 +21,9 @@ from berth.core.cluster.pods import PodInfo
 LEAVING_RANK: Final = -(2**31) - 1
 """The rank of a victim that is leaving anyway. It is below all priorities, and disruption budgets ignore the pod."""
 
+CAPPED_RANK: Final = LEAVING_RANK + 2
+"""With quotas, the rank of a terminating pod that ends in time only if its grace period is shortened."""
+
 SLOW_RANK: Final = -(2**29)
 """With quotas, the rank of a terminating pod that would take so long that a running borrower is the better victim."""
 

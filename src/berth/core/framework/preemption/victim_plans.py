@@ -21,7 +21,7 @@ class VictimUnit(msgspec.Struct, eq=False):
         is_likely: True if a dry run for one member has chosen it.
         running: the number of pods that are not terminating.
         budgets: the numbers of the disruption budgets, once for each running pod that they cover.
-        is_slow: True if the pods are terminating, but have the `SLOW_RANK`.
+        is_slow: True if the pods are terminating, but have the `CAPPED_RANK` or the `SLOW_RANK`.
     """
 
     membership: Membership
