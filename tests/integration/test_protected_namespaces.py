@@ -16,6 +16,7 @@ from testkit.servers.controlplane import ControlPlane
 from berth.api.json_objects import merge_patch
 from berth.api.volcano import ADMITTED_ANNOTATION, NAMESPACES_ANNOTATION
 from berth.cli.doctor import doctor
+from berth.tools.explain.scheduler_name_policy import SENT_TO_ANNOTATION
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
@@ -148,6 +149,14 @@ PODS_OF_TENANT = {
 def test_only_pods_that_request_devices_or_can_preempt_go_to_berth(guide):
     found = {case: guide.verdict(pod) for case, (pod, _) in PODS_OF_TENANT.items()}
     assert found == {case: guide.sent if wanted is SENT else wanted for case, (_, wanted) in PODS_OF_TENANT.items()}
+
+
+def test_only_a_sent_pod_is_told_of_the_policy(guide):
+    if not guide.sends_pods:
+        pytest.skip("this version of Kubernetes does not serve MutatingAdmissionPolicy")
+    pods = a_gpu_pod(), a_gpu_pod(schedulerName="berth"), a_pod("web")
+    admitted = [guide.tenant.post(PODS, pod, {"dryRun": "All"}) for pod in pods]
+    assert [pod["metadata"].get("annotations") for pod in admitted] == [{SENT_TO_ANNOTATION: "berth"}, None, None]
 
 
 def test_a_huge_scheduler_name_is_rejected_too(guide):

@@ -47,7 +47,8 @@ An admission policy, with its binding, that sends new pods from the default sche
   conditions: optional, further match conditions
   sendsDaemonSets: optional, true if the pods of DaemonSets go to Berth too
   lateCondition: optional, a CEL expression that must hold too, but may come true only by a mutating webhook
-  annotation: optional, a key under which the pod is told that profile, even if it names one of Berth's itself
+  annotation: optional, a key under which the pod is told that profile, for kubectl why
+  annotatesAllPods: optional, true if a pod that names one of Berth's profiles itself gets the annotation too
 */}}
 {{- define "berth.sendPods" -}}
 {{- $root := .root }}
@@ -72,7 +73,7 @@ spec:
   paramKind: {apiVersion: v1, kind: ServiceAccount}
   {{- end }}
   {{- if .lateCondition }}
-  # Policies run before webhooks, and again afterwards only if they have matched. So the mutations test the condition.
+  # Policies run before webhooks, and again afterwards only if they have matched. So the mutation tests the condition.
   reinvocationPolicy: IfNeeded
   {{- else }}
   reinvocationPolicy: Never
@@ -104,7 +105,7 @@ spec:
     - name: names-no-other-scheduler
       expression: >-
         object.spec.schedulerName == "default-scheduler"
-        {{- if .annotation }}
+        {{- if .annotatesAllPods }}
         || request.operation == "CREATE" && object.spec.schedulerName in {{ $profiles }}
         {{- end }}
     # A mirror pod has a node too.
@@ -137,17 +138,11 @@ spec:
           {{- end }}
           [JSONPatch{op: "replace", path: "/spec/schedulerName",
           value: object.spec.schedulerName == "default-scheduler" ? variables.profile : object.spec.schedulerName}]
-    {{- with .annotation }}
-    - patchType: JSONPatch
-      jsonPatch:
-        expression: >-
-          {{- with $.lateCondition }}
-          !({{ . }}) ? [] :
-          {{- end }}
-          has(object.metadata.annotations)
+          {{- with .annotation }}
+          + (has(object.metadata.annotations)
           ? [JSONPatch{op: "add", path: "/metadata/annotations/{{ replace "/" "~1" . }}", value: variables.profile}]
-          : [JSONPatch{op: "add", path: "/metadata/annotations", value: {"{{ . }}": variables.profile}}]
-    {{- end }}
+          : [JSONPatch{op: "add", path: "/metadata/annotations", value: {"{{ . }}": variables.profile}}])
+          {{- end }}
 ---
 apiVersion: {{ $group }}/{{ $version }}
 kind: MutatingAdmissionPolicyBinding

@@ -4,5 +4,5 @@
 {{- $profile := include "berth.profileOfNamespace" . }}
 {{- $hasClaim := "size(object.spec.?resourceClaims.orValue([])) > 0" }}
 # Makes Berth the only scheduler that allocates the devices of these pods. kubectl why reads the annotation.
-{{ include "berth.sendPods" (dict "root" . "value" "claimPods" "profile" $profile "lateCondition" $hasClaim "annotation" "berth.dev/claim-pods") }}
+{{ include "berth.sendPods" (dict "root" . "value" "claimPods" "profile" $profile "lateCondition" $hasClaim "annotation" "berth.dev/claim-pods" "annotatesAllPods" true) }}
 {{- end }}

@@ -28,6 +28,7 @@ automountServiceAccountToken: false
 ---
 {{- /* A DaemonSet's pod would otherwise be rejected. */}}
 {{- $sending := dict "value" "protectNamespaces" "conditions" (list $isListed) "sendsDaemonSets" true }}
+{{- $_ := set $sending "annotation" "berth.dev/sent-to" }}
 {{- $_ := set $sending "namespaces" (include "berth.outsideOwnNamespaces" . | fromJson) }}
 {{- $_ := set $sending "lateCondition" (printf `request.operation == "UPDATE" || %s` $isCovered) }}
 {{ include "berth.sendPods" (merge $sending $policy) }}

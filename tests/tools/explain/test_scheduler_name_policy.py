@@ -10,7 +10,7 @@ from testkit.live.remedy_cases import a_workload, owned
 
 from berth.api.json_objects import merge_patch
 from berth.cli.explain import explain
-from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION, NAMESPACE_LABEL
+from berth.tools.explain.scheduler_name_policy import CLAIM_PODS_ANNOTATION, NAMESPACE_LABEL, SENT_TO_ANNOTATION
 
 
 def with_metadata(obj, **fields):
@@ -46,6 +46,7 @@ COVERED = {
     "a critical pod of a tenant": ([CRITICAL, labelled()], "remove the label"),
     "a mistyped name": ([a_pod("p", schedulerName="breth"), labelled()], "schedulerName to berth"),
     "a claim": ([MARKED], "turn off claimPods.enabled"),
+    "a queue": ([with_metadata(POD, annotations={SENT_TO_ANNOTATION: "berth"})], "turn off quotas.protectNamespaces"),
     "both policies": ([MARKED, labelled()], "from its namespace, turn off claimPods.enabled"),
 }
 UNCOVERED = {
@@ -75,3 +76,4 @@ def test_a_sent_pod_is_not_called_older_than_its_template(why):
     pod = with_metadata(owned(POD, "p"), labels={"app": "p"}, uid="1")
     assert "older than the template" in why(pod, owner)
     assert "older than the template" not in why(pod, owner, labelled())
+    assert "older than the template" not in why(with_metadata(pod, annotations={SENT_TO_ANNOTATION: "berth"}), owner)

@@ -1,7 +1,7 @@
 """Detects the Helm chart's admission policies that change a pod's `schedulerName` from the default to Berth.
 
 Such a policy would undo the advice to use the default scheduler. The policy objects are not loaded, so they are
-inferred from a namespace label, and from an annotation on pods with ResourceClaims.
+inferred from a namespace label, and from the annotations that they add to pods.
 """
 
 from typing import Final, NamedTuple
@@ -14,6 +14,7 @@ from berth.core.dry_runs import DryRunScheduler
 
 NAMESPACE_LABEL: Final = "berth.dev/scheduler"
 CLAIM_PODS_ANNOTATION: Final = "berth.dev/claim-pods"
+SENT_TO_ANNOTATION: Final = "berth.dev/sent-to"
 _OWN_POD_LABEL: Final = "berth.dev/own-pod"
 _CRITICAL_CLASSES: Final = ("system-cluster-critical", "system-node-critical")
 
@@ -28,9 +29,12 @@ class SchedulerNamePolicy(NamedTuple):
 
 def senders(cluster: Cluster, pod: Pod) -> list[SchedulerNamePolicy]:
     """Return the admission policies that would replace the default scheduler name in this pod."""
-    if _is_exempt(pod):
-        return []
     found = []
+    if profile := pod.metadata.annotations.get(SENT_TO_ANNOTATION):
+        clause = f"a queue names its namespace, so new pods that request devices or can preempt go to {profile}"
+        found.append(SchedulerNamePolicy(profile, clause, "turn off quotas.protectNamespaces in Berth's chart"))
+    if _is_exempt(pod):
+        return found
     namespace = cluster.objects.get(NAMESPACE, pod.metadata.namespace)
     if namespace and (profile := namespace.metadata.labels.get(NAMESPACE_LABEL)):
         clause = f"the label {NAMESPACE_LABEL}={profile} of its namespace replaces {DEFAULT_SCHEDULER_NAME} in new pods"
