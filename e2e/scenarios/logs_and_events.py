@@ -10,6 +10,8 @@ from e2e.scenarios.cluster import SYSTEM, Object, get, name_of
 from e2e.scenarios.installations import Installation
 
 INFO_LINE = re.compile(r"I\d{4} ")
+OPERATOR_REMOVED = r"-operator-.*(401 Unauthorized|the connection to the API server was lost)"
+"""What an operator logs if Helm deletes its account before its pod has stopped."""
 
 
 def describe(event: Object) -> str:

@@ -10,7 +10,7 @@ from e2e.helm import CHART
 from e2e.scenarios.cluster import Object, get, helm, is_ready, kubectl, node_of, until
 from e2e.scenarios.gpus import FILES, GPU, TEAMS, apply, pytorch_job, waiting
 from e2e.scenarios.installations import RELEASE, WAIT, Chart
-from e2e.scenarios.logs_and_events import Warnings
+from e2e.scenarios.logs_and_events import OPERATOR_REMOVED, Warnings
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ def used_gpus(team: str) -> str:
 
 
 @pytest.mark.only_with("second")
-@pytest.mark.expects("403 Forbidden")  # the rights go before the pods
+@pytest.mark.expects("403 Forbidden", OPERATOR_REMOVED)  # the rights go before the pods
 @pytest.mark.usefixtures("gpu_nodes", "teams")
 def test_a_team_borrows_all_gpus_and_gives_them_back_for_a_guarantee(gpu_nodes: list[str]) -> None:
     apply("vision", pytorch_job())
