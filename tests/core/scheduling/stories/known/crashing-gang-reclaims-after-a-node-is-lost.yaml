@@ -1,0 +1,32 @@
+# Q5 crash loop: Seed 82071. A node is lost just after a gang's tenth crash, and the gang reclaims although it is in a crash loop.
+features: {"quotas": "Volcano"}
+steps:
+- {"do": "Node", "name": "n0", "offered": {"nvidia.com/gpu": 2, "cpu": 6}}
+- {"do": "Node", "name": "n1", "offered": {"nvidia.com/gpu": 2, "cpu": 8}}
+- {"do": "Queue", "name": "east", "guarantee": {"nvidia.com/gpu": 4}}
+- {"do": "Queue", "name": "team-a", "guarantee": {"nvidia.com/gpu": 0}, "parent": "east"}
+- {"do": "Queue", "name": "team-b", "guarantee": {"nvidia.com/gpu": 2}, "parent": "east"}
+- {"do": "Job", "name": "broken", "team": "team-b", "asked": {"nvidia.com/gpu": 1, "cpu": 1}, "size": 2, "replaces_after_s": 2}
+- {"do": "Wait", "seconds": 4.0}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 364}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 644.0}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 1284.0}
+- {"do": "Crash", "job": "broken"}
+- {"do": "Wait", "seconds": 2564.0}
+- {"do": "Crash", "job": "broken"}
+- {"do": "NodeGoes", "name": "n1"}
+- {"do": "Job", "name": "j02", "team": "team-a", "asked": {"cpu": 1}, "size": 3, "shape": "ray"}
+- {"do": "Wait", "seconds": 3.0}
